@@ -13,6 +13,7 @@ mod capacity;
 mod certificates;
 mod changes;
 mod checks;
+mod compare;
 mod console;
 mod console_proxy;
 mod cookies;

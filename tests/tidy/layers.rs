@@ -62,6 +62,7 @@ const PORTABLE: &[&str] = &[
     "gslb-consensus/model",
     "gslb-consensus/state",
     "gslb-node/api",
+    "gslb-node/data-path",
     "gslb-node/gslbctl",
     "gslb-node/listener",
 ];

@@ -3,6 +3,7 @@
 use crate::access::{UserCommand, tokens, whoami};
 use crate::anycast::AnycastCommand;
 use crate::cluster::ClusterCommand;
+use crate::compare::Compare;
 use crate::config::{apply, export, history, undo};
 use crate::console::OpenConsole;
 use crate::dnssec::DnssecCommand;
@@ -101,6 +102,7 @@ commands! {
         Secondary(SecondaryCommand),
         Explain(explain::Explain),
         Queries(queries::Queries),
+        Compare(Compare),
         #[command(subcommand)]
         Latency(LatencyCommand),
         #[command(subcommand)]

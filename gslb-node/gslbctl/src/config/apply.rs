@@ -68,7 +68,7 @@ impl Apply {
 }
 
 /// The agreed configuration, and where it last changed.
-async fn agreed(client: &Client) -> Result<(Config, Option<String>)> {
+pub(crate) async fn agreed(client: &Client) -> Result<(Config, Option<String>)> {
     let text = client.get_text("/v1/config", &ReadParams::default()).await?;
     let at = text.lines().find_map(|line| line.strip_prefix(EXPORTED));
     let at = at.map(|revision| revision.trim().to_owned());

@@ -1,8 +1,10 @@
 //! One question to one server, over UDP and, if the answer is cut, over TCP.
 
+use gslb_data_path::wire::{header, records::Reader};
 use gslb_identity::crypto::random;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
+use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -14,7 +16,7 @@ const WITHIN: Duration = Duration::from_secs(2);
 /// Tries over UDP: one packet may get lost.
 const TRIES: usize = 2;
 /// Largest answer over UDP that fits nearly every path (as the nodes').
-const PAYLOAD: u16 = 1232;
+pub(crate) const PAYLOAD: u16 = 1232;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Wanted {
@@ -39,67 +41,67 @@ pub(super) async fn ask(
     edns.set_dnssec_ok(wanted == Wanted::Signed);
     query.edns = Some(edns);
     let bytes = query.to_vec().map_err(|error| error.to_string())?;
-    let mut last = String::new();
+    let mut answer = Err(String::new());
     for _ in 0..TRIES {
-        match timeout(WITHIN, over_udp(server, &bytes, &query)).await {
-            Ok(Ok(answer)) if answer.metadata.truncation => {
-                let tcp = timeout(WITHIN, over_tcp(server, &bytes, &query)).await;
-                return tcp.unwrap_or_else(|_| Err("no answer over TCP".to_owned()));
-            }
-            Ok(Ok(answer)) => return Ok(answer),
-            Ok(Err(error)) => last = error,
-            Err(_) => last = "no answer".to_owned(),
+        answer = over_udp(server, &bytes).await;
+        if answer.is_ok() {
+            break;
         }
     }
-    Err(last)
+    let answer = answer?;
+    let answer = if is_truncated(&answer) { over_tcp(server, &bytes).await? } else { answer };
+    Message::from_vec(&answer).map_err(|error| error.to_string())
 }
 
-fn random_id() -> Result<u16, String> {
+pub(crate) fn random_id() -> Result<u16, String> {
     let mut bytes = [0; 2];
     random(&mut bytes).map_err(|error| error.to_string())?;
     Ok(u16::from_be_bytes(bytes))
 }
 
-async fn over_udp(server: SocketAddr, bytes: &[u8], query: &Message) -> Result<Message, String> {
-    let text = |error: std::io::Error| error.to_string();
-    let any = if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
-    let socket = UdpSocket::bind(any).await.map_err(text)?;
-    socket.connect(server).await.map_err(text)?;
-    socket.send(bytes).await.map_err(text)?;
-    let mut buffer = vec![0; usize::from(u16::MAX)];
-    loop {
-        let length = socket.recv(&mut buffer).await.map_err(text)?;
-        let answer = Message::from_vec(buffer.get(..length).unwrap_or_default());
-        // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
-        if let Ok(answer) = answer
-            && fits(&answer, query)
-        {
-            return Ok(answer);
+pub(crate) fn is_truncated(answer: &[u8]) -> bool {
+    answer.get(2).is_some_and(|flags| flags & header::TC != 0)
+}
+
+/// One try.
+pub(crate) async fn over_udp(server: SocketAddr, query: &[u8]) -> Result<Vec<u8>, String> {
+    let exchange = async {
+        let any = if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
+        let socket = UdpSocket::bind(any).await?;
+        socket.connect(server).await?;
+        socket.send(query).await?;
+        loop {
+            let mut answer = Vec::with_capacity(usize::from(u16::MAX));
+            socket.recv_buf(&mut answer).await?;
+            // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
+            if fits(&answer, query) {
+                return io::Result::Ok(answer);
+            }
         }
-    }
+    };
+    timeout(WITHIN, exchange).await.map_err(|_| "no answer")?.map_err(|error| error.to_string())
 }
 
-async fn over_tcp(server: SocketAddr, bytes: &[u8], query: &Message) -> Result<Message, String> {
-    let text = |error: std::io::Error| error.to_string();
-    let mut stream = TcpStream::connect(server).await.map_err(text)?;
-    let length = u16::try_from(bytes.len()).map_err(|error| error.to_string())?;
-    stream.write_all(&length.to_be_bytes()).await.map_err(text)?;
-    stream.write_all(bytes).await.map_err(text)?;
-    let length = stream.read_u16().await.map_err(text)?;
-    let mut buffer = vec![0; usize::from(length)];
-    stream.read_exact(&mut buffer).await.map_err(text)?;
-    let answer = Message::from_vec(&buffer).map_err(|error| error.to_string())?;
-    if fits(&answer, query) {
-        Ok(answer)
-    } else {
-        Err("the answer does not match the question".to_owned())
-    }
+/// One try.
+pub(crate) async fn over_tcp(server: SocketAddr, query: &[u8]) -> Result<Vec<u8>, String> {
+    let exchange = async {
+        let mut stream = TcpStream::connect(server).await?;
+        let length = u16::try_from(query.len()).map_err(io::Error::other)?;
+        stream.write_all(&[&length.to_be_bytes(), query].concat()).await?;
+        let mut answer = vec![0; usize::from(stream.read_u16().await?)];
+        stream.read_exact(&mut answer).await?;
+        let stray = || io::Error::other("the answer does not match the question");
+        if fits(&answer, query) { Ok(answer) } else { Err(stray()) }
+    };
+    let answer = timeout(WITHIN, exchange).await.map_err(|_| "no answer over TCP")?;
+    answer.map_err(|error| error.to_string())
 }
 
-fn fits(answer: &Message, query: &Message) -> bool {
-    answer.metadata.id == query.metadata.id
-        && answer.metadata.message_type == MessageType::Response
-        && answer.queries == query.queries
+fn fits(answer: &[u8], query: &[u8]) -> bool {
+    let question = |message| Reader::new(message)?.question();
+    answer.get(..2) == query.get(..2)
+        && answer.get(2).is_some_and(|flags| flags & header::QR != 0)
+        && question(answer) == question(query)
 }
 
 /// A word for an answer that is no success.

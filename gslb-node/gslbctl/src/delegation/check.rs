@@ -11,7 +11,7 @@ use crate::print::{Cell, Output, Table, Tone, now_ms};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::future::join_all;
-use gslb_api::{DnssecReply, ReadParams, StatusReply, ZonesReply};
+use gslb_api::{DnssecReply, NodeStatus, ReadParams, StatusReply, ZonesReply};
 use gslb_model::document::input::Address;
 use gslb_model::{DnsName, document};
 use hickory_proto::rr::{Name, RData, RecordType};
@@ -141,11 +141,7 @@ async fn gather(
     let views = join_all(servers.map(async |server| (server, child(server, zone).await)));
     evidence.servers = views.await.into_iter().collect();
     for node in status.nodes.iter().filter(|node| node.heard) {
-        let addresses = node.report.iter().flat_map(|report| report.dns.iter().copied());
-        let host = node.node.api.rsplit_once(':').and_then(|(host, _)| {
-            host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>().ok()
-        });
-        let reachable = addresses.filter_map(|a| reachable(a, host)).collect::<BTreeSet<_>>();
+        let reachable = dns_addresses(node);
         let views = join_all(reachable.into_iter().map(async |a| (a, child(a, zone).await))).await;
         evidence
             .nodes
@@ -163,6 +159,15 @@ fn hosts_elsewhere(evidence: &Evidence) -> BTreeSet<Name> {
         has(evidence.declared.get(host)) || views().any(|view| has(view.glue.get(host)))
     };
     named.filter(|host| !is_known(host)).cloned().collect()
+}
+
+/// Where a node answers queries.
+pub(crate) fn dns_addresses(node: &NodeStatus) -> BTreeSet<SocketAddr> {
+    let addresses = node.report.iter().flat_map(|report| report.dns.iter().copied());
+    let host = node.node.api.rsplit_once(':').and_then(|(host, _)| {
+        host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>().ok()
+    });
+    addresses.filter_map(|a| reachable(a, host)).collect()
 }
 
 /// The address to ask a node at: one that stands for all is replaced by that of its API.

@@ -6,7 +6,7 @@
 //! zone:   its apex NS, as the nodes have them -------------/
 //! ```
 
-mod ask;
+pub(crate) mod ask;
 mod check;
 mod evidence;
 mod findings;
@@ -16,4 +16,4 @@ mod signatures;
 
 pub(crate) use check::CheckDelegation;
 pub use check::ds_at_parent;
-pub(crate) use check::server_address;
+pub(crate) use check::{dns_addresses, server_address};

@@ -1,11 +1,11 @@
 //! `gslbctl geo rollout`.
 
+use super::place_table;
 use crate::client::Client;
 use crate::print::Output;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use geo::PlaceTable;
 use gslb_api::{
     Applied, ChangeRequest, PLACE_FILES_PATH, PlaceDataReply, PlaceDataRequest, PlaceFileLine,
     ReadParams,
@@ -57,7 +57,7 @@ fn check(files: &[PathBuf]) -> Result<()> {
     if files.is_empty() {
         return Ok(());
     }
-    let table = PlaceTable::load(files).map_err(|error| CtlError::File(error.to_string()))?;
+    let table = place_table(files)?;
     if table.places().iter().all(|place| place.country.is_none()) {
         let what = "these files have no countries: add the City or Country file, since a rollout replaces all files";
         return Err(CtlError::Usage(what.to_owned()));

@@ -1,0 +1,242 @@
+//! The clients in whose name the questions are asked: a network of each place, and subnets of it.
+
+use crate::geo::known_prefixes;
+use crate::{CtlError, Result};
+use geo::{Place, PlaceTable, Prefix, Selector};
+use gslb_model::latency::Clients;
+use gslb_model::{Config, Filter};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::str::FromStr;
+
+/// The largest of each continent, and those that providers count to different ones (RU, TR, CY).
+const COUNTRIES: &str = "US CA MX PA BR AR CL CO GB IE FR DE NL ES IT SE PL UA RU TR CY ZA NG KE EG MA \
+                         AE SA IL IN PK SG ID VN HK CN KR JP AU NZ";
+/// One country is too wide for steering by distance. Only files with cities have these.
+const STATES: &str = "US-CA US-WA US-TX US-IL US-NY US-VA US-FL";
+/// Most prefixes of one `subnet` filter, and of `[[places]]`, that are asked from.
+const PREFIXES_MAX: usize = 64;
+
+/// What `--from` takes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Wanted {
+    Here,
+    AllCountries,
+    Area { places: Selector, asn: Option<u32> },
+    Prefix(Prefix),
+}
+
+impl FromStr for Wanted {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.trim().to_ascii_lowercase().as_str() {
+            "here" => Ok(Self::Here),
+            "all" => Ok(Self::AllCountries),
+            _ => text.trim().parse::<Clients>().map(Self::from),
+        }
+    }
+}
+
+impl From<Clients> for Wanted {
+    fn from(clients: Clients) -> Self {
+        let (places, asn) = match clients {
+            Clients::Anywhere => return Self::AllCountries,
+            Clients::Prefix(prefix) => return Self::Prefix(prefix),
+            Clients::Continent(continent) => (Selector::Continent(continent), None),
+            Clients::Country(country) => (Selector::Country(country), None),
+            Clients::Subdivision(country, part) => (Selector::Subdivision(country, part), None),
+            Clients::Network(asn) => (Selector::Anywhere, Some(asn)),
+            Clients::NetworkIn(asn, country) => (Selector::Country(country), Some(asn)),
+        };
+        Self::Area { places, asn }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Network {
+    pub(super) place: String,
+    pub(super) prefix: Prefix,
+    /// It stands for this machine: the old servers are sent no subnet.
+    pub(super) is_here: bool,
+}
+
+impl Network {
+    /// The nodes place private subnets by the source of the query, and still draw for each of them.
+    pub(super) fn here() -> Self {
+        let shared = IpAddr::from([100, 64, 0, 0]);
+        let prefix = Prefix::containing(shared, 10).unwrap_or(Prefix::host(shared));
+        Self { place: "this machine".to_owned(), prefix, is_here: true }
+    }
+
+    /// Another subnet for each number: one of every /24 or /48 first, then, unless `sites_only`, narrower ones. Servers
+    /// keep a client on its answer, so that asking twice for one tells nothing new. None: there are no more.
+    pub(super) fn subnet(&self, number: u32, sites_only: bool) -> Option<Prefix> {
+        let (first, bits, site, usual, host) = match self.prefix.address() {
+            IpAddr::V4(v4) => (u128::from(v4.to_bits()), 32, 24, 24, 32),
+            IpAddr::V6(v6) => (v6.to_bits(), 128, 48, 56, 64),
+        };
+        let length = self.prefix.length();
+        let sites = 1_u128 << u8::saturating_sub(site, length);
+        let hosts = 1_u128 << u8::saturating_sub(host, length.max(site));
+        let (at_site, at_host) = (u128::from(number) % sites, u128::from(number) / sites);
+        if at_host >= if sites_only { 1 } else { hosts } {
+            return None;
+        }
+        let address = first | at_site << (bits - site) | at_host << (bits - host);
+        let address = match self.prefix.address() {
+            IpAddr::V4(_) => Ipv4Addr::from_bits(address as u32).into(),
+            IpAddr::V6(_) => Ipv6Addr::from_bits(address).into(),
+        };
+        Prefix::containing(address, length.max(if at_host == 0 { usual } else { host }))
+    }
+}
+
+pub(super) struct Networks {
+    pub(super) found: Vec<Network>,
+    /// Places that policies name and the place data does not have.
+    pub(super) missing: Vec<String>,
+}
+
+pub(super) fn find(typed: &[Wanted], config: &Config, table: &PlaceTable) -> Result<Networks> {
+    let mut named: BTreeSet<Wanted> = typed.iter().cloned().collect();
+    let mut usual: BTreeSet<Wanted> = BTreeSet::new();
+    if typed.is_empty() || typed.contains(&Wanted::AllCountries) {
+        named.extend(named_by(config));
+        let codes = COUNTRIES.split(' ').chain(STATES.split(' '));
+        usual.extend(codes.filter_map(|code| code.parse().ok()));
+    }
+    if typed.contains(&Wanted::AllCountries) {
+        let countries = table.places().iter().filter_map(|place| place.country);
+        usual.extend(countries.map(|country| Wanted::from(Clients::Country(country))));
+    }
+    let mut widest = None;
+    let mut networks = Networks { found: Vec::new(), missing: Vec::new() };
+    for wanted in named.union(&usual) {
+        let (place, prefixes) = match wanted {
+            Wanted::AllCountries => continue,
+            Wanted::Here => {
+                networks.found.push(Network::here());
+                continue;
+            }
+            Wanted::Prefix(prefix) => (prefix.to_string(), vec![*prefix]),
+            Wanted::Area { places, asn } => {
+                let widest = widest.get_or_insert_with(|| widest_prefixes(table));
+                let within = widest.iter().filter(|(place, _)| {
+                    places.matches(place) && asn.is_none_or(|asn| place.asn == Some(asn))
+                });
+                let of_family = |is_v4: bool| {
+                    let prefixes = within.clone().map(|(_, prefix)| *prefix);
+                    let prefixes = prefixes.filter(|of| of.address().is_ipv4() == is_v4);
+                    prefixes.min_by_key(|of| (of.length(), *of))
+                };
+                (label(places, *asn), [true, false].into_iter().filter_map(of_family).collect())
+            }
+        };
+        if prefixes.is_empty() && typed.contains(wanted) {
+            let remedy = "give a prefix, or a GeoIP file that has it with --places";
+            return Err(CtlError::Usage(format!(
+                "--from: no address is known in {place}: {remedy}"
+            )));
+        }
+        if prefixes.is_empty() && named.contains(wanted) {
+            networks.missing.push(place.clone());
+        }
+        let network = |prefix| Network { place: place.clone(), prefix, is_here: false };
+        networks.found.extend(prefixes.into_iter().map(network));
+    }
+    // Two places may have one network, which must not count twice.
+    let mut seen = BTreeSet::new();
+    networks.found.retain(|network| seen.insert(network.prefix) || network.is_here);
+    if networks.found.is_empty() {
+        let what =
+            "the files of --places have none of the usual countries: name places with --from";
+        return Err(CtlError::Usage(what.to_owned()));
+    }
+    Ok(networks)
+}
+
+fn named_by(config: &Config) -> Vec<Wanted> {
+    let area = |places: &Selector| Wanted::Area { places: places.clone(), asn: None };
+    let mut named: Vec<Wanted> =
+        config.places.iter().take(PREFIXES_MAX).map(|of| Wanted::Prefix(of.prefix)).collect();
+    for filter in config.policies.values().flat_map(|policy| &policy.filters) {
+        match filter {
+            Filter::Geo(geo) => named.extend(geo.rules.iter().map(|rule| area(&rule.places))),
+            Filter::Fence(fence) => named.extend(fence.rules.iter().map(|rule| area(&rule.places))),
+            Filter::Weights(of) => named.extend(of.rows().iter().map(|row| row.clients.into())),
+            Filter::Subnet(subnet) => {
+                named.extend(subnet.regions.keys().take(PREFIXES_MAX).copied().map(Wanted::Prefix));
+            }
+            Filter::Asn(of) => {
+                let numbers = of.rules.iter().flat_map(|rule| &rule.asn);
+                named.extend(numbers.map(|asn| Wanted::from(Clients::Network(*asn))));
+            }
+            _ => {}
+        }
+    }
+    // The usual countries stand for these.
+    let is_wide =
+        |of: &Wanted| matches!(of, Wanted::Area { places, asn: None } if places.narrowness() < 2);
+    named.retain(|of| !is_wide(of));
+    named
+}
+
+/// The widest prefix of each place in each family.
+fn widest_prefixes(table: &PlaceTable) -> Vec<(&Place, Prefix)> {
+    // By where a place lies in the table: its fields take long to hash, millions of times.
+    let mut families: BTreeMap<bool, HashMap<*const Place, (&Place, Prefix)>> = BTreeMap::new();
+    for (place, prefix) in known_prefixes(table) {
+        let family = families.entry(prefix.address().is_ipv4()).or_default();
+        let (_, widest) = family.entry(place).or_insert((place, prefix));
+        if prefix.length() < widest.length() {
+            *widest = prefix;
+        }
+    }
+    families.into_values().flat_map(HashMap::into_values).collect()
+}
+
+fn label(places: &Selector, asn: Option<u32>) -> String {
+    let place = match places {
+        Selector::Country(country) => country.to_string(),
+        Selector::Subdivision(country, part) => format!("{country}-{part}"),
+        other => other.to_string(),
+    };
+    match asn {
+        None => place,
+        Some(asn) if *places == Selector::Anywhere => format!("AS{asn}"),
+        Some(asn) => format!("AS{asn}/{place}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_subnet_is_given_twice_and_whole_sites_come_first() {
+        for (prefix, sites, all, first, next_site) in [
+            ("198.18.0.0/22", 4, 1_024, "198.18.0.0/24", "198.18.1.0/24"),
+            ("2001:db8::/47", 2, 2_000, "2001:db8::/56", "2001:db8:1::/56"),
+            ("192.0.2.64/30", 1, 4, "192.0.2.64/30", "192.0.2.65/32"),
+        ] {
+            let network = Network { prefix: prefix.parse().unwrap(), ..Network::here() };
+            let subnets = |only| (0..2_000).filter_map(|n| network.subnet(n, only)).collect();
+            let (of_sites, subnets): (Vec<Prefix>, Vec<Prefix>) = (subnets(true), subnets(false));
+            assert_eq!((of_sites.len(), BTreeSet::from_iter(&subnets).len()), (sites, all));
+            assert_eq!([subnets[0].to_string(), subnets[1].to_string()], [first, next_site]);
+            assert!(subnets.iter().all(|subnet| network.prefix.contains(subnet.address())));
+        }
+    }
+
+    #[test]
+    fn the_built_in_table_has_every_usual_country_in_both_families() {
+        let (config, table) = (Config::default(), PlaceTable::builtin());
+        let found = find(&[], &config, &table).unwrap().found;
+        assert_eq!(found.len(), 80);
+        for network in found {
+            let (place, _) = table.place_of(network.subnet(7, false).unwrap().address());
+            assert_eq!(place.country.unwrap().as_str(), network.place);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! What is typed, and the run over all questions.
+
+use super::clients::{self, Wanted};
+use super::judge::Judge;
+use super::questions::{self, Question};
+use super::report::{Finding, Kind, Report};
+use super::servers::Servers;
+use crate::client::Client;
+use crate::config::apply::agreed;
+use crate::delegation::{dns_addresses, server_address};
+use crate::geo::place_table;
+use crate::print::{Output, count};
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use futures::{StreamExt, stream};
+use gslb_api::{ReadParams, RecordsReply};
+use gslb_model::{DnsName, Share};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+use tokio::net::lookup_host;
+use tokio::time::{Instant, interval_at};
+
+/// Questions that are being judged at a time.
+const AT_ONCE: usize = 64;
+const PROGRESS_EVERY: Duration = Duration::from_secs(5);
+
+/// Ask the old name servers and the cluster the same questions, and show every difference.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Asks for every name of the cluster, and for steered names from many places, by client subnet in IPv4 \
+and IPv6. Where answers vary, it compares their shares. Exit code 1 if something differs or could not \
+be compared. SOA records and the NS records of a zone may differ.
+
+Examples:
+  gslbctl compare --with 192.0.2.1
+  gslbctl compare --with ns1.example.net --names old-names.txt --ignore-ttl
+  gslbctl compare --with 192.0.2.1 www.example.com --from DE,203.0.113.0/24")]
+pub struct Compare {
+    /// Only these names and those below them [default: all zones].
+    #[arg(value_name = "NAME")]
+    only: Vec<DnsName>,
+    /// An old server: a host name, ADDRESS or ADDRESS:PORT. Several take turns.
+    #[arg(long, required = true, value_name = "SERVER", value_delimiter = ',')]
+    with: Vec<String>,
+    /// Where the cluster answers queries [default: the addresses that its nodes listen on].
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = server_address)]
+    nodes: Vec<SocketAddr>,
+    /// More names, to find those that the cluster lacks: NAME [TYPE] on each line, or what `dig axfr` prints.
+    #[arg(long, value_name = "FILE")]
+    names: Option<PathBuf>,
+    /// Where clients are: DE, US-CA, AS3320, a prefix, `all` countries, or `here` for this machine
+    /// [default: 40 countries, and the places that policies name].
+    #[arg(long, value_name = "CLIENTS", value_delimiter = ',')]
+    from: Vec<Wanted>,
+    /// A GeoIP file in which the subnets of places are looked up; repeatable [default: the built-in countries].
+    #[arg(long, value_name = "FILE")]
+    places: Vec<PathBuf>,
+    /// Most queries a second, to the old servers together and to the cluster.
+    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    rate: u32,
+    /// Shares that differ by this much are found. Half of it takes four times the queries.
+    #[arg(long, value_name = "SHARE", default_value = "10%")]
+    tolerance: Share,
+    /// A resolver for the targets of CNAME records, where the other side answers with addresses.
+    #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
+    resolver: Option<SocketAddr>,
+    /// Do not compare TTLs.
+    #[arg(long)]
+    ignore_ttl: bool,
+}
+
+impl Compare {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let client = session.client()?;
+        let (config, _) = agreed(&client).await?;
+        let beside: RecordsReply = client.get("/v1/records", &ReadParams::default()).await?;
+        let mut asked = questions::declared(&config, &beside.records);
+        if let Some(file) = &self.names {
+            asked.add_file(file, &config)?;
+        }
+        let mut questions = asked.questions(&config, &self.only)?;
+        let table = place_table(&self.places)?;
+        let clients = clients::find(&self.from, &config, &table)?;
+
+        let nodes = if self.nodes.is_empty() { nodes(&client).await? } else { self.nodes };
+        let mut servers = Servers::new(old_servers(&self.with).await?, nodes, self.rate)?;
+        servers.resolver = self.resolver;
+        let mut findings = servers.keep_served(&mut questions).await?;
+        let is_asked = |zone: &DnsName| questions.iter().any(|of| of.name == *zone);
+        for zone in config.zones.values().filter(|zone| zone.is_secondary()) {
+            if self.names.is_none() && is_asked(&zone.name) {
+                let what = "a secondary zone: list its names with --names";
+                findings.push(Finding::about(&zone.name, Kind::NotCompared, what));
+            }
+        }
+        let judge = Judge {
+            servers: &servers,
+            clients: &clients.found,
+            config: &config,
+            tolerance: f64::from(self.tolerance.percent()) / 100.0,
+            ignores_ttl: self.ignore_ttl,
+        };
+        findings.extend(judge_all(&judge, &questions, session.output).await);
+        let report = Report::new(findings, &questions, &clients, servers.sent_to_old());
+        session.output.show(&report, |o| report.print(o))?;
+        if report.same { Ok(()) } else { Err(CtlError::Told) }
+    }
+}
+
+async fn judge_all(judge: &Judge<'_>, questions: &[Question], output: Output) -> Vec<Finding> {
+    let mut judged = stream::iter(questions).map(|of| judge.judge(of)).buffer_unordered(AT_ONCE);
+    let mut ticks = interval_at(Instant::now() + PROGRESS_EVERY, PROGRESS_EVERY);
+    let (mut findings, mut done) = (Vec::new(), 0);
+    loop {
+        tokio::select! {
+            next = judged.next() => {
+                let Some(found) = next else { return findings };
+                findings.extend(found);
+                done += 1;
+            }
+            _ = ticks.tick() => output.progress(&format!(
+                "{} of {} questions, {} queries to the old servers, {} findings",
+                count(done),
+                count(questions.len()),
+                count(judge.servers.sent_to_old()),
+                count(findings.len()),
+            )),
+        }
+    }
+}
+
+async fn nodes(client: &Client) -> Result<Vec<SocketAddr>> {
+    let status = client.status().await?;
+    Ok(status.nodes.iter().filter(|node| node.heard).flat_map(dns_addresses).collect())
+}
+
+async fn old_servers(typed: &[String]) -> Result<Vec<SocketAddr>> {
+    let mut servers = Vec::new();
+    for text in typed {
+        servers.push(match server_address(text) {
+            Ok(address) => address,
+            Err(expected) => {
+                let found = lookup_host((text.trim(), 53)).await.ok();
+                // Many machines have an IPv6 address and no route.
+                let first = found.and_then(|found| found.min_by_key(SocketAddr::is_ipv6));
+                let what = format!("--with {text}: no such host; {expected}, or a host name");
+                first.ok_or(CtlError::Usage(what))?
+            }
+        });
+    }
+    Ok(servers)
+}

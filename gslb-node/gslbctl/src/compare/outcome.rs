@@ -1,0 +1,35 @@
+//! What a client makes of an answer, apart from how a server words it.
+
+use crate::message::{Answer, Record, without_records};
+use gslb_data_path::wire::code::rtype;
+use gslb_model::DnsName;
+use std::collections::BTreeSet;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Outcome {
+    /// The data of each record, or why there is none; never empty.
+    pub(super) items: BTreeSet<String>,
+    /// None: it has no records.
+    pub(super) ttl: Option<u32>,
+    pub(super) alias: Option<DnsName>,
+}
+
+impl Outcome {
+    /// Only records of the name itself count: servers differ in how far they follow an alias.
+    pub(super) fn of(answer: &Answer, name: &DnsName) -> Self {
+        let is_own = |record: &&Record| answer.is_referral || record.owner == *name;
+        let records = answer.records.iter().filter(is_own);
+        let item = |record: &Record| match record.rtype {
+            _ if answer.is_referral => format!("delegated to {}", record.data),
+            rtype::CNAME => format!("CNAME {}", record.data),
+            _ => record.data.clone(),
+        };
+        let mut items: BTreeSet<String> = records.clone().map(item).collect();
+        if items.is_empty() {
+            items.insert(without_records(answer.code));
+        }
+        let alias = records.clone().find(|record| record.rtype == rtype::CNAME);
+        let alias = alias.and_then(|record| record.data.parse().ok());
+        Self { items, ttl: records.map(|record| record.ttl).max(), alias }
+    }
+}

@@ -1,0 +1,189 @@
+//! Which names are asked for, and for which types.
+
+use crate::{CtlError, Result};
+use gslb_api::RecordLine;
+use gslb_data_path::wire::code::rtype::{A, AAAA, CNAME, HTTPS, MX, SOA, SRV, TXT};
+use gslb_data_path::wire::records::is_no_data;
+use gslb_model::document::input::text_of;
+use gslb_model::zone::type_number;
+use gslb_model::{Config, DnsName, Filter};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::path::Path;
+
+const CAA: u16 = 257;
+/// Asked of every name: the old servers may have records that were not carried over.
+const COMMON: [u16; 7] = [A, AAAA, MX, TXT, SRV, HTTPS, CAA];
+/// RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS and CDNSKEY: each signer has its own.
+const OF_SIGNERS: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
+/// A label that no zone has, so that wildcards answer it.
+const UNUSED_LABEL: &[u8] = b"\x0cgslb-compare";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Question {
+    pub(super) name: DnsName,
+    pub(super) rtype: u16,
+    pub(super) zone: DnsName,
+    /// None: the cluster gives everybody the same answer.
+    pub(super) steering: Option<Steering>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Steering {
+    pub(super) is_by_place: bool,
+    pub(super) is_sticky: bool,
+}
+
+/// Names with the types that they are known to have.
+#[derive(Default)]
+pub(super) struct Names(BTreeMap<DnsName, BTreeSet<u16>>);
+
+pub(super) fn declared(config: &Config, beside: &[RecordLine]) -> Names {
+    let mut names = Names::default();
+    for zone in config.zones.values() {
+        names.add(zone.name.clone(), Some(SOA));
+        zone.name.wildcard_below().into_iter().for_each(|name| names.add(name, None));
+        for record in zone.records.iter().filter(|_| !zone.is_secondary()) {
+            names.add(record.owner_name(), Some(record.rtype));
+        }
+    }
+    config.names.keys().for_each(|name| names.add(name.clone(), None));
+    config.region_records().for_each(|(of, rtype, _)| names.add(of.name.clone(), Some(rtype)));
+    for record in beside {
+        if let Ok(name) = record.name.parse() {
+            names.add(name, type_number(&record.rtype));
+        }
+    }
+    names
+}
+
+impl Names {
+    fn add(&mut self, name: DnsName, rtype: Option<u16>) {
+        let is_compared = |rtype: &u16| !is_no_data(*rtype) && !OF_SIGNERS.contains(rtype);
+        self.0.entry(name).or_default().extend(rtype.filter(is_compared));
+    }
+
+    pub(super) fn add_file(&mut self, file: &Path, config: &Config) -> Result<()> {
+        let shown = file.display();
+        let text = std::fs::read(file).map(text_of);
+        let text = text.map_err(|why| CtlError::Usage(format!("cannot read {shown}: {why}")))?;
+        self.add_lines(&text, config).map_err(|why| CtlError::Usage(format!("{shown}:{why}")))
+    }
+
+    fn add_lines(&mut self, text: &str, config: &Config) -> Result<(), String> {
+        for (number, line) in (1..).zip(text.lines()) {
+            let mut words = line.split([' ', '\t', ',']).filter(|word| !word.is_empty());
+            let Some(word) = words.next().filter(|word| !word.starts_with([';', '#'])) else {
+                continue;
+            };
+            let name: DnsName = word.parse().map_err(|why| format!("{number}: {word}: {why}"))?;
+            // Behind a TTL and a class at most.
+            let rtype = words.take(3).find_map(type_number);
+            if rtype.is_some_and(|rtype| OF_SIGNERS.contains(&rtype) || is_no_data(rtype)) {
+                continue;
+            }
+            if config.zone_of(&name).is_none() {
+                let remedy = "write full names; `named-compilezone -o - ZONE FILE` prints them";
+                return Err(format!("{number}: {word} is in no zone of the cluster: {remedy}"));
+            }
+            self.add(name, rtype);
+        }
+        Ok(())
+    }
+
+    /// The questions for the names at and below `only`; for all, if that is empty.
+    pub(super) fn questions(mut self, config: &Config, only: &[DnsName]) -> Result<Vec<Question>> {
+        for name in only {
+            if config.zone_of(name).is_none() {
+                return Err(CtlError::Usage(format!("{name} is in no zone of the cluster")));
+            }
+            self.add(name.clone(), None);
+        }
+        let flattened: HashSet<_> = config.resolved_names().iter().map(|of| &of.name).collect();
+        let mut questions = Vec::new();
+        for (owner, mut types) in self.0 {
+            let is_wanted = only.is_empty() || only.iter().any(|name| owner.is_in(name));
+            let Some(zone) = config.zone_of(&owner).filter(|_| is_wanted) else { continue };
+            let steered = config.names.get(&owner);
+            let pool = steered.and_then(|of| config.pools.get(&of.pool));
+            let is_alias = pool.is_some_and(|pool| pool.families(None).alias);
+            // An alias is the answer to every type.
+            let is_alias = types.remove(&CNAME) || (is_alias && !flattened.contains(&owner));
+            types.extend(if is_alias { &[A, AAAA][..] } else { &COMMON });
+            let policy = steered.and_then(|of| config.policies.get(of.policy.as_ref()?));
+            let filters = policy.map_or(&[][..], |policy| &policy.filters);
+            let steering = Steering {
+                is_by_place: filters.iter().any(Filter::is_by_place),
+                is_sticky: filters.contains(&Filter::Sticky),
+            };
+            let is_steered = |rtype: u16| {
+                let has = |word: &String| type_number(word) == Some(rtype);
+                steered.is_some_and(|of| matches!(rtype, A | AAAA) || of.records.keys().any(has))
+            };
+            let name = asked_for(&owner);
+            questions.extend(types.into_iter().map(|rtype| Question {
+                name: name.clone(),
+                rtype,
+                zone: zone.name.clone(),
+                steering: is_steered(rtype).then_some(steering),
+            }));
+        }
+        if questions.is_empty() {
+            let what = "the cluster has no zones yet: apply a traffic file first";
+            return Err(CtlError::Usage(what.to_owned()));
+        }
+        Ok(questions)
+    }
+}
+
+fn asked_for(owner: &DnsName) -> DnsName {
+    let below = owner.parent().filter(|_| owner.is_wildcard());
+    let covered = below.and_then(|of| DnsName::from_wire(&[UNUSED_LABEL, of.wire()].concat()).ok());
+    covered.unwrap_or_else(|| owner.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_model::document;
+    use gslb_model::zone::type_word;
+
+    fn config() -> Config {
+        let text = r#"
+            regions = [{ id = "fra" }]
+            pools = [{ id = "web", endpoints = [{ id = "w", region = "fra", address = "192.0.2.1" }] }]
+            names = [{ name = "*.app.a.example", pool = "web" }]
+            [[zones]]
+            name = "a.example"
+            records = "@ 60 SOA ns h 1 9 9 9 9\n@ 60 NS ns\nns 60 A 192.0.2.53\nftp 60 CNAME ns""#;
+        document::read(text, None, &|_| Err(String::new())).unwrap()
+    }
+
+    fn asked(names: Names, only: &str) -> String {
+        let questions = names.questions(&config(), &[only.parse().unwrap()]).unwrap();
+        let word = |of: &Question| {
+            let steered = if of.steering.is_some() { "*" } else { "" };
+            format!("{}{}{steered}", of.name, type_word(of.rtype)).replace("a.example.", "")
+        };
+        questions.iter().map(word).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn wildcards_are_asked_by_a_name_below_them_and_aliases_for_addresses_only() {
+        let names = || declared(&config(), &[]);
+        assert_eq!(asked(names(), "ftp.a.example"), "ftp.A ftp.AAAA");
+        let below = asked(names(), "app.a.example");
+        assert!(below.contains("gslb-compare.app.A* gslb-compare.app.MX "), "{below}");
+    }
+
+    #[test]
+    fn names_come_from_lists_and_from_transfers() {
+        let mut names = Names::default();
+        let text =
+            "; dig\nOld.a.example.\t300\tIN\tsshfp\t1 1 00\r\n\nx.old.a.example. 9 IN NSEC a A\n";
+        names.add_lines(text, &config()).unwrap();
+        let types = "old.A old.MX old.TXT old.AAAA old.SRV old.SSHFP old.HTTPS old.CAA";
+        assert_eq!(asked(names, "old.a.example"), types);
+        let refused = Names::default().add_lines("a.example\nwww 60 A 192.0.2.1", &config());
+        assert!(refused.unwrap_err().starts_with("2: www is in no zone of the cluster: write"));
+    }
+}

@@ -1,0 +1,215 @@
+//! What was found, for people and as JSON.
+
+use super::clients::{Network, Networks};
+use super::questions::Question;
+use super::shares::{Seen, Shares};
+use crate::print::{Output, Tone, count, many};
+use geo::Prefix;
+use gslb_model::DnsName;
+use gslb_model::zone::type_word;
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Most places of a finding, and names that share a note, that are printed without `--wide`.
+const LISTED: usize = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Kind {
+    /// Other records, or another response code.
+    Answer,
+    /// The same records, for other parts of the clients.
+    Shares,
+    Ttl,
+    NotCompared,
+    /// A difference that a migration brings, and that leads no client elsewhere.
+    Expected,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(super) struct Finding {
+    pub(super) name: DnsName,
+    /// None: the whole zone.
+    pub(super) types: Vec<String>,
+    pub(super) kind: Kind,
+    /// None: everywhere.
+    pub(super) from: Vec<Client>,
+    /// The share of the clients that take each record, from 0 to 1.
+    pub(super) old: BTreeMap<String, f64>,
+    pub(super) new: BTreeMap<String, f64>,
+    /// How many clients the shares rest on; 0: no answer varied.
+    pub(super) clients: usize,
+    pub(super) old_ttl: Option<u32>,
+    pub(super) new_ttl: Option<u32>,
+    pub(super) note: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(super) struct Client {
+    place: String,
+    network: Option<Prefix>,
+}
+
+impl Finding {
+    pub(super) fn about(name: &DnsName, kind: Kind, note: &str) -> Self {
+        let (types, from, old, new, clients, old_ttl, new_ttl) = Default::default();
+        let (name, note) = (name.clone(), note.to_owned());
+        Self { name, types, kind, from, old, new, clients, old_ttl, new_ttl, note }
+    }
+
+    pub(super) fn new(question: &Question, kind: Kind, note: &str) -> Self {
+        Self { types: vec![type_word(question.rtype)], ..Self::about(&question.name, kind, note) }
+    }
+
+    pub(super) fn with(self, shares: &Shares) -> Self {
+        let share = |taken: f64| (1_000.0 * taken / shares.clients as f64).round() / 1_000.0;
+        let of = |seen: &Seen| seen.taken.iter().map(|(of, n)| (of.clone(), share(*n))).collect();
+        let clients = if shares.old.varies || shares.new.varies { shares.clients } else { 0 };
+        Self { old: of(&shares.old), new: of(&shares.new), clients, ..self }
+    }
+
+    pub(super) fn at(self, networks: &[&Network]) -> Self {
+        let client = |of: &&Network| Client {
+            place: of.place.clone(),
+            network: Some(of.prefix).filter(|_| !of.is_here),
+        };
+        Self { from: networks.iter().map(client).collect(), ..self }
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        *self == Self { types: self.types.clone(), ..other.clone() }
+    }
+
+    fn print(&self, o: Output) {
+        let (tone, what) = match self.kind {
+            Kind::Answer => (Tone::Bad, "other answer"),
+            Kind::Shares => (Tone::Bad, "other shares"),
+            Kind::Ttl => (Tone::Bad, "other TTL"),
+            Kind::NotCompared => (Tone::Warn, "not compared"),
+            Kind::Expected => (Tone::Faint, "differs as expected"),
+        };
+        let head = format!("{} {}: {what}", self.name, self.types.join(", "));
+        if let (Some(old), Some(new)) = (self.old_ttl, self.new_ttl) {
+            return o.line_in(tone, &format!("{head}: {old} old, {new} new"));
+        }
+        let of = format!(", of {}", many(self.clients, "client"));
+        o.line_in(tone, &(head + if self.clients > 0 { &of } else { "" }));
+        if let Some(first) = self.from.first() {
+            let mut places: Vec<String> = self.from.iter().map(|of| of.place.clone()).collect();
+            places.dedup();
+            let example = first.network.filter(|network| network.to_string() != first.place);
+            let example = example.map(|of| format!(" (such as {of})")).unwrap_or_default();
+            o.line(&format!("  from {}{example}", listed(&places, o)));
+        }
+        for (side, shares) in [("old", &self.old), ("new", &self.new)] {
+            let item = |(item, share): (&String, &f64)| match self.clients {
+                0 => item.clone(),
+                _ => format!("{item} ({:.0} %)", 100.0 * share),
+            };
+            let items: Vec<String> = shares.iter().map(item).collect();
+            o.line(&format!("  {side}  {}", items.join(", ")));
+        }
+        if !self.note.is_empty() {
+            o.line(&format!("  {}", self.note));
+        }
+    }
+}
+
+fn listed(all: &[String], o: Output) -> String {
+    match all.split_at_checked(LISTED) {
+        Some((first, rest)) if !rest.is_empty() && !o.wide() => {
+            format!("{} and {} more", first.join(", "), count(rest.len()))
+        }
+        _ => all.join(", "),
+    }
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Report {
+    /// Everything was compared, and nothing differs but what is expected to.
+    pub(super) same: bool,
+    names: usize,
+    questions: usize,
+    networks: usize,
+    /// To the old servers.
+    queries: usize,
+    /// Named by policies, and not in the place data.
+    places_not_asked: Vec<String>,
+    findings: Vec<Finding>,
+}
+
+impl Report {
+    pub(super) fn new(
+        mut findings: Vec<Finding>,
+        questions: &[Question],
+        networks: &Networks,
+        queries: usize,
+    ) -> Self {
+        findings.sort_by(|a, b| (a.kind, &a.name, &a.types).cmp(&(b.kind, &b.name, &b.types)));
+        let mut merged: Vec<Finding> = Vec::new();
+        for finding in findings {
+            let mut of_name = merged.iter_mut().rev().take_while(|of| of.name == finding.name);
+            match of_name.find(|of| of.is_like(&finding)) {
+                Some(like) => like.types.extend(finding.types),
+                None => merged.push(finding),
+            }
+        }
+        merged.iter_mut().for_each(|finding| finding.types.dedup());
+        Self {
+            same: merged.iter().all(|finding| finding.kind == Kind::Expected),
+            names: questions.chunk_by(|a, b| a.name == b.name).count(),
+            questions: questions.len(),
+            networks: networks.found.len(),
+            queries,
+            places_not_asked: networks.missing.clone(),
+            findings: merged,
+        }
+    }
+
+    pub(super) fn print(&self, o: Output) {
+        // One cause may hold for thousands of names.
+        let mut notes: BTreeMap<(Kind, &str), Vec<String>> = BTreeMap::new();
+        for finding in &self.findings {
+            if finding.old.is_empty() && finding.old_ttl.is_none() {
+                let asked = format!("{} {}", finding.name, finding.types.join("/"));
+                notes.entry((finding.kind, &finding.note)).or_default().push(asked.trim().into());
+            } else {
+                finding.print(o);
+            }
+        }
+        for ((kind, note), names) in notes {
+            match kind {
+                Kind::Expected => o.say(Tone::Faint, &format!("note: {note}")),
+                _ => o.say(Tone::Warn, &format!("not compared: {note}")),
+            }
+            o.line(&format!("  {}", listed(&names, o)));
+        }
+        if !self.places_not_asked.is_empty() {
+            let places = listed(&self.places_not_asked, o);
+            let what =
+                format!("! not asked from {places}: give GeoIP files that have them with --places");
+            o.say(Tone::Warn, &what);
+        }
+        let names = |kinds: &[Kind]| {
+            let found = self.findings.iter().filter(|finding| kinds.contains(&finding.kind));
+            found.map(|finding| &finding.name).collect::<BTreeSet<_>>().len()
+        };
+        let (differing, open) =
+            (names(&[Kind::Answer, Kind::Shares, Kind::Ttl]), names(&[Kind::NotCompared]));
+        let verdict = match (differing, open) {
+            (0, 0) => "no differences".to_owned(),
+            (_, 0) => format!("differences in {}", many(differing, "name")),
+            (0, _) => format!("{} not compared, no differences in the others", many(open, "name")),
+            _ => {
+                format!("differences in {}, {} not compared", many(differing, "name"), count(open))
+            }
+        };
+        let asked = format!(
+            "asked for {} from {}, in {} queries to the old servers",
+            many(self.names, "name"),
+            many(self.networks, "network"),
+            count(self.queries)
+        );
+        o.say(if self.same { Tone::Good } else { Tone::Bad }, &format!("{verdict}; {asked}"));
+    }
+}

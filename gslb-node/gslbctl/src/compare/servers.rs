@@ -1,0 +1,204 @@
+//! The servers of both sides: asked in turn, within the rate, and again if a packet is lost.
+
+use super::questions::Question;
+use super::report::{Finding, Kind};
+use crate::delegation::ask::{is_truncated, over_tcp, over_udp, random_id};
+use crate::message::{Answer, code_word, query};
+use crate::{CtlError, Result};
+use futures::future::join_all;
+use futures::{StreamExt, stream};
+use geo::Prefix;
+use gslb_data_path::wire::code::{rcode, rtype};
+use gslb_data_path::wire::header;
+use gslb_model::DnsName;
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep_until};
+
+/// Tries of one query. The last goes over TCP, which rate limits of servers leave alone.
+const TRIES: usize = 4;
+/// Queries to one side that wait for an answer: each has a socket, and some systems allow 256.
+const IN_FLIGHT: usize = 64;
+/// After so many queries in a row without an answer a side is asked no more.
+const GIVEN_UP_AFTER: usize = 32;
+
+pub(super) struct Servers {
+    pub(super) old: Side,
+    pub(super) new: Side,
+    pub(super) resolver: Option<SocketAddr>,
+}
+
+pub(super) struct Side {
+    addresses: Vec<SocketAddr>,
+    /// False: it fails queries with a client subnet.
+    takes_subnets: bool,
+    pause: Duration,
+    next_at: Cell<Instant>,
+    in_flight: Semaphore,
+    sent: Cell<usize>,
+    unanswered: Cell<usize>,
+}
+
+impl Servers {
+    pub(super) fn new(old: Vec<SocketAddr>, new: Vec<SocketAddr>, rate: u32) -> Result<Self> {
+        if let Some(both) = old.iter().find(|address| new.contains(address)) {
+            let what = format!("--with {both} is a node of the cluster: name an old server");
+            return Err(CtlError::Usage(what));
+        }
+        Ok(Self { old: Side::new(old, rate), new: Side::new(new, rate), resolver: None })
+    }
+
+    pub(super) fn sent_to_old(&self) -> usize {
+        self.old.sent.get()
+    }
+
+    /// Takes out the questions of zones that an old server does not have, and says so.
+    ///
+    /// # Errors
+    /// An old server does not answer at all, or no node does.
+    pub(super) async fn keep_served(&mut self, all: &mut Vec<Question>) -> Result<Vec<Finding>> {
+        let zones: BTreeSet<DnsName> = all.iter().map(|of| of.zone.clone()).collect();
+        let Some(first) = zones.first() else { return Ok(Vec::new()) };
+        if let Some(why) = self.old.drop_silent(first).await.first() {
+            return Err(CtlError::Answer(format!("nothing was compared: the old server {why}")));
+        }
+        let silent = self.new.drop_silent(first).await.join("; ");
+        if self.new.addresses.is_empty() {
+            let remedy = "say with --nodes where the cluster answers queries from here";
+            return Err(CtlError::Answer(format!("nothing was compared: {silent}; {remedy}")));
+        }
+        let lacking = stream::iter(&zones).filter_map(async |zone| {
+            let why = self.old.lacks(zone).await?;
+            Some((zone, Finding::about(zone, Kind::NotCompared, &why)))
+        });
+        let (lacking, findings): (BTreeSet<&DnsName>, Vec<Finding>) = lacking.unzip().await;
+        all.retain(|question| !lacking.contains(&question.zone));
+        if let Some(Question { zone, .. }) = all.first() {
+            let subnet = Prefix::containing(IpAddr::from([192, 0, 2, 0]), 24);
+            let answer = self.old.ask(zone, rtype::SOA, subnet).await;
+            self.old.takes_subnets = answer.is_ok_and(|answer| answer.code == rcode::NOERROR);
+        }
+        Ok(findings)
+    }
+}
+
+impl Side {
+    fn new(addresses: Vec<SocketAddr>, rate: u32) -> Self {
+        Self {
+            addresses,
+            takes_subnets: true,
+            pause: Duration::from_secs(1) / rate,
+            next_at: Cell::new(Instant::now()),
+            in_flight: Semaphore::new(IN_FLIGHT),
+            sent: Cell::new(0),
+            unanswered: Cell::new(0),
+        }
+    }
+
+    /// Asks those no more that do not answer, and says why of each.
+    async fn drop_silent(&mut self, zone: &DnsName) -> Vec<String> {
+        let answers = join_all(self.addresses.iter().map(|at| self.soa(*at, zone))).await;
+        let mut answering = answers.iter().map(Result::is_ok);
+        self.addresses.retain(|_| answering.next().unwrap_or(false));
+        answers.into_iter().filter_map(Result::err).collect()
+    }
+
+    /// Why a zone cannot be compared; none: every server has it.
+    async fn lacks(&self, zone: &DnsName) -> Option<String> {
+        for server in &self.addresses {
+            let answer = match self.soa(*server, zone).await {
+                Ok(answer) => answer,
+                Err(why) => return Some(why),
+            };
+            if answer.code != rcode::NOERROR {
+                let code = code_word(answer.code);
+                return Some(format!("{server} answers {code} for this zone"));
+            }
+            // Our zone may be a part of a larger one there: then it has no SOA record.
+            if !answer.is_authoritative {
+                return Some(format!("{server} is not authoritative for this zone"));
+            }
+        }
+        None
+    }
+
+    async fn soa(&self, server: SocketAddr, zone: &DnsName) -> Result<Answer, String> {
+        self.send(server, &query(random_id()?, zone, rtype::SOA, None)).await
+    }
+
+    pub(super) async fn ask(
+        &self,
+        name: &DnsName,
+        qtype: u16,
+        subnet: Option<Prefix>,
+    ) -> Result<Answer, String> {
+        let id = random_id()?;
+        let server =
+            self.addresses.iter().cycle().nth(usize::from(id) % self.addresses.len().max(1));
+        let query = query(id, name, qtype, subnet.filter(|_| self.takes_subnets));
+        self.send(*server.ok_or("there is no server")?, &query).await
+    }
+
+    /// Asks a resolver, within the rate of this side.
+    pub(super) async fn resolve(
+        &self,
+        resolver: SocketAddr,
+        name: &DnsName,
+        qtype: u16,
+        subnet: Option<Prefix>,
+    ) -> Result<Answer, String> {
+        let mut query = query(random_id()?, name, qtype, subnet);
+        query.get_mut(2).into_iter().for_each(|flags| *flags |= header::RD);
+        self.send(resolver, &query).await
+    }
+
+    async fn send(&self, server: SocketAddr, query: &[u8]) -> Result<Answer, String> {
+        let _permit = self.in_flight.acquire().await;
+        if self.unanswered.get() >= GIVEN_UP_AFTER {
+            return Err(format!("{server} stopped answering; a lower --rate may help"));
+        }
+        let (mut is_cut, mut failure) = (false, None);
+        for tried in 1..=TRIES {
+            self.wait_for_turn().await;
+            let is_tcp = is_cut || tried == TRIES;
+            let answer =
+                if is_tcp { over_tcp(server, query).await } else { over_udp(server, query).await };
+            match answer {
+                Ok(answer) if !is_tcp && is_truncated(&answer) => is_cut = true,
+                Ok(answer) => {
+                    self.unanswered.set(0);
+                    return Answer::read(&answer)
+                        .ok_or_else(|| format!("{server} sent a malformed answer"));
+                }
+                Err(why) => drop(failure.get_or_insert(why)),
+            }
+        }
+        self.unanswered.set(self.unanswered.get() + usize::from(!is_cut));
+        let over = if is_cut { " over TCP, which a long answer needs" } else { "" };
+        Err(format!("{server} does not answer{over} ({})", failure.unwrap_or_default()))
+    }
+
+    async fn wait_for_turn(&self) {
+        let at = self.next_at.get().max(Instant::now());
+        self.next_at.set(at + self.pause);
+        self.sent.set(self.sent.get() + 1);
+        sleep_until(at).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_saves_up_no_burst() {
+        let side = Side::new(Vec::new(), 50);
+        tokio::time::advance(Duration::from_secs(60)).await;
+        let began = Instant::now();
+        join_all((0..=100).map(|_| side.wait_for_turn())).await;
+        assert_eq!(began.elapsed().as_millis() / 10, 200);
+    }
+}

@@ -1,0 +1,96 @@
+//! Queries and answers as `compare` and `replay` need them, read by the nodes' own code.
+
+use crate::delegation::ask::PAYLOAD;
+use geo::Prefix;
+use gslb_data_path::wire::code::{option, rcode, rtype};
+use gslb_data_path::wire::last_opt::LastOpt;
+use gslb_data_path::wire::{header, records};
+use gslb_model::zone::write::presentation;
+use gslb_model::{DnsName, RecordRef};
+use std::net::IpAddr;
+
+/// A query with EDNS, and a client subnet if there is one (RFC 7871 6).
+pub(crate) fn query(id: u16, name: &DnsName, qtype: u16, subnet: Option<Prefix>) -> Vec<u8> {
+    let mut message = records::request(id, 0, name, qtype);
+    if let Some(additionals) = message.get_mut(header::LENGTH - 1) {
+        *additionals = 1;
+    }
+    let [high, low] = PAYLOAD.to_be_bytes();
+    message.extend_from_slice(&[0, 0, rtype::OPT as u8, high, low, 0, 0, 0, 0, 0, 0]);
+    if let Some(subnet) = subnet {
+        let mut data = match subnet.address() {
+            IpAddr::V4(v4) => [&[0, 1, subnet.length(), 0][..], &v4.octets()].concat(),
+            IpAddr::V6(v6) => [&[0, 2, subnet.length(), 0][..], &v6.octets()].concat(),
+        };
+        data.truncate(4 + usize::from(subnet.length().div_ceil(8)));
+        LastOpt::append(&mut message, option::SUBNET, &data);
+    }
+    message
+}
+
+/// The data of a message's client subnet option.
+pub(crate) fn subnet_option(message: &[u8]) -> Option<&[u8]> {
+    let found = LastOpt::of(message)?.options(message).find(|(code, _)| *code == option::SUBNET);
+    found.map(|(_, data)| data)
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Answer {
+    pub(crate) code: u16,
+    pub(crate) is_authoritative: bool,
+    /// The answer section; of a referral, its NS records.
+    pub(crate) records: Vec<Record>,
+    pub(crate) is_referral: bool,
+    /// For how wide a client subnet it holds; none: the server does not say.
+    pub(crate) scope: Option<u8>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Record {
+    pub(crate) owner: DnsName,
+    pub(crate) rtype: u16,
+    pub(crate) ttl: u32,
+    /// As in a zone file, with names in lower case.
+    pub(crate) data: String,
+}
+
+impl Answer {
+    /// None: it is malformed.
+    pub(crate) fn read(message: &[u8]) -> Option<Self> {
+        let [_, _, flags, code] = *message.first_chunk()?;
+        let mut reader = records::Reader::new(message)?;
+        let [questions, answers, authorities, _] = reader.counts;
+        for _ in 0..questions {
+            reader.question()?;
+        }
+        let is_authoritative = flags & header::AA != 0;
+        let may_refer = answers == 0 && !is_authoritative;
+        let mut records = Vec::new();
+        for _ in 0..if may_refer { authorities } else { answers } {
+            let record = reader.record()?;
+            if may_refer && record.rtype != rtype::NS {
+                continue;
+            }
+            let (rtype, ttl, rdata) = (record.rtype, record.ttl, record.data().ok()?);
+            let (_, data) = presentation(RecordRef { owner: &[0], rtype, ttl, rdata: &rdata });
+            records.push(Record { owner: record.name, rtype, ttl, data });
+        }
+        Some(Self {
+            code: u16::from(code & 0x0f),
+            is_authoritative,
+            is_referral: may_refer && !records.is_empty(),
+            records,
+            scope: subnet_option(message).and_then(|data| data.get(3).copied()),
+        })
+    }
+}
+
+pub(crate) fn code_word(code: u16) -> String {
+    let words = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN"];
+    words.get(usize::from(code)).map_or_else(|| format!("RCODE{code}"), |word| (*word).to_owned())
+}
+
+/// What an answer without records says.
+pub(crate) fn without_records(code: u16) -> String {
+    if code == rcode::NOERROR { "no records".to_owned() } else { code_word(code) }
+}

@@ -1,0 +1,259 @@
+//! `gslbctl compare`, against an old server that has the habits of real ones.
+
+use crate::traffic;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::{Said, list};
+use gslb_tests::{loopback, tree};
+use hickory_proto::op::{Edns, Message, MessageType, ResponseCode};
+use hickory_proto::rr::rdata::opt::{ClientSubnet, EdnsCode, EdnsOption};
+use hickory_proto::rr::rdata::{A, AAAA, CNAME, MX, NS, TXT};
+use hickory_proto::rr::{RData, Record, RecordType};
+use serde_json::{Value, json};
+use std::io::{Read, Write};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Instant;
+
+const ZONE: &str = r#"
+[[zones]]
+name = "shop.example."
+records = """
+@ 300 SOA ns1 host 1 7200 900 86400 60
+@ 300 NS ns1
+ns1 300 A 192.0.2.53
+all 300 A 192.0.2.1
+all 300 A 192.0.2.2
+flat 300 A 192.0.2.53
+long 300 TXT "Text"
+"""
+"#;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Habit {
+    /// It leads clients as the cluster does.
+    Faithful,
+    Differing,
+    IgnoresSubnets,
+    /// It answers for the zone itself, and for no name in it.
+    FallsSilent,
+    HasNoZone,
+}
+
+/// Answers until the tests end.
+struct OldServer {
+    habit: Habit,
+    address: SocketAddr,
+    queries: AtomicU64,
+}
+
+impl OldServer {
+    fn start(habit: Habit) -> Arc<Self> {
+        let address = SocketAddr::new(loopback::fresh(), 5300);
+        let server = Arc::new(Self { habit, address, queries: AtomicU64::new(0) });
+        let (udp, tcp) = (UdpSocket::bind(address).unwrap(), TcpListener::bind(address).unwrap());
+        let (of_udp, of_tcp) = (server.clone(), server.clone());
+        std::thread::spawn(move || {
+            let mut buffer = [0; 512];
+            while let Ok((length, client)) = udp.recv_from(&mut buffer) {
+                if let Some(answer) = of_udp.answer(&buffer[..length], false) {
+                    let _ = udp.send_to(&answer, client);
+                }
+            }
+        });
+        std::thread::spawn(move || {
+            for mut stream in tcp.incoming().flatten() {
+                let mut buffer = [0; 512];
+                let length = stream.read(&mut buffer).unwrap_or(0).max(2);
+                if let Some(answer) = of_tcp.answer(&buffer[2..length], true) {
+                    let length = (answer.len() as u16).to_be_bytes();
+                    let _ = stream.write_all(&[&length[..], &answer].concat());
+                }
+            }
+        });
+        server
+    }
+
+    fn answer(&self, query: &[u8], is_tcp: bool) -> Option<Vec<u8>> {
+        let number = self.queries.fetch_add(1, Relaxed);
+        let mut message = Message::from_vec(query).ok()?;
+        let (name, rtype) = (message.queries[0].name().clone(), message.queries[0].query_type());
+        let label = name.to_string().replace("shop.example.", "");
+        let is_lost = self.habit == Habit::Faithful && number == 20;
+        if is_lost || (self.habit == Habit::FallsSilent && !label.is_empty() && is_tcp) {
+            return None;
+        }
+        let subnet = match message.edns.take()?.option(EdnsCode::Subnet) {
+            Some(EdnsOption::Subnet(of)) if self.habit != Habit::IgnoresSubnets => Some(*of),
+            _ => None,
+        };
+        let mut edns = Edns::new();
+        if let Some(of) = subnet {
+            let scope = if label == "near." { of.source_prefix() } else { 0 };
+            let echo = ClientSubnet::new(of.addr(), of.source_prefix(), scope);
+            edns.options_mut().insert(EdnsOption::Subnet(echo));
+        }
+        message.edns = Some(edns);
+        message.metadata.message_type = MessageType::Response;
+        message.metadata.authoritative = true;
+        let is_cut = label == "long." || (self.habit == Habit::FallsSilent && !label.is_empty());
+        message.metadata.truncation = is_cut && !is_tcp;
+        match self.records(&label, rtype, subnet.map(|of| of.addr()), number) {
+            _ if self.habit == Habit::HasNoZone => {
+                message.metadata.response_code = ResponseCode::Refused;
+            }
+            _ if message.metadata.truncation => {}
+            None => message.metadata.response_code = ResponseCode::NXDomain,
+            Some((ttl, data)) => {
+                message.answers.extend(data.map(|data| Record::from_rdata(name, ttl, data)));
+            }
+        }
+        message.to_vec().ok()
+    }
+
+    /// None: there is no such name.
+    fn records(
+        &self,
+        label: &str,
+        rtype: RecordType,
+        client: Option<IpAddr>,
+        number: u64,
+    ) -> Option<(u32, Option<RData>)> {
+        let differs = self.habit == Habit::Differing;
+        let luck = (number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) % 100;
+        let region = |number: u8| match rtype {
+            RecordType::A => Some(RData::A(A::new(198, 51, 100, number))),
+            RecordType::AAAA => {
+                let address = Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, number.into());
+                Some(RData::AAAA(AAAA(address)))
+            }
+            _ => None,
+        };
+        let host = |text: &str| text.parse().unwrap();
+        // The number of the place in the lab's data: Frankfurt, Ashburn or Singapore.
+        let place = client.map(|client| match client {
+            IpAddr::V4(v4) => u16::from(v4.octets()[1]),
+            IpAddr::V6(v6) if differs && v6.segments()[2] == 27 => 11,
+            IpAddr::V6(v6) => v6.segments()[2],
+        });
+        let limits = if differs { [10, 40] } else { [60, 90] };
+        Some(match (label, rtype) {
+            ("", RecordType::NS) => (9, Some(RData::NS(NS(host("ns.old.example."))))),
+            ("www.", RecordType::MX) if differs => {
+                (300, Some(RData::MX(MX::new(10, host("Mail.shop.example.")))))
+            }
+            ("www.", _) => (if differs { 5 } else { 30 }, region(1)),
+            ("near.", _) => {
+                (30, region(1 + u8::from(place >= Some(11)) + u8::from(place >= Some(27))))
+            }
+            ("shares.", _) => {
+                (10, region(1 + limits.iter().filter(|of| luck >= **of).count() as u8))
+            }
+            ("ns1.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 53)))),
+            ("all.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 1 + luck as u8 % 2)))),
+            ("flat.", _) => (60, Some(RData::CNAME(CNAME(host("ns1.shop.example."))))),
+            ("long.", RecordType::TXT) => (300, Some(RData::TXT(TXT::new(vec!["Text".into()])))),
+            ("forgotten.", RecordType::A) => (300, region(9)),
+            ("" | "ns1." | "all." | "long.", _) => (0, None),
+            _ => return None,
+        })
+    }
+}
+
+fn compare(cluster: &Cluster, old: &OldServer, more: &str) -> Said {
+    let places = tree::data("place/lab/lab-city.mmdb");
+    let line = format!("compare --with {} --tolerance 25% {more}", old.address);
+    let rate = if more.contains("--rate") { "" } else { "--rate 20000" };
+    cluster.operator.attempt(&format!("{line} {rate} --places"), &[places.to_str().unwrap()])
+}
+
+/// Each finding as `kind name types`.
+fn findings(report: &Value) -> Vec<String> {
+    let line = |of: &Value| format!("{} {} {}", of["kind"], of["name"], of["types"]);
+    let lines = list(&report["findings"]).iter().map(line);
+    lines.map(|line| line.replace("shop.example.", "").replace('"', "")).collect()
+}
+
+#[test]
+fn the_old_servers_and_the_cluster_are_asked_alike_and_every_difference_is_shown() {
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&traffic::with_zone(ZONE, &[]));
+    habits_of_a_faithful_server_are_no_differences(&cluster);
+    differences_are_named_with_place_and_shares(&cluster);
+    what_cannot_be_compared_is_never_the_same(&cluster);
+
+    let (old, began) = (OldServer::start(Habit::IgnoresSubnets), Instant::now());
+    let said = compare(&cluster, &old, "ns1.shop.example --rate 20 --json");
+    let queries = old.queries.load(Relaxed);
+    assert!(said.code == 0 && queries >= 7, "{said:?}");
+    assert!(
+        began.elapsed().as_millis()
+            >= u128::from(said.json()["queries"].as_u64().unwrap() - 1) * 50
+    );
+}
+
+/// One lost packet, truncation, one of two addresses, a CNAME for an address, and its own name servers.
+fn habits_of_a_faithful_server_are_no_differences(cluster: &Cluster) {
+    let said = compare(cluster, &OldServer::start(Habit::Faithful), "--from DE,US-VA,SG --json");
+    let report = said.json();
+    assert_eq!(
+        (said.code, &report["same"], &report["networks"]),
+        (0, &json!(true), &json!(6)),
+        "{report:#}"
+    );
+    let found = findings(&report);
+    assert_eq!(found[..2], ["expected  [NS]", "expected  [SOA]"]);
+    assert!(found.iter().any(|line| line.starts_with("expected flat. [A,")), "{found:?}");
+}
+
+fn differences_are_named_with_place_and_shares(cluster: &Cluster) {
+    let names = cluster.write("names.txt", "forgotten.shop.example. 300 IN A 198.51.100.9\n");
+    let old = OldServer::start(Habit::Differing);
+    let said = compare(cluster, &old, &format!("--from DE,US-VA,SG --names {names} --json"));
+    let report = said.json();
+    let mut found = findings(&report);
+    found.retain(|line| !line.starts_with("expected"));
+    let expected = [
+        "answer forgotten. [A]",
+        "answer near. [A]",
+        "answer near. [AAAA]",
+        "answer www. [MX]",
+        "shares shares. [A]",
+        "shares shares. [AAAA]",
+        "ttl www. [A,AAAA]",
+    ];
+    assert_eq!((said.code, found), (1, expected.map(String::from).to_vec()), "{report:#}");
+    let near = &report["findings"][1];
+    assert_eq!(near["from"], json!([{ "place": "SG", "network": "2001:db8:1b::/48" }]));
+    assert_eq!(
+        [&near["old"], &near["new"]],
+        [&json!({ "198.51.100.2": 1.0 }), &json!({ "198.51.100.3": 1.0 })]
+    );
+    let shares = &report["findings"][4];
+    let of = |side: &str, address: &str| shares[side][address].as_f64().unwrap();
+    assert!(of("old", "198.51.100.3") > of("new", "198.51.100.3"), "{shares}");
+
+    let said = compare(cluster, &old, "www.shop.example --from DE --ignore-ttl").out;
+    let lines =
+        "www.shop.example. MX: other answer\n  old  10 mail.shop.example.\n  new  no records\n";
+    assert!(said.contains("\ndifferences in 1 name; asked for 1 name from 2 networks"), "{said}");
+    assert!(said.starts_with(lines), "{said}");
+}
+
+fn what_cannot_be_compared_is_never_the_same(cluster: &Cluster) {
+    for (habit, only, why) in [
+        (Habit::IgnoresSubnets, "near", "the old servers ignore client subnets"),
+        (Habit::FallsSilent, "ns1", "does not answer over TCP"),
+        (Habit::HasNoZone, "ns1", "answers REFUSED for this zone"),
+    ] {
+        let said =
+            compare(cluster, &OldServer::start(habit), &format!("{only}.shop.example --from DE"));
+        assert!(said.code == 1 && said.out.contains(why), "{said:?}");
+    }
+    let nobody =
+        cluster.operator.attempt(&format!("compare --with {}:5300", loopback::fresh()), &[]);
+    assert!(nobody.code == 1 && nobody.err.contains("nothing was compared"), "{nobody:?}");
+    let itself =
+        cluster.operator.attempt(&format!("compare --with {}", cluster.nodes[0].dns()), &[]);
+    assert!(itself.code == 2 && itself.err.contains("is a node of the cluster"), "{itself:?}");
+}
