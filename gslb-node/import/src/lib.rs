@@ -1,1 +1,29 @@
-//! Import.
+//! Turns the configurations of other DNS traffic managers into a traffic file and zone files.
+//!
+//! ```text
+//! files --[a reader for each format]--> Draft --[write]--> traffic.toml, zone files, notes
+//!                                         ^                  |
+//!                                         +-- what `apply` would refuse is taken out and reported
+//! ```
+//!
+//! A format is a folder with a `read` function and a row in `formats.rs`. A reader fails only if a file cannot be parsed at
+//! all; anything else that it cannot carry over is a [`Note`]. Nothing here opens a file: bytes come through [`Files`].
+
+pub mod cloud;
+pub mod draft;
+pub mod input;
+pub mod note;
+pub mod table;
+
+mod formats;
+
+mod write;
+
+#[cfg(test)]
+mod testing;
+
+pub use draft::Draft;
+pub use formats::{FORMATS, Format};
+pub use input::{Files, Input, NameServer, Options, Text};
+pub use note::{Note, NoteKind, Origin};
+pub use write::{Imported, OutputFile, TRAFFIC_FILE};

@@ -1,0 +1,95 @@
+//! The filters of a policy, as in docs/steering.md. Regions that the name does not have are dropped from them.
+
+use geo::{Prefix, Selector};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GeoRule {
+    pub places: Selector,
+    pub regions: Vec<String>,
+    /// Whether the first one that is up answers; else they are equal.
+    pub is_order: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rule<Client, Choice = String> {
+    pub clients: Vec<Client>,
+    pub regions: Vec<Choice>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tier {
+    pub regions: Vec<String>,
+    /// As in a traffic file: `2` or `50%`.
+    pub min_healthy: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Filter {
+    Geo(Vec<GeoRule>),
+    Fence(Vec<GeoRule>),
+    Subnet(Vec<Rule<Prefix>>),
+    Asn(Vec<Rule<u32>>),
+    Failover(Vec<Tier>),
+    /// `weighted` with rules: clients as in a latency table (`DE`, `continent EU`, `AS3320`), weights in any scale.
+    WeightsByClient(Vec<Rule<String, (String, u64)>>),
+    Proximity,
+    Latency,
+    Weighted,
+    Sticky,
+    All,
+}
+
+impl Filter {
+    /// Failover between single regions, best first.
+    pub fn order(regions: impl IntoIterator<Item = String>) -> Self {
+        Self::tiers(regions.into_iter().map(|region| vec![region]))
+    }
+
+    /// Failover between groups of regions, best first.
+    pub fn tiers(tiers: impl IntoIterator<Item = Vec<String>>) -> Self {
+        Self::Failover(
+            tiers.into_iter().map(|regions| Tier { regions, min_healthy: None }).collect(),
+        )
+    }
+
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Geo(_) => "geo",
+            Self::Fence(_) => "fence",
+            Self::Subnet(_) => "subnet",
+            Self::Asn(_) => "asn",
+            Self::Failover(_) => "failover",
+            Self::WeightsByClient(_) | Self::Weighted => "weighted",
+            Self::Proximity => "proximity",
+            Self::Latency => "latency",
+            Self::Sticky => "sticky",
+            Self::All => "all",
+        }
+    }
+
+    pub(crate) fn needs_locations(&self) -> bool {
+        matches!(self, Self::Proximity | Self::Latency)
+    }
+
+    /// Whether it also acts on regions that it does not name.
+    pub(crate) fn is_for_all_regions(&self) -> bool {
+        !matches!(self, Self::Geo(_) | Self::Subnet(_) | Self::Asn(_) | Self::Failover(_))
+    }
+
+    pub(crate) fn regions_mut(&mut self) -> Vec<&mut String> {
+        match self {
+            Self::Geo(rules) | Self::Fence(rules) => {
+                rules.iter_mut().flat_map(|rule| &mut rule.regions).collect()
+            }
+            Self::Subnet(rules) => rules.iter_mut().flat_map(|rule| &mut rule.regions).collect(),
+            Self::Asn(rules) => rules.iter_mut().flat_map(|rule| &mut rule.regions).collect(),
+            Self::Failover(tiers) => tiers.iter_mut().flat_map(|tier| &mut tier.regions).collect(),
+            Self::WeightsByClient(rules) => {
+                rules.iter_mut().flat_map(|rule| &mut rule.regions).map(|of| &mut of.0).collect()
+            }
+            Self::Proximity | Self::Latency | Self::Weighted | Self::Sticky | Self::All => {
+                Vec::new()
+            }
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! The result of an import while readers fill it.
+//!
+//! Readers describe each steered name by itself, and call regions by the names that the source has. Identifiers, shared
+//! pools, policies and monitors, missing zones and the ranges of weights are the writer's concern.
+
+mod filter;
+mod monitor;
+mod steered;
+mod zones;
+
+pub use filter::{Filter, GeoRule, Rule, Tier};
+pub use monitor::Monitor;
+pub use steered::{AllDown, Endpoint, Steered};
+pub(crate) use steered::{V4, V6};
+
+use crate::{Note, NoteKind, Options, Origin};
+use geo::Point;
+use gslb_model::DnsName;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, HashSet};
+use zones::{Alias, Zone};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Site {
+    pub location: Option<Point>,
+    /// Percent, -99 to 99.
+    pub bias: i8,
+}
+
+#[derive(Debug, Default)]
+pub struct Draft {
+    pub(crate) options: Options,
+    pub(crate) zones: BTreeMap<DnsName, Zone>,
+    pub(crate) names: BTreeMap<DnsName, Steered>,
+    pub(crate) sites: BTreeMap<String, Site>,
+    pub(crate) notes: Vec<Note>,
+    aliases: BTreeMap<DnsName, Alias>,
+    noted: HashSet<Note>,
+}
+
+impl Draft {
+    pub fn new(options: Options) -> Self {
+        Self { options, ..Self::default() }
+    }
+
+    /// Notes something that is in the result, but may behave differently. It is written above the name of that origin.
+    pub fn guess(&mut self, origin: &Origin, text: impl Into<String>) {
+        self.note(Note { kind: NoteKind::Guess, origin: origin.clone(), text: text.into() });
+    }
+
+    /// Notes what is missing from the result, and why.
+    pub fn left_out(&mut self, origin: &Origin, text: impl Into<String>) {
+        self.note(Note { kind: NoteKind::LeftOut, origin: origin.clone(), text: text.into() });
+    }
+
+    fn note(&mut self, note: Note) {
+        if self.noted.insert(note.clone()) {
+            self.notes.push(note);
+        }
+    }
+
+    /// Says where a region is, and returns the name to use for it: another one if this name stands elsewhere already.
+    ///
+    /// Regions that nobody places are looked up in [`crate::cloud`] by their name.
+    pub fn region(&mut self, name: &str, site: Site) -> String {
+        let (mut free, mut number) = (name.to_owned(), 1);
+        while *self.sites.entry(free.clone()).or_insert(site) != site {
+            number += 1;
+            free = format!("{name}-{number}");
+        }
+        free
+    }
+
+    /// Adds a steered name. A name may come twice: once with its IPv4 and once with its IPv6 endpoints.
+    pub fn name(&mut self, steered: Steered) {
+        if steered.endpoints.is_empty() {
+            return self.left_out(&steered.origin, "it has no address or host name to answer with");
+        }
+        let origin = steered.origin.clone();
+        match self.names.entry(steered.name.clone()) {
+            Entry::Vacant(free) => drop(free.insert(steered)),
+            Entry::Occupied(mut first) => match first.get_mut().add_family(steered) {
+                Ok(None) => {}
+                Ok(Some(guess)) => self.guess(&origin, guess),
+                Err(why) => self.left_out(&origin, why),
+            },
+        }
+    }
+}

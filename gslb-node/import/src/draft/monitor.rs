@@ -1,0 +1,70 @@
+//! A monitor, by the fields of docs/reference/fields.md. Fields that `apply` would refuse are dropped with a note.
+
+use crate::write::quoted;
+use gslb_model::document::units::format_ms;
+use std::collections::BTreeMap;
+use toml::Value;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Monitor {
+    pub(crate) kind: &'static str,
+    /// The values as TOML.
+    pub(crate) fields: BTreeMap<&'static str, String>,
+    /// What a calculated monitor combines.
+    pub(crate) of: Vec<Self>,
+    /// What the source calls it.
+    pub(crate) name: Option<String>,
+}
+
+impl Monitor {
+    pub fn new(kind: &'static str) -> Self {
+        Self { kind, fields: BTreeMap::new(), of: Vec::new(), name: None }
+    }
+
+    /// Up while `need` of these are: `all`, `any` or a number. They cannot be calculated themselves.
+    pub fn calculated(of: Vec<Self>, need: &str) -> Self {
+        Self { of, ..Self::new("calculated") }.with("need", need)
+    }
+
+    #[must_use]
+    pub fn named(self, name: impl Into<String>) -> Self {
+        Self { name: Some(name.into()), ..self }
+    }
+
+    #[must_use]
+    pub fn with(mut self, field: &'static str, value: impl Into<Value>) -> Self {
+        self.fields.insert(field, written(&value.into()));
+        self
+    }
+
+    #[must_use]
+    pub fn with_some(self, field: &'static str, value: Option<impl Into<Value>>) -> Self {
+        match value {
+            Some(value) => self.with(field, value),
+            None => self,
+        }
+    }
+
+    #[must_use]
+    pub fn with_ms(self, field: &'static str, ms: u64) -> Self {
+        self.with(field, format_ms(ms))
+    }
+
+    pub fn is_calculated(&self) -> bool {
+        self.kind == "calculated"
+    }
+}
+
+fn written(value: &Value) -> String {
+    match value {
+        Value::String(text) => quoted(text),
+        Value::Array(all) => {
+            format!("[{}]", all.iter().map(written).collect::<Vec<_>>().join(", "))
+        }
+        Value::Table(all) => {
+            let pairs = all.iter().map(|(key, value)| format!("{key} = {}", written(value)));
+            format!("{{ {} }}", pairs.collect::<Vec<_>>().join(", "))
+        }
+        other => other.to_string(),
+    }
+}

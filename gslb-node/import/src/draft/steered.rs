@@ -1,0 +1,188 @@
+//! A steered name with all that it is answered by.
+
+use super::{Filter, Monitor};
+use crate::Origin;
+use gslb_model::endpoint::ProbeAddress;
+use gslb_model::limits::TTL_DEFAULT;
+use gslb_model::record::rtype;
+use gslb_model::zone::type_number;
+use gslb_model::{DnsName, Target};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Endpoint {
+    pub region: String,
+    pub target: Target,
+    /// Within its region, in any scale.
+    pub weight: Option<u64>,
+    /// A pool has one monitor: the writer takes the most common one, and notes where that is a guess.
+    pub monitor: Option<Monitor>,
+    pub probe: Option<ProbeAddress>,
+}
+
+impl Endpoint {
+    pub fn new(region: impl Into<String>, target: Target) -> Self {
+        Self { region: region.into(), target, weight: None, monitor: None, probe: None }
+    }
+
+    /// An address if the text is one, else a host name.
+    pub fn target_of(text: &str) -> Result<Target, String> {
+        let text = text.trim();
+        if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+            return Ok(Target::Address(address.to_canonical()));
+        }
+        let is_host = text.parse::<ProbeAddress>().is_ok_and(|probe| probe.port.is_none());
+        let name = text.parse().ok().filter(|_| is_host);
+        name.map(Target::Alias).ok_or_else(|| format!("{text:?} is not an IP address or host name"))
+    }
+
+    pub fn rtype(&self) -> u16 {
+        match self.target {
+            Target::Address(IpAddr::V4(_)) => rtype::A,
+            Target::Address(IpAddr::V6(_)) => rtype::AAAA,
+            Target::Alias(_) => rtype::CNAME,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum AllDown {
+    #[default]
+    All,
+    LastGood,
+    Nodata,
+    Servfail,
+    /// Written as `fallback` addresses if that is enough, else as a pool.
+    Fallback(Vec<Endpoint>),
+}
+
+#[derive(Clone, Debug)]
+pub struct Steered {
+    pub name: DnsName,
+    pub origin: Origin,
+    /// What the source calls the pool and the policy, if it has names for them.
+    pub pool_name: Option<String>,
+    pub policy_name: Option<String>,
+    pub ttl: u32,
+    pub endpoints: Vec<Endpoint>,
+    /// Of regions, in any scale; empty: all are equal.
+    pub weights: BTreeMap<String, u64>,
+    /// As in a traffic file: `2` or `50%`.
+    pub min_healthy: Option<String>,
+    pub partial_weight: bool,
+    pub filters: Vec<Filter>,
+    pub max_answers: Option<u32>,
+    pub all_down: AllDown,
+    /// Other records, by type word and region.
+    pub records: BTreeMap<String, BTreeMap<String, Vec<String>>>,
+}
+
+impl Steered {
+    pub fn new(name: DnsName, origin: Origin) -> Self {
+        Self {
+            name,
+            origin,
+            pool_name: None,
+            policy_name: None,
+            ttl: TTL_DEFAULT,
+            endpoints: Vec::new(),
+            weights: BTreeMap::new(),
+            min_healthy: None,
+            partial_weight: false,
+            filters: Vec::new(),
+            max_answers: None,
+            all_down: AllDown::All,
+            records: BTreeMap::new(),
+        }
+    }
+
+    pub fn fallback(&self) -> &[Endpoint] {
+        match &self.all_down {
+            AllDown::Fallback(endpoints) => endpoints,
+            _ => &[],
+        }
+    }
+
+    /// The regions of its pool, without those of the fallback.
+    pub fn regions(&self) -> BTreeSet<&str> {
+        self.endpoints.iter().map(|endpoint| endpoint.region.as_str()).collect()
+    }
+
+    pub(crate) fn types(&self) -> BTreeSet<u16> {
+        let others = self.records.keys().filter_map(|word| type_number(word));
+        self.endpoints.iter().map(Endpoint::rtype).chain(others).collect()
+    }
+
+    pub fn rename_regions(&mut self, new: &dyn Fn(&str) -> String) {
+        let fallback = match &mut self.all_down {
+            AllDown::Fallback(endpoints) => endpoints.as_mut_slice(),
+            _ => &mut [],
+        };
+        for endpoint in self.endpoints.iter_mut().chain(fallback) {
+            endpoint.region = new(&endpoint.region);
+        }
+        for filter in &mut self.filters {
+            filter.regions_mut().into_iter().for_each(|region| *region = new(region));
+        }
+        self.weights = self.weights.iter().map(|(region, of)| (new(region), *of)).collect();
+        for by_region in self.records.values_mut() {
+            *by_region = by_region.iter().map(|(region, of)| (new(region), of.clone())).collect();
+        }
+    }
+
+    /// Joins the same name for the other address family; returns what had to be guessed.
+    ///
+    /// A and AAAA are answered from the regions that have such addresses. So if the families are steered differently, the
+    /// second one gets regions of its own, and each filter orders only the regions of its family.
+    pub(super) fn add_family(
+        &mut self,
+        mut other: Self,
+    ) -> Result<Option<&'static str>, &'static str> {
+        let family = |of: &Self| of.endpoints.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
+        let is_same = |a: &Endpoint| other.endpoints.iter().any(|b| a == b);
+        if self.endpoints.len() == other.endpoints.len() && self.endpoints.iter().all(is_same) {
+            return Ok(None);
+        }
+        if !family(self).is_disjoint(&family(&other)) {
+            return Err("the name is declared twice; the first one is kept");
+        }
+        let overall = |of: &Self| -> Vec<Filter> {
+            let all = of.filters.iter().filter(|of| of.is_for_all_regions());
+            all.filter(|of| **of != Filter::Weighted).cloned().collect()
+        };
+        let is_guess = overall(self) != overall(&other)
+            || self.max_answers != other.max_answers
+            || self.min_healthy != other.min_healthy
+            || std::mem::discriminant(&self.all_down) != std::mem::discriminant(&other.all_down);
+        if self.filters != other.filters || self.weights != other.weights {
+            self.separate(&mut other);
+        }
+        if let (AllDown::Fallback(own), AllDown::Fallback(more)) =
+            (&mut self.all_down, other.all_down)
+        {
+            own.extend(more);
+        }
+        self.endpoints.extend(other.endpoints);
+        self.weights.extend(other.weights);
+        self.records.extend(other.records);
+        self.ttl = self.ttl.min(other.ttl);
+        Ok(is_guess.then_some("A and AAAA are steered differently: both follow the first of them"))
+    }
+
+    fn separate(&mut self, other: &mut Self) {
+        let is_v6 = other.endpoints.iter().any(|endpoint| endpoint.rtype() == rtype::AAAA);
+        let own: BTreeSet<String> = self.regions().into_iter().map(str::to_owned).collect();
+        other.rename_regions(&|region| match own.contains(region) {
+            true => format!("{region}{}", if is_v6 { V6 } else { V4 }),
+            false => region.to_owned(),
+        });
+        let ordering = other.filters.drain(..).filter(|filter| !filter.is_for_all_regions());
+        // A draw ends the ordering, so the other family's filters go first.
+        self.filters.splice(..0, ordering);
+    }
+}
+
+/// What regions end in that [`Steered::add_family`] set apart; they are where their namesakes are.
+pub(crate) const V4: &str = "-ipv4";
+pub(crate) const V6: &str = "-ipv6";

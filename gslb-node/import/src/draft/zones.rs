@@ -1,0 +1,215 @@
+//! Zones and their static records.
+
+use super::{Draft, Endpoint, Steered};
+use crate::{NameServer, Origin};
+use gslb_model::record::rtype;
+use gslb_model::zone::read::{ZoneText, read_all};
+use gslb_model::zone::{data_of, type_number, type_word};
+use gslb_model::{DnsName, Fault, Record, Target};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// The records of each owner.
+pub(crate) type Zone = BTreeMap<DnsName, Vec<Record>>;
+
+/// Stands in a zone that has no name server: it can never be a real one (RFC 2606).
+const NO_SERVER: &str = "ns1.invalid";
+
+/// Most aliases in a row; more are taken for a loop.
+const ALIAS_CHAIN_MAX: usize = 16;
+
+#[derive(Debug)]
+pub(super) struct Alias {
+    origin: Origin,
+    ttl: u32,
+    target: DnsName,
+}
+
+impl Draft {
+    /// Declares a zone. It gets SOA and NS records at the end if it has none.
+    pub fn zone(&mut self, apex: &DnsName) {
+        self.zones.entry(apex.clone()).or_default();
+    }
+
+    /// The closest zone around a name, of those declared so far.
+    pub fn zone_of(&self, name: &DnsName) -> Option<DnsName> {
+        std::iter::successors(Some(name.clone()), DnsName::parent)
+            .find(|apex| self.zones.contains_key(apex))
+    }
+
+    pub fn add_record(&mut self, apex: &DnsName, record: Record) {
+        let zone = self.zones.entry(apex.clone()).or_default();
+        zone.entry(record.owner.clone()).or_default().push(record);
+    }
+
+    /// Adds a record by its type and data as in a zone file (`MX 10 mail.example.com`, with full names), or notes why not.
+    pub fn record(
+        &mut self,
+        origin: &Origin,
+        apex: &DnsName,
+        owner: &DnsName,
+        ttl: u32,
+        text: &str,
+    ) {
+        let (word, data) = text.split_once(' ').unwrap_or((text, ""));
+        let Some(rtype) = type_number(word) else {
+            return self.left_out(origin, format!("{word} is not a record type of the DNS"));
+        };
+        match data_of(rtype, data) {
+            Ok(_) if !owner.is_in(apex) => self.left_out(origin, format!("it is outside {apex}")),
+            Ok(rdata) => self.add_record(apex, Record { owner: owner.clone(), rtype, ttl, rdata }),
+            Err(why) => self.left_out(origin, why),
+        }
+    }
+
+    /// Adds the records and ALIAS lines of a zone file.
+    ///
+    /// # Errors
+    /// Its first fault.
+    pub fn zone_file(&mut self, apex: &DnsName, text: &ZoneText<'_>) -> Result<(), Fault> {
+        let read = read_all(apex, text).map_err(|faults| {
+            faults.0.into_iter().next().unwrap_or_else(|| Fault::new("", "not a zone file"))
+        })?;
+        self.zone(apex);
+        for of in read.zone.records.iter() {
+            let (owner, rdata) = (of.owner_name(), of.rdata.to_vec());
+            self.add_record(apex, Record { owner, rtype: of.rtype, ttl: of.ttl, rdata });
+        }
+        let file = text.file.map(str::to_owned);
+        for line in read.aliases {
+            let origin = Origin { file: file.clone(), ..Origin::of(&line.owner) };
+            self.alias(&origin, &line.owner, line.ttl, line.target);
+        }
+        for Fault { file, line, path, message } in read.warnings {
+            let object = if path.is_empty() { apex.to_string() } else { path };
+            let line = line.map(|line| line as usize);
+            self.guess(&Origin { file, line, object }, message);
+        }
+        Ok(())
+    }
+
+    /// An ALIAS or ANAME record: the owner is answered as the target is.
+    pub fn alias(&mut self, origin: &Origin, owner: &DnsName, ttl: u32, target: DnsName) {
+        self.aliases.insert(owner.clone(), Alias { origin: origin.clone(), ttl, target });
+    }
+
+    /// Takes the static records of a name and type out of its zone.
+    pub fn take_records(&mut self, owner: &DnsName, rtype: u16) -> Vec<Record> {
+        match self.zone_of(owner) {
+            Some(apex) => self.take_from(&apex, owner, rtype),
+            None => Vec::new(),
+        }
+    }
+
+    pub(crate) fn take_from(&mut self, apex: &DnsName, owner: &DnsName, rtype: u16) -> Vec<Record> {
+        let records = self.zones.get_mut(apex).and_then(|zone| zone.get_mut(owner));
+        records.map(|all| all.extract_if(.., |of| of.rtype == rtype).collect()).unwrap_or_default()
+    }
+
+    pub(crate) fn resolve_aliases(&mut self) {
+        let aliases = std::mem::take(&mut self.aliases);
+        for (owner, alias) in &aliases {
+            let chain = std::iter::successors(Some(alias), |of| aliases.get(&of.target));
+            let end = chain.take(ALIAS_CHAIN_MAX).last().map_or(&alias.target, |of| &of.target);
+            let (name, origin, ttl) = (owner.clone(), alias.origin.clone(), alias.ttl);
+            if aliases.contains_key(end) {
+                self.left_out(&origin, "its aliases lead in a circle");
+            } else if let Some(other) = self.names.get(end) {
+                self.name(Steered { name, origin, ttl, ..other.clone() });
+            } else {
+                let endpoints = vec![Endpoint::new("aliases", Target::Alias(end.clone()))];
+                self.name(Steered { ttl, endpoints, ..Steered::new(name, origin) });
+            }
+        }
+    }
+
+    /// Gives every steered name a zone, and takes out the static records that it replaces.
+    pub(crate) fn place_names(&mut self) {
+        self.options.zones.clone().iter().for_each(|apex| self.zone(apex));
+        let homeless = self.names.keys().filter(|name| self.zone_of(name).is_none());
+        let parent = |name: &DnsName| name.parent().filter(|parent| parent.depth() >= 2);
+        // In canonical order a zone comes before those below it.
+        let guessed: BTreeSet<DnsName> =
+            homeless.map(|name| parent(name).unwrap_or_else(|| name.clone())).collect();
+        for apex in guessed {
+            if self.zone_of(&apex).is_none() {
+                self.zone(&apex);
+                let why = "the source does not name the zone, and has none of its other records: \
+                           add them, or delegate only these names; --zone chooses another zone";
+                self.guess(&Origin::of(format!("zone {apex}")), why);
+            }
+        }
+        let names: Vec<_> = self
+            .names
+            .values()
+            .map(|of| (of.name.clone(), of.origin.clone(), of.types()))
+            .collect();
+        for (name, origin, mut types) in names {
+            types.insert(rtype::CNAME);
+            for rtype in types {
+                if !self.take_records(&name, rtype).is_empty() {
+                    let word = type_word(rtype);
+                    let why = format!("its static {word} records: the name is steered instead");
+                    self.left_out(&origin, why);
+                }
+            }
+        }
+    }
+
+    /// Gives every zone its SOA and NS records.
+    pub(crate) fn complete_zones(&mut self) {
+        let servers = self.options.name_servers.clone();
+        for apex in self.zones.keys().cloned().collect::<Vec<_>>() {
+            let origin = Origin::of(format!("zone {apex}"));
+            let mut old = self.take_from(&apex, &apex, rtype::NS);
+            if !servers.is_empty() {
+                old.clear();
+            } else if old.is_empty() {
+                let why = format!(
+                    "its NS record is the placeholder {NO_SERVER}: name your nodes with --name-server"
+                );
+                self.guess(&origin, why);
+                self.record(&origin, &apex, &apex, 3600, &format!("NS {NO_SERVER}"));
+            } else {
+                let why = "its NS records are those of the source: if your nodes have other names or \
+                           addresses, give them with --name-server";
+                self.guess(&origin, why);
+            }
+            old.into_iter().for_each(|record| self.add_record(&apex, record));
+            for server in &servers {
+                self.record(&origin, &apex, &apex, 3600, &format!("NS {}", server.name));
+            }
+            self.complete_soa(&apex, servers.first());
+        }
+        servers.iter().for_each(|server| self.add_addresses(server));
+    }
+
+    fn complete_soa(&mut self, apex: &DnsName, primary: Option<&NameServer>) {
+        let Some(mut soa) = self.take_from(apex, apex, rtype::SOA).pop() else {
+            let primary = primary.map_or(NO_SERVER.to_owned(), |server| server.name.to_string());
+            let data = format!("SOA {primary} hostmaster.{apex} 1 7200 900 1209600 60");
+            return self.record(&Origin::of(format!("zone {apex}")), apex, apex, 3600, &data);
+        };
+        // MNAME is the first field, and ends with the root label (RFC 1035 3.3.13).
+        let end = soa.rdata.iter().position(|byte| *byte == 0);
+        if let (Some(primary), Some(end)) = (primary, end) {
+            soa.rdata.splice(..=end, primary.name.wire().iter().copied());
+        }
+        self.add_record(apex, soa);
+    }
+
+    fn add_addresses(&mut self, server: &NameServer) {
+        let Some(apex) = self.zone_of(&server.name).filter(|_| !server.addresses.is_empty()) else {
+            return;
+        };
+        self.take_from(&apex, &server.name, rtype::A);
+        self.take_from(&apex, &server.name, rtype::AAAA);
+        for address in &server.addresses {
+            let (rtype, rdata) = match address {
+                IpAddr::V4(address) => (rtype::A, address.octets().to_vec()),
+                IpAddr::V6(address) => (rtype::AAAA, address.octets().to_vec()),
+            };
+            self.add_record(&apex, Record { owner: server.name.clone(), rtype, ttl: 3600, rdata });
+        }
+    }
+}

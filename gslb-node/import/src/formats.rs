@@ -1,0 +1,36 @@
+//! The formats that can be imported, a row each.
+
+use crate::{Draft, Imported, Input};
+use gslb_model::{Fault, Faults};
+
+#[derive(Debug)]
+pub struct Format {
+    /// As it is typed.
+    pub word: &'static str,
+    /// The program or service, as its makers spell it.
+    pub product: &'static str,
+    /// Which files to give, for the help text.
+    pub files: &'static str,
+    read: fn(&Input<'_>, &mut Draft) -> Result<(), Fault>,
+}
+
+pub const FORMATS: &[Format] = &[Format {
+    word: "table",
+    product: "a table",
+    files: "CSV with a row for each name and address",
+    read: crate::table::read,
+}];
+
+impl Format {
+    pub fn import(&self, input: &Input<'_>) -> Result<Imported, Faults> {
+        let mut draft = Draft::new(input.options.clone());
+        (self.read)(input, &mut draft).map_err(|fault| Faults(vec![fault]))?;
+        if draft.zones.is_empty() && draft.names.is_empty() {
+            let nothing = Fault::new("", format!("nothing to import; expected: {}", self.files));
+            let notes =
+                draft.notes.iter().map(|note| Fault::new(note.origin.to_string(), &note.text));
+            return Err(Faults(notes.chain([nothing]).collect()));
+        }
+        draft.finish(&format!("Imported from {} by gslbctl import.", self.product))
+    }
+}

@@ -1,0 +1,67 @@
+//! What an import guessed or left out, and where that stands in the source.
+
+use serde::Serialize;
+use std::fmt;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+pub struct Origin {
+    pub file: Option<String>,
+    /// From 1.
+    pub line: Option<usize>,
+    /// The object in the words of the source, such as `wide IP www.example.com`.
+    pub object: String,
+}
+
+impl Origin {
+    pub fn new(file: &str, line: Option<usize>, object: impl fmt::Display) -> Self {
+        Self { file: Some(file.to_owned()), line, object: object.to_string() }
+    }
+
+    /// For what stands in no file.
+    pub fn of(object: impl fmt::Display) -> Self {
+        Self { object: object.to_string(), ..Self::default() }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NoteKind {
+    /// It is missing from the result.
+    LeftOut,
+    /// It is in the result, but may behave differently.
+    Guess,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+pub struct Note {
+    pub kind: NoteKind,
+    #[serde(flatten)]
+    pub origin: Origin,
+    /// What and why. Notes with the same text are shown together, so it does not repeat the object.
+    pub text: String,
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.file, self.line) {
+            (Some(file), Some(line)) => write!(f, "{} ({file}:{line})", self.object),
+            (Some(file), None) => write!(f, "{} ({file})", self.object),
+            (None, _) => f.write_str(&self.object),
+        }
+    }
+}
+
+impl fmt::Display for NoteKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::LeftOut => "LEFT OUT",
+            Self::Guess => "GUESS",
+        })
+    }
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}: {}", self.kind, self.origin, self.text)
+    }
+}

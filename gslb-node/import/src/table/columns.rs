@@ -1,0 +1,152 @@
+//! Finds the heading of a table, and what its columns mean.
+
+use crate::Text;
+use crate::write::slug;
+use csv::{ReaderBuilder, StringRecord, Trim};
+use gslb_model::Fault;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Column {
+    Name,
+    Region,
+    Address,
+    /// A second column of addresses.
+    Ipv6,
+    Weight,
+    Priority,
+    Ttl,
+    Policy,
+    Clients,
+    Check,
+    Zone,
+    Latitude,
+    Longitude,
+    /// For people.
+    Comment,
+}
+
+/// Headings in lower case without signs; the first of each is the one in the manual.
+const HEADINGS: [(Column, &str); 14] = [
+    (
+        Column::Name,
+        "name hostname fqdn dnsname domain domainname record recordname wideip host service",
+    ),
+    (Column::Region, "region site datacenter datacentre dc location pop"),
+    (
+        Column::Address,
+        "address addresses ip ips ipaddress ipaddresses ipv4 ipv4address vip target endpoint value",
+    ),
+    (Column::Ipv6, "ipv6 ipv6address aaaa"),
+    (Column::Weight, "weight ratio share percent percentage"),
+    (Column::Priority, "priority order prio tier role failover"),
+    (Column::Ttl, "ttl ttls ttlseconds"),
+    (Column::Policy, "policy routing routingpolicy method lbmethod"),
+    (Column::Clients, "clients countries country continents continent geo"),
+    (
+        Column::Check,
+        "check healthcheck healthpath healthcheckpath healthcheckurl health monitor path",
+    ),
+    (Column::Zone, "zone"),
+    (Column::Latitude, "lat latitude"),
+    (Column::Longitude, "lon long lng longitude"),
+    (Column::Comment, "comment comments note notes description owner type"),
+];
+
+/// Titles and empty rows may stand above the heading.
+const ROWS_ABOVE_MAX: usize = 20;
+
+impl Column {
+    pub(super) fn words() -> String {
+        HEADINGS.map(|(_, words)| words.split(' ').next().unwrap_or_default()).join(", ")
+    }
+
+    fn of(heading: &str) -> Option<Self> {
+        let without_unit = heading.split('(').next().unwrap_or_default();
+        let word = slug(without_unit).replace(['-', '_', '.'], "");
+        HEADINGS.iter().find(|(_, words)| words.split(' ').any(|of| of == word)).map(|of| of.0)
+    }
+}
+
+pub(super) struct Columns {
+    meanings: Vec<Option<Column>>,
+    pub(super) unknown: Vec<String>,
+    /// Of the heading.
+    pub(super) line: usize,
+}
+
+/// The rows below the heading that are not empty, with their lines.
+type Lines = Vec<(usize, StringRecord)>;
+
+impl Columns {
+    pub(super) fn find(text: &Text) -> Result<(Self, Lines), Fault> {
+        for delimiter in *b",;\t|" {
+            let mut reader = ReaderBuilder::new();
+            reader.has_headers(false).flexible(true).trim(Trim::All).delimiter(delimiter);
+            let mut line = LineCounter::default();
+            let records = reader.from_reader(text.text.as_bytes()).into_records();
+            let mut records = records.flatten().map(|cells| (line.of(&text.text, &cells), cells));
+            let mut first = records.by_ref().take(ROWS_ABOVE_MAX);
+            let Some((columns, heading)) =
+                first.find_map(|(line, cells)| Some((Self::of(line, &cells)?, cells)))
+            else {
+                continue;
+            };
+            let is_row = |cells: &StringRecord| {
+                let is_rule = |cell: &str| cell.trim_matches(['-', ':']).is_empty();
+                let is_comment = cells.get(0).is_some_and(|first| first.starts_with('#'));
+                !cells.iter().all(is_rule) && !is_comment && *cells != heading
+            };
+            return Ok((columns, records.filter(|(_, cells)| is_row(cells)).collect()));
+        }
+        let why = "no heading found: the first row must name the columns, such as name,region,address,weight";
+        Err(text.fault(Some(1), why))
+    }
+
+    fn of(line: usize, cells: &StringRecord) -> Option<Self> {
+        let mut columns = Self { meanings: Vec::new(), unknown: Vec::new(), line };
+        for heading in cells {
+            let is_free = |of: &Column| *of == Column::Comment || !columns.has(*of);
+            let meaning = Column::of(heading).filter(is_free);
+            columns
+                .unknown
+                .extend((meaning.is_none() && !heading.is_empty()).then(|| heading.to_owned()));
+            columns.meanings.push(meaning);
+        }
+        let has_addresses = columns.has(Column::Address) || columns.has(Column::Ipv6);
+        (columns.has(Column::Name) && has_addresses).then_some(columns)
+    }
+
+    fn has(&self, column: Column) -> bool {
+        self.meanings.contains(&Some(column))
+    }
+
+    pub(super) fn cell<'r>(&self, cells: &'r StringRecord, column: Column) -> &'r str {
+        let at = self.meanings.iter().position(|meaning| *meaning == Some(column));
+        let cell = at.and_then(|at| cells.get(at)).unwrap_or_default();
+        // How spreadsheets keep a cell from being taken for a number or a formula.
+        let cell = cell.strip_prefix("=\"").and_then(|of| of.strip_suffix('"')).unwrap_or(cell);
+        let cell = cell
+            .trim_start_matches('\'')
+            .trim_matches(|c: char| c.is_whitespace() || c == '\u{200b}');
+        if ["-", "n/a"].iter().any(|empty| cell.eq_ignore_ascii_case(empty)) { "" } else { cell }
+    }
+}
+
+/// The reader's own line of a record is that of the empty lines before it.
+#[derive(Default)]
+struct LineCounter {
+    byte: usize,
+    line: usize,
+}
+
+impl LineCounter {
+    fn of(&mut self, text: &str, cells: &StringRecord) -> usize {
+        let start = cells.position().map_or(0, |at| at.byte() as usize).max(self.byte);
+        let rest = text.as_bytes().get(start..).unwrap_or_default();
+        let start = start + rest.iter().take_while(|byte| **byte == b'\n').count();
+        let passed = text.as_bytes().get(self.byte..start).unwrap_or_default();
+        self.line += passed.iter().filter(|byte| **byte == b'\n').count();
+        self.byte = start;
+        self.line + 1
+    }
+}

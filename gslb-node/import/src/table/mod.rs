@@ -1,0 +1,147 @@
+//! A table of names, regions, addresses and weights, as spreadsheets save it.
+//!
+//! ```text
+//! CSV --[columns: which heading means what]--> rows --[row]--> endpoints by name --> steered names
+//! ```
+
+mod columns;
+mod row;
+
+use crate::draft::{Filter, GeoRule, Steered};
+use crate::{Draft, Input, Origin, Text};
+use columns::{Column, Columns};
+use geo::Selector;
+use gslb_model::{DnsName, Fault};
+use row::Row;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use row::{POLICIES, monitor_of, policy_of};
+
+pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
+    let mut names: BTreeMap<DnsName, Vec<Row>> = BTreeMap::new();
+    for text in input.texts(&[".csv", ".tsv", ".txt"])? {
+        for row in rows(&text, draft)? {
+            names.entry(row.name.clone()).or_default().push(row);
+        }
+    }
+    for rows in names.into_values() {
+        if let Some(steered) = steered(&rows, draft) {
+            draft.name(steered);
+        }
+    }
+    Ok(())
+}
+
+fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
+    let (columns, lines) = Columns::find(text)?;
+    for heading in &columns.unknown {
+        let origin = Origin::new(&text.path, Some(columns.line), format!("column {heading:?}"));
+        draft.left_out(&origin, format!("not one of {}", Column::words()));
+    }
+    let (mut rows, mut above) = (Vec::new(), [String::new(), String::new()]);
+    for (line, cells) in lines {
+        let cell = |column| columns.cell(&cells, column);
+        // Merged cells are saved as empty ones.
+        if !cell(Column::Name).is_empty() {
+            above = [cell(Column::Name).to_owned(), String::new()];
+        }
+        if !cell(Column::Region).is_empty() {
+            above[1] = cell(Column::Region).to_owned();
+        }
+        let filled = |column| match column {
+            Column::Name => above[0].as_str(),
+            Column::Region => above[1].as_str(),
+            _ => cell(column),
+        };
+        let origin = Origin::new(&text.path, Some(line), &above[0]);
+        match Row::read(&origin, &filled, draft) {
+            Ok(row) => rows.push(row),
+            Err(why) => draft.left_out(&origin, format!("this row: {why}")),
+        }
+    }
+    Ok(rows)
+}
+
+fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
+    let first = rows.first()?;
+    let mut steered = Steered::new(first.name.clone(), first.origin.clone());
+    let ttls: BTreeSet<u32> = rows.iter().filter_map(|row| row.ttl).collect();
+    steered.ttl = ttls.first().copied().unwrap_or(steered.ttl);
+    if ttls.len() > 1 {
+        draft.guess(&first.origin, "its rows have different TTLs: the shortest is used");
+    }
+    // What holds for a name is often written in its first row alone.
+    let monitor = rows.iter().find_map(|row| row.monitor.clone());
+    for row in rows {
+        for mut endpoint in row.endpoints.clone() {
+            endpoint.monitor = row.monitor.clone().or(monitor.clone());
+            steered.endpoints.push(endpoint);
+        }
+    }
+    weigh(rows, &mut steered, draft);
+    let mut places: BTreeMap<&Selector, Vec<String>> = BTreeMap::new();
+    let mut tiers: BTreeMap<u64, Vec<String>> = BTreeMap::new();
+    for row in rows {
+        row.clients.iter().for_each(|of| places.entry(of).or_default().push(row.region.clone()));
+        row.priority
+            .into_iter()
+            .for_each(|of| tiers.entry(of).or_default().push(row.region.clone()));
+    }
+    let rule = |(places, regions): (&Selector, _)| GeoRule {
+        places: places.clone(),
+        regions,
+        is_order: false,
+    };
+    if !places.is_empty() {
+        steered.filters.push(Filter::Geo(places.into_iter().map(rule).collect()));
+    }
+    let policy = rows.iter().find_map(|row| row.policy);
+    if !tiers.is_empty() {
+        steered.filters.push(Filter::tiers(tiers.into_values()));
+    } else if policy == Some("failover") {
+        steered.filters.push(Filter::order(rows.iter().map(|row| row.region.clone())));
+    }
+    steered.filters.extend(match policy {
+        Some("geo") if steered.filters.is_empty() => Some(Filter::Proximity),
+        Some("proximity") => Some(Filter::Proximity),
+        Some("latency") => Some(Filter::Latency),
+        Some("sticky") => Some(Filter::Sticky),
+        Some("all") => Some(Filter::All),
+        _ => None,
+    });
+    Some(steered)
+}
+
+/// A weight that all rows of a region repeat is that of the region; weights that differ are those of the rows, and add up.
+fn weigh(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
+    let mut by_region: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    rows.iter().for_each(|row| by_region.entry(&row.region).or_default().extend(row.weight));
+    if by_region.values().all(Vec::is_empty) {
+        return;
+    }
+    for (region, weights) in by_region {
+        let distinct: BTreeSet<u64> = weights.iter().copied().collect();
+        let weight = match (distinct.len(), distinct.first()) {
+            (1, Some(one)) => *one,
+            (0, _) => {
+                let why =
+                    "a region without a weight has 0: it answers only when the others are down";
+                draft.guess(&steered.origin, why);
+                0
+            }
+            _ => {
+                let why = "rows of one region have different weights: the region gets their sum";
+                draft.guess(&steered.origin, why);
+                weights.iter().sum()
+            }
+        };
+        steered.weights.insert(region.to_owned(), weight);
+    }
+    // They were read in hundredths.
+    if steered.weights.values().all(|weight| weight % 100 == 0) {
+        steered.weights.values_mut().for_each(|weight| *weight /= 100);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,223 @@
+//! One row of a table.
+
+use super::columns::Column;
+use crate::draft::{Endpoint, Monitor, Site};
+use crate::write::slug;
+use crate::{Draft, Origin};
+use geo::{Continent, Country, Point, Selector};
+use gslb_model::DnsName;
+use gslb_model::document::units::parse_ms;
+
+/// Each policy with what else people call it.
+pub const POLICIES: [(&str, &str); 7] = [
+    ("weighted", "weight ratio round-robin roundrobin random"),
+    ("failover", "priority active-passive global-availability"),
+    ("proximity", "nearest closest geoproximity distance"),
+    ("latency", "fastest performance"),
+    ("geo", "geolocation geographic topology"),
+    ("sticky", "persistent hash"),
+    ("all", "multivalue simple"),
+];
+
+const CONTINENTS: [(&str, Continent); 6] = [
+    ("africa", Continent::Africa),
+    ("asia", Continent::Asia),
+    ("europe", Continent::Europe),
+    ("north-america", Continent::NorthAmerica),
+    ("oceania", Continent::Oceania),
+    ("south-america", Continent::SouthAmerica),
+];
+
+pub(super) struct Row {
+    pub(super) origin: Origin,
+    pub(super) name: DnsName,
+    pub(super) region: String,
+    pub(super) endpoints: Vec<Endpoint>,
+    /// In hundredths.
+    pub(super) weight: Option<u64>,
+    pub(super) priority: Option<u64>,
+    pub(super) ttl: Option<u32>,
+    pub(super) policy: Option<&'static str>,
+    pub(super) clients: Vec<Selector>,
+    pub(super) monitor: Option<Monitor>,
+}
+
+impl Row {
+    pub(super) fn read<'c>(
+        origin: &Origin,
+        cell: &dyn Fn(Column) -> &'c str,
+        draft: &mut Draft,
+    ) -> Result<Self, String> {
+        let given = |column| Some(cell(column)).filter(|text| !text.is_empty());
+        let name = name_of(cell(Column::Name), cell(Column::Zone), draft)?;
+        let mut region = given(Column::Region).unwrap_or("default").to_lowercase();
+        if let (Some(lat), Some(lon)) = (given(Column::Latitude), given(Column::Longitude)) {
+            let point =
+                number(lat).zip(number(lon)).and_then(|(lat, lon)| Point::from_degrees(lat, lon));
+            let point = point.ok_or_else(|| format!("{lat} and {lon} are not degrees"))?;
+            region = draft.region(&region, Site { location: Some(point), bias: 0 });
+        }
+        let targets = [Column::Address, Column::Ipv6].map(cell).join(" ");
+        let targets = targets.split(|c: char| c.is_whitespace() || ",;".contains(c));
+        let endpoint = |text: &str| {
+            let text = text.strip_suffix("/32").or(text.strip_suffix("/128")).unwrap_or(text);
+            Endpoint::target_of(text).map(|target| Endpoint::new(&region, target))
+        };
+        let endpoints: Vec<Endpoint> =
+            targets.filter(|text| !text.is_empty()).map(endpoint).collect::<Result<_, _>>()?;
+        if endpoints.is_empty() {
+            return Err("it has no address".to_owned());
+        }
+        let clients = cell(Column::Clients).split([',', ';', '\n']).map(str::trim);
+        let clients =
+            clients.filter(|text| !text.is_empty()).map(|text| places_of(text, origin, draft));
+        Ok(Self {
+            weight: given(Column::Weight).map(weight_of).transpose()?,
+            priority: given(Column::Priority).map(priority_of).transpose()?,
+            ttl: given(Column::Ttl).map(ttl_of).transpose()?,
+            policy: given(Column::Policy).map(policy_of).transpose()?,
+            clients: clients.collect::<Result<_, _>>()?,
+            monitor: monitor_of(cell(Column::Check), &name)?,
+            origin: origin.clone(),
+            name,
+            region,
+            endpoints,
+        })
+    }
+}
+
+fn name_of(text: &str, zone: &str, draft: &mut Draft) -> Result<DnsName, String> {
+    let text = text.split_once("://").map_or(text, |(_, rest)| rest).trim_end_matches('/');
+    let parsed = |text: &str| text.parse::<DnsName>().map_err(|why| format!("{text:?}: {why}"));
+    if text.is_empty() {
+        return Err("it has no name".to_owned());
+    }
+    let name = parsed(text)?;
+    let zone = match (zone, draft.options.zones.as_slice()) {
+        ("", [only]) if name.depth() == 1 => only.clone(),
+        ("", _) if name.depth() == 1 => {
+            return Err(
+                "the name is not a full one: add a column `zone`, or give --zone".to_owned()
+            );
+        }
+        ("", _) => return Ok(name),
+        (zone, _) => parsed(zone)?,
+    };
+    draft.zone(&zone);
+    match text {
+        "@" => Ok(zone),
+        _ if name.is_in(&zone) => Ok(name),
+        _ => parsed(&format!("{}.{zone}", text.trim_end_matches('.'))),
+    }
+}
+
+/// With a decimal point or comma.
+fn number(text: &str) -> Option<f64> {
+    text.replace(',', ".").replace('\u{2212}', "-").parse().ok().filter(|of: &f64| of.is_finite())
+}
+
+fn weight_of(text: &str) -> Result<u64, String> {
+    // 1,000 and 1.000 are a thousand in some countries and one in others.
+    let is_unclear =
+        text.split_once([',', '.']).is_some_and(|(whole, rest)| whole != "0" && rest == "000");
+    match number(text.trim_end_matches('%').trim_end()).filter(|of| (0.0..=1e9).contains(of)) {
+        Some(_) if is_unclear => {
+            Err(format!("the weight {text} can be read in two ways: write it without a separator"))
+        }
+        Some(weight) => Ok(((weight * 100.0).round() as u64).max(u64::from(weight > 0.0))),
+        None => Err(format!("the weight {text:?} is not a number from 0 up")),
+    }
+}
+
+fn priority_of(text: &str) -> Result<u64, String> {
+    match slug(text).as_str() {
+        "primary" | "active" | "main" => Ok(1),
+        "secondary" | "passive" | "standby" | "backup" | "dr" => Ok(2),
+        "tertiary" => Ok(3),
+        _ => (number(text).filter(|of| *of >= 0.0).map(|of| of as u64))
+            .ok_or_else(|| format!("the priority {text:?} is not a number, primary or secondary")),
+    }
+}
+
+fn ttl_of(text: &str) -> Result<u32, String> {
+    let seconds = number(text).filter(|of| *of >= 0.0).map(|of| of as u32);
+    let with_unit = || u32::try_from(parse_ms(text).ok()? / 1000).ok();
+    seconds
+        .or_else(with_unit)
+        .ok_or_else(|| format!("the TTL {text:?} is not a time such as 30 or 5m"))
+}
+
+pub fn policy_of(text: &str) -> Result<&'static str, String> {
+    let word = slug(text).replace('_', "-");
+    let is_meant =
+        |(own, others): &(&str, &str)| *own == word || others.split(' ').any(|of| of == word);
+    let known = || POLICIES.map(|(word, _)| word).join(", ");
+    let found = POLICIES.into_iter().find(is_meant).map(|(word, _)| word);
+    found.ok_or_else(|| format!("the policy {text:?} is not one of {}", known()))
+}
+
+fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector, String> {
+    let word = slug(text);
+    if ["", "default", "anywhere", "world", "rest"].contains(&word.as_str()) {
+        return Ok(Selector::Anywhere);
+    }
+    let by_name = CONTINENTS.iter().find(|(name, _)| *name == word).map(|(_, of)| *of);
+    let by_code = word.strip_prefix("continent-").unwrap_or(&word).to_uppercase().parse().ok();
+    if let Some(continent) = by_name.or(by_code) {
+        if let Some(name) = Country::named(text).filter(|_| text.len() == 2).and_then(Country::name)
+        {
+            draft.guess(
+                origin,
+                format!("{text} is taken for the continent: for the country, write {name}"),
+            );
+        }
+        return Ok(Selector::Continent(continent));
+    }
+    let part = || {
+        let (country, part) = text.split_once('-')?;
+        Some(Selector::Subdivision(Country::named(country)?, part.to_uppercase().parse().ok()?))
+    };
+    let found = Country::named(text).map(Selector::Country).or_else(part);
+    found.ok_or_else(|| {
+        format!("{text:?} is not a continent, a country or a subdivision such as US-CA")
+    })
+}
+
+/// `/healthz` (over HTTPS), a URL such as `http://:8080/up`, `tcp:5432`, a port, `ping`, or `none`.
+pub fn monitor_of(text: &str, name: &DnsName) -> Result<Option<Monitor>, String> {
+    let (kind, rest) =
+        text.split_at(text.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(text.len()));
+    let kind = kind.to_lowercase();
+    let rest = rest
+        .strip_prefix("://")
+        .or(rest.strip_prefix("/").filter(|_| kind == "tcp"))
+        .unwrap_or(rest)
+        .trim();
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let (host, port) = match authority.rsplit_once(':') {
+        Some((host, port)) => (host, Some(port)),
+        None if authority.bytes().all(|byte| byte.is_ascii_digit()) => {
+            ("", Some(authority).filter(|of| !of.is_empty()))
+        }
+        None => (authority, None),
+    };
+    let expected = || format!("the check {text:?} is not a path, a URL, tcp:PORT, ping or none");
+    let port = port.map(|port| port.parse::<u16>().map_err(|_| expected())).transpose()?;
+    let web = |kind| {
+        let own = name.to_string().replace('*', "www");
+        let host = if host.is_empty() { own.trim_end_matches('.') } else { host };
+        Monitor::new(kind)
+            .with("host", host)
+            .with_some("path", Some(path).filter(|of| !of.is_empty()))
+    };
+    let monitor = match kind.as_str() {
+        "" | "none" | "no" if rest.is_empty() => return Ok(None),
+        "" if !path.is_empty() => web("https"),
+        "https" => web("https"),
+        "http" => web("http"),
+        "" | "tcp" if port.is_some() => Monitor::new("tcp"),
+        "ping" | "icmp" if rest.is_empty() => Monitor::new("icmp"),
+        _ => return Err(expected()),
+    };
+    Ok(Some(monitor.with_some("port", port.map(i64::from))))
+}

@@ -1,0 +1,176 @@
+//! Imports texts, and asks the code that answers queries what clients get.
+
+use crate::{FORMATS, Files, Imported, Input, NoteKind, Options};
+use geo::{Country, PlacePatch, PlaceTable, Point};
+use gslb_data_path::compile::explain::{Asker, explain};
+use gslb_data_path::compile::pool_view::Kind;
+use gslb_model::zone::write::presentation;
+use gslb_model::{DnsName, Faults};
+use gslb_state::{Health, State};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// Paths with their content.
+pub(crate) struct Memory<'a>(pub(crate) &'a [(&'a str, &'a str)]);
+
+impl Files for Memory<'_> {
+    fn read(&self, path: &str) -> Result<Vec<u8>, String> {
+        let found = self.0.iter().find(|(known, _)| *known == path);
+        found.map(|(_, text)| text.as_bytes().to_vec()).ok_or("No such file".to_owned())
+    }
+
+    fn list(&self, folder: &str) -> Option<Vec<String>> {
+        let start = format!("{}/", folder.trim_end_matches('/'));
+        let inside =
+            self.0.iter().filter_map(|(path, _)| path.strip_prefix(&start)?.split('/').next());
+        let mut inside: Vec<String> = inside.map(|name| format!("{start}{name}")).collect();
+        inside.sort();
+        inside.dedup();
+        Some(inside).filter(|inside| !inside.is_empty())
+    }
+}
+
+/// Imports `paths`, out of `files`.
+pub(crate) fn try_import(
+    format: &str,
+    paths: &[&str],
+    files: &[(&str, &str)],
+) -> Result<Imported, Faults> {
+    let paths: Vec<String> = paths.iter().map(|path| (*path).to_owned()).collect();
+    let name_servers = vec!["ns1.example.net".parse().unwrap()];
+    let options = Options { name_servers, ..Options::default() };
+    let format = FORMATS.iter().find(|known| known.word == format).unwrap();
+    format.import(&Input { paths: &paths, files: &Memory(files), options })
+}
+
+/// Imports all of these files.
+pub(crate) fn import(format: &str, files: &[(&str, &str)]) -> Imported {
+    let paths: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
+    try_import(format, &paths, files).unwrap_or_else(|faults| panic!("{faults}"))
+}
+
+impl Imported {
+    /// What a client gets for an A query, with each share: `192.0.2.1 192.0.2.2 75%, 192.0.2.3 25%`; a single answer has
+    /// no share, and no answer is `nodata` or `servfail`.
+    ///
+    /// `client` is an address, `DE`, `US-CA`, `AS3320` or `50.1,8.7`; `down` are addresses and host names.
+    pub(crate) fn answer(&self, name: &str, client: &str, down: &[&str]) -> String {
+        self.answer_of(Kind::V4, name, client, down)
+    }
+
+    pub(crate) fn answer_v6(&self, name: &str, client: &str, down: &[&str]) -> String {
+        self.answer_of(Kind::V6, name, client, down)
+    }
+
+    fn answer_of(&self, kind: Kind, name: &str, client: &str, down: &[&str]) -> String {
+        let mut state = State { config: Arc::new(self.config.clone()), ..State::default() };
+        let shown = |target: &str| target.trim_end_matches('.').to_owned();
+        for (pool, endpoint) in self.config.endpoints() {
+            let up =
+                pool.monitor.is_none() || !down.contains(&&*shown(&endpoint.target.to_string()));
+            let agreed = &mut Arc::make_mut(&mut state.health).agreed;
+            agreed.insert(endpoint.id.clone(), Health { up, since_ms: 1 });
+        }
+        let (address, places) = located(client);
+        let asked = (Asker::Source(address), kind);
+        let explained = explain(&state, &Arc::new(places), &name.parse().unwrap(), asked);
+        let explained = explained.unwrap_or_else(|| panic!("{name}: {}", self.files[0].text));
+        let is_asked = |target: &String| {
+            target.parse::<IpAddr>().map_or(true, |of| of.is_ipv6() == (kind == Kind::V6))
+        };
+        let regions = match explained.fallback {
+            Some(fallback) if fallback.pool.is_none() => {
+                return fallback
+                    .addresses
+                    .into_iter()
+                    .filter(is_asked)
+                    .collect::<Vec<_>>()
+                    .join(" ");
+            }
+            Some(fallback) => fallback.regions,
+            None => explained.regions,
+        };
+        let mut answers: Vec<(String, f64)> = Vec::new();
+        for region in regions.iter().filter(|region| region.share > 0.0) {
+            let given = region.endpoints.iter().filter(|endpoint| endpoint.given);
+            let mut given: Vec<String> =
+                given.map(|of| shown(&of.target)).filter(is_asked).collect();
+            given.sort();
+            answers.push((given.join(" "), region.share));
+        }
+        answers.sort_by(|a, b| a.0.cmp(&b.0));
+        let is_one = explained.steps.iter().any(|step| step.filter == "all");
+        match answers.as_slice() {
+            [] => explained.all_down.unwrap_or("nodata".to_owned()),
+            all if is_one || all.len() == 1 => {
+                all.iter().map(|of| of.0.as_str()).collect::<Vec<_>>().join(" ")
+            }
+            all => {
+                let shares =
+                    all.iter().map(|(given, share)| format!("{given} {:.0}%", share * 100.0));
+                shares.collect::<Vec<_>>().join(", ")
+            }
+        }
+    }
+
+    /// The static records of a name, as `300 MX 10 mail.example.com.`.
+    pub(crate) fn records(&self, name: &str) -> Vec<String> {
+        let name: DnsName = name.parse().unwrap();
+        let records =
+            self.config.zone_of(&name).into_iter().flat_map(|zone| zone.records_of(&name));
+        let line = |record| {
+            let (word, data) = presentation(record);
+            format!("{} {word} {data}", record.ttl)
+        };
+        records.map(line).collect()
+    }
+
+    /// The notes of a kind, a line each.
+    pub(crate) fn noted(&self, kind: NoteKind) -> String {
+        let notes = self.notes.iter().filter(|note| note.kind == kind);
+        notes.map(|note| format!("{}: {}\n", note.origin, note.text)).collect()
+    }
+}
+
+fn located(client: &str) -> (IpAddr, PlaceTable) {
+    if let Ok(address) = client.parse() {
+        return (address, PlaceTable::empty());
+    }
+    let mut patch = PlacePatch::default();
+    if let Some((lat, lon)) = client.split_once(',') {
+        patch.location = Point::from_degrees(lat.parse().unwrap(), lon.parse().unwrap());
+    } else if let Some(Ok(asn)) = client.strip_prefix("AS").map(str::parse) {
+        patch.asn = Some(asn);
+    } else {
+        let (country, part) = client.split_once('-').unwrap_or((client, ""));
+        patch.country = Some(Country::named(country).unwrap());
+        patch.subdivision = part.parse().ok();
+    }
+    let overlay = [("100.128.0.0/16".parse().unwrap(), patch)];
+    ("100.128.0.1".parse().unwrap(), PlaceTable::empty().with_overlay(&overlay).unwrap())
+}
+
+/// Damages a text at a few places, for the property that no input makes a reader panic.
+pub(crate) fn damaged(text: &'static str) -> impl proptest::strategy::Strategy<Value = String> {
+    use proptest::prelude::*;
+    let edit = (any::<prop::sample::Index>(), 0..8_usize, "[ -~\n\tü]{0,3}");
+    prop::collection::vec(edit, 1..4).prop_map(move |edits| {
+        let mut all: Vec<char> = text.chars().collect();
+        for (at, cut, put) in edits {
+            let at = at.index(all.len());
+            all.splice(at..(at + cut).min(all.len()), put.chars());
+        }
+        all.into_iter().collect()
+    })
+}
+
+/// Few cases, and the same ones in every run.
+pub(crate) fn seeded() -> proptest::test_runner::Config {
+    use proptest::test_runner::{Config, RngSeed};
+    Config {
+        cases: 200,
+        rng_seed: RngSeed::Fixed(53),
+        failure_persistence: None,
+        ..Config::default()
+    }
+}

@@ -1,0 +1,89 @@
+//! Filters as TOML.
+
+use super::text::{key, list, quoted, scaled};
+use crate::draft::{Filter, GeoRule, Rule, Tier};
+use geo::Selector;
+use std::collections::{BTreeSet, HashSet};
+
+/// Largest weight in a rule of `weighted`.
+const CLIENT_WEIGHT_MAX: u16 = 250;
+
+/// The filter as an inline table, for a pool with these regions; `None` if it has nothing left to do.
+pub(super) fn written(filter: &Filter, regions: &BTreeSet<&str>) -> Option<String> {
+    let known = |named: &[String]| {
+        let mut seen = HashSet::new();
+        let known = named.iter().filter(|id| regions.contains(id.as_str()) && seen.insert(*id));
+        Some(known.cloned().collect::<Vec<_>>()).filter(|known| !known.is_empty())
+    };
+    let (field, rows): (&str, Vec<String>) = match filter {
+        Filter::Geo(rules) | Filter::Fence(rules) => {
+            let row = |rule: &GeoRule| {
+                let regions = known(&rule.regions)?;
+                let is_order = rule.is_order && regions.len() > 1 && filter.kind() == "geo";
+                let field = if is_order { "order" } else { "regions" };
+                Some(format!("{}, {field} = {}", places(&rule.places), list(regions)))
+            };
+            ("rules", rules.iter().filter_map(row).collect())
+        }
+        Filter::Subnet(rules) => {
+            let row = |rule: &Rule<_>| {
+                let prefixes = list(rule.clients.iter().map(ToString::to_string));
+                Some(format!("prefixes = {prefixes}, regions = {}", list(known(&rule.regions)?)))
+            };
+            ("rules", rules.iter().filter_map(row).collect())
+        }
+        Filter::Asn(rules) => {
+            let row = |rule: &Rule<u32>| {
+                Some(format!("asn = {:?}, regions = {}", rule.clients, list(known(&rule.regions)?)))
+            };
+            ("rules", rules.iter().filter_map(row).collect())
+        }
+        Filter::WeightsByClient(rules) => {
+            ("rules", rules.iter().filter_map(|rule| weights(rule, regions)).collect())
+        }
+        Filter::Failover(tiers) => {
+            let tiers: Vec<(Vec<String>, &Tier)> =
+                tiers.iter().filter_map(|tier| Some((known(&tier.regions)?, tier))).collect();
+            if tiers.iter().all(|(regions, tier)| regions.len() == 1 && tier.min_healthy.is_none())
+            {
+                let order = known(&tiers.into_iter().flat_map(|of| of.0).collect::<Vec<_>>())?;
+                return Some(format!("{{ kind = \"failover\", order = {} }}", list(order)));
+            }
+            let row = |(regions, tier): (Vec<String>, &Tier)| match &tier.min_healthy {
+                Some(least) => {
+                    format!("regions = {}, min_healthy = {}", list(regions), quoted(least))
+                }
+                None => format!("regions = {}", list(regions)),
+            };
+            ("tiers", tiers.into_iter().map(row).collect())
+        }
+        _ => return Some(format!("{{ kind = {} }}", quoted(filter.kind()))),
+    };
+    let rows: String = rows.iter().map(|row| format!("        {{ {row} }},\n")).collect();
+    (!rows.is_empty())
+        .then(|| format!("{{ kind = {}, {field} = [\n{rows}    ] }}", quoted(filter.kind())))
+}
+
+fn weights(rule: &Rule<String, (String, u64)>, regions: &BTreeSet<&str>) -> Option<String> {
+    let known = || rule.regions.iter().filter(|(id, _)| regions.contains(id.as_str()));
+    let largest = known().map(|(_, weight)| *weight).max()?;
+    let pair = |(id, weight): &(String, u64)| {
+        format!("{} = {}", key(id), scaled(*weight, largest, CLIENT_WEIGHT_MAX))
+    };
+    let pairs: Vec<String> = known().map(pair).collect();
+    Some(format!("clients = {}, weights = {{ {} }}", list(&rule.clients), pairs.join(", ")))
+}
+
+fn places(places: &Selector) -> String {
+    match places {
+        Selector::Anywhere => "anywhere = true".to_owned(),
+        Selector::Continent(continent) => format!("continent = \"{continent}\""),
+        Selector::Country(country) => format!("country = \"{country}\""),
+        Selector::Subdivision(country, part) => {
+            format!("country = \"{country}\", subdivision = \"{part}\"")
+        }
+        Selector::City(country, city) => {
+            format!("country = \"{country}\", city = {}", quoted(city))
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! From a draft to files that `apply` accepts.
+//!
+//! ```text
+//! draft -> aliases, zones, regions, one monitor for each pool -> text -> read as `apply` does
+//!                                        ^                                  |
+//!                                        +---- take out what it refuses ----+
+//! ```
+
+mod filters;
+mod monitors;
+mod refused;
+mod regions;
+mod text;
+mod traffic;
+
+pub(crate) use text::{quoted, slug};
+
+use crate::draft::Filter;
+use crate::{Draft, Note};
+use gslb_model::limits::{ANSWERS_MAX, TTL_MAX, TTL_MIN};
+use gslb_model::{Config, DnsName, Faults, document, zone};
+use std::collections::{BTreeMap, HashMap};
+use traffic::TrafficText;
+
+pub const TRAFFIC_FILE: &str = "traffic.toml";
+
+/// Taking one thing out can break another, such as an alias of it.
+const ROUNDS_MAX: usize = 12;
+
+#[derive(Clone, Debug)]
+pub struct OutputFile {
+    /// Relative to the folder of the traffic file.
+    pub path: String,
+    pub text: String,
+}
+
+#[derive(Debug)]
+pub struct Imported {
+    /// The traffic file comes first.
+    pub files: Vec<OutputFile>,
+    pub notes: Vec<Note>,
+    /// What `apply` makes of the files.
+    pub config: Config,
+}
+
+impl Draft {
+    /// Writes the files; `heading` is the comment that each begins with.
+    ///
+    /// # Errors
+    /// What `apply` would refuse and is not the fault of single names or records, such as too many endpoints.
+    pub fn finish(mut self, heading: &str) -> Result<Imported, Faults> {
+        self.resolve_aliases();
+        self.place_names();
+        self.complete_zones();
+        regions::settle(&mut self);
+        monitors::settle(&mut self);
+        self.fit_limits();
+        let mut faults = Faults::default();
+        for _ in 0..ROUNDS_MAX {
+            let zones = self.zone_files(heading);
+            let traffic = TrafficText::of(&self, heading, &zones);
+            let by_path: HashMap<&str, &str> =
+                zones.values().map(|file| (file.path.as_str(), file.text.as_str())).collect();
+            let source = |path: &str| {
+                let text = by_path.get(path).ok_or("it was not imported")?;
+                Ok(text.as_bytes().to_vec())
+            };
+            faults = match document::read_new(&traffic.text, Some(TRAFFIC_FILE), &source) {
+                Ok(read) if read.doubts.is_empty() => {
+                    let first = OutputFile { path: TRAFFIC_FILE.to_owned(), text: traffic.text };
+                    let files = [first].into_iter().chain(zones.into_values()).collect();
+                    return Ok(Imported { files, notes: self.notes, config: read.config });
+                }
+                Ok(read) => Faults(read.doubts),
+                Err(faults) => faults,
+            };
+            if !refused::take_out(&mut self, &traffic.users, &faults.0) {
+                break;
+            }
+        }
+        // The files that they point into are not written.
+        faults.0.iter_mut().for_each(|fault| (fault.file, fault.line) = (None, None));
+        Err(faults)
+    }
+
+    fn fit_limits(&mut self) {
+        let most = u32::from(ANSWERS_MAX);
+        let mut guesses = Vec::new();
+        for steered in self.names.values_mut() {
+            let ttl = steered.ttl.clamp(TTL_MIN, TTL_MAX);
+            if ttl != steered.ttl {
+                let why =
+                    format!("its TTL is {ttl}: a steered name has {TTL_MIN} to {TTL_MAX} seconds");
+                guesses.push((steered.origin.clone(), why));
+            }
+            let is_one_answer = steered.filters.contains(&Filter::All);
+            let mut sizes: HashMap<_, u32> = HashMap::new();
+            for endpoint in &steered.endpoints {
+                let region = (!is_one_answer).then_some(&endpoint.region);
+                *sizes.entry((region, endpoint.rtype())).or_default() += 1;
+            }
+            let asked = steered.max_answers.unwrap_or(u32::MAX);
+            if sizes.values().any(|size| asked.min(*size) > most) {
+                let why = format!("each answer has {most} of its addresses, which is the limit");
+                guesses.push((steered.origin.clone(), why));
+            }
+            let is_sticky = steered.filters.contains(&Filter::Sticky);
+            steered.max_answers = Some(asked.max(1)).filter(|asked| *asked < most && !is_sticky);
+            steered.ttl = ttl;
+        }
+        guesses.into_iter().for_each(|(origin, why)| self.guess(&origin, why));
+    }
+
+    fn zone_files(&self, heading: &str) -> BTreeMap<DnsName, OutputFile> {
+        let mut ids = text::Ids::default();
+        let mut files = BTreeMap::new();
+        for (apex, records) in &self.zones {
+            let mut text = format!("; {heading} Steered names are in {TRAFFIC_FILE}.\n");
+            let mut records: Vec<_> = records.values().flatten().collect();
+            records.sort_by_key(|record| record.rtype != gslb_model::record::rtype::SOA);
+            records.iter().for_each(|record| zone::write::line(record.as_ref(), &mut text));
+            let path = format!("zones/{}.zone", ids.new_id(&apex.to_string(), "root"));
+            files.insert(apex.clone(), OutputFile { path, text });
+        }
+        files
+    }
+}
+
+#[cfg(test)]
+mod tests;

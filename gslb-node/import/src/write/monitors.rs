@@ -1,0 +1,111 @@
+//! Gives each pool one monitor that `apply` accepts.
+
+use super::text::{list, quoted};
+use crate::Draft;
+use crate::draft::{AllDown, Endpoint, Monitor};
+use gslb_model::endpoint::{ProbeAddress, ProbeHost};
+use gslb_model::{Target, document};
+use std::collections::{BTreeMap, HashMap};
+use std::fmt::Write as _;
+
+/// A monitor as far as it is accepted, and why the rest is not.
+type Checked = (Option<Monitor>, Vec<String>);
+
+/// Afterwards all endpoints of a pool have the same monitor.
+pub(super) fn settle(draft: &mut Draft) {
+    let mut checked: HashMap<Monitor, Checked> = HashMap::new();
+    let mut names = std::mem::take(&mut draft.names);
+    for steered in names.values_mut() {
+        let fallback = match &mut steered.all_down {
+            AllDown::Fallback(endpoints) => endpoints.as_mut_slice(),
+            _ => &mut [],
+        };
+        for pool in [steered.endpoints.as_mut_slice(), fallback] {
+            let Some((monitor, guess)) = common(pool) else { continue };
+            let (monitor, faults) = checked.entry(monitor).or_insert_with_key(accepted);
+            pool.iter_mut().for_each(|endpoint| endpoint.monitor.clone_from(monitor));
+            guess.into_iter().for_each(|why| draft.guess(&steered.origin, why));
+            faults.iter().for_each(|why| draft.left_out(&steered.origin, why));
+        }
+    }
+    draft.names = names;
+}
+
+/// The most common monitor, and what is a guess about that. Endpoints that differ in the port get a probe address.
+fn common(endpoints: &mut [Endpoint]) -> Option<(Monitor, Option<&'static str>)> {
+    let mut counts: BTreeMap<&Monitor, usize> = BTreeMap::new();
+    let monitors = || endpoints.iter().filter_map(|endpoint| endpoint.monitor.as_ref());
+    monitors().for_each(|monitor| *counts.entry(monitor).or_default() += 1);
+    let chosen = monitors().rev().max_by_key(|monitor| counts.get(monitor))?.clone();
+    let mut guess = None;
+    for endpoint in endpoints {
+        let Some(own) = &endpoint.monitor else {
+            guess =
+                guess.or(Some("some endpoints had no health check: they get that of the others"));
+            continue;
+        };
+        let rest = |of: &Monitor| {
+            let mut rest = Monitor { name: None, ..of.clone() };
+            (rest.fields.remove("port"), rest)
+        };
+        let ((port, rest), (chosen_port, chosen_rest)) = (rest(own), rest(&chosen));
+        if rest != chosen_rest {
+            guess = Some("its endpoints had different health checks: all get the most common one");
+        } else if port != chosen_port && endpoint.probe.as_ref().is_none_or(|of| of.port.is_none())
+        {
+            let usual = if own.kind == "http" { 80 } else { 443 };
+            let address = match (endpoint.probe.take(), endpoint.target.clone()) {
+                (Some(probe), _) => probe.address,
+                (None, Target::Address(address)) => ProbeHost::Address(address),
+                (None, Target::Alias(name)) => ProbeHost::Name(name),
+            };
+            let port = port.and_then(|port| port.parse().ok()).unwrap_or(usual);
+            endpoint.probe = Some(ProbeAddress { address, port: Some(port) });
+        }
+    }
+    Some((chosen, guess))
+}
+
+fn accepted(monitor: &Monitor) -> Checked {
+    let mut monitor = monitor.clone();
+    let mut notes = Vec::new();
+    if monitor.is_calculated() {
+        let (parts, faults): (Vec<_>, Vec<_>) = monitor.of.iter().map(accepted).unzip();
+        monitor.of = parts.into_iter().flatten().collect();
+        notes = faults.concat();
+    }
+    loop {
+        let parts: Vec<String> = (0..monitor.of.len()).map(|n| format!("part-{n}")).collect();
+        let mut text = format!("[[monitors]]\nid = \"whole\"\n{}", body(&monitor, &parts));
+        for id in &parts {
+            let _ = writeln!(text, "[[monitors]]\nid = \"{id}\"\nkind = \"icmp\"");
+        }
+        let read = document::read(&text, None, &|_| Err("files are not imported".to_owned()));
+        let Some(fault) = read.err().and_then(|faults| faults.0.into_iter().next()) else {
+            return (Some(monitor), notes);
+        };
+        let field = fault.path.split(['.', '[']).nth(2).unwrap_or_default();
+        match monitor.fields.remove(field) {
+            Some(value) => {
+                notes.push(format!("{field} = {value} of its health check: {}", fault.message))
+            }
+            None => {
+                notes
+                    .push(format!("its health check, so endpoints count as up: {}", fault.message));
+                return (None, notes);
+            }
+        }
+    }
+}
+
+/// The fields without `id`; `parts` are the identifiers of what it combines.
+pub(super) fn body(monitor: &Monitor, parts: &[String]) -> String {
+    let mut text = format!("kind = {}\n", quoted(monitor.kind));
+    if !parts.is_empty() {
+        let _ = writeln!(text, "of = {}", list(parts));
+    }
+    for (field, value) in &monitor.fields {
+        let _ = writeln!(text, "{field} = {value}");
+    }
+    text
+}

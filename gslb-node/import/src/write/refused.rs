@@ -1,0 +1,67 @@
+//! Takes out of a draft what `apply` would refuse, as little as possible, and notes why.
+
+use super::traffic::Users;
+use crate::draft::AllDown;
+use crate::{Draft, Origin};
+use gslb_model::record::rtype;
+use gslb_model::zone::{type_number, type_word};
+use gslb_model::{DnsName, Fault};
+use std::collections::HashSet;
+
+/// Returns whether anything was taken out.
+pub(super) fn take_out(draft: &mut Draft, users: &Users, faults: &[Fault]) -> bool {
+    // One change of a name may mend all of its faults.
+    let mut changed = HashSet::new();
+    let mut has_changed_zone = false;
+    for fault in faults {
+        let Some((object, field)) = fault.path.split_once(']') else { continue };
+        if let Some(apex) = object.strip_prefix("zones[") {
+            has_changed_zone |= take_records(draft, apex, field, &fault.message).is_some();
+            continue;
+        }
+        let path = match object.strip_prefix("names[").map(str::parse::<DnsName>) {
+            Some(Ok(name)) => format!("names[{name}]"),
+            _ => format!("{object}]"),
+        };
+        for name in users.get(&path).into_iter().flatten() {
+            if changed.insert(name) {
+                take_from_name(draft, name, field, &fault.message);
+            }
+        }
+    }
+    has_changed_zone || !changed.is_empty()
+}
+
+fn take_from_name(draft: &mut Draft, name: &DnsName, field: &str, why: &str) {
+    let Some(mut steered) = draft.names.remove(name) else { return };
+    let what = if field.starts_with(".fallback") && !steered.fallback().is_empty() {
+        steered.all_down = AllDown::All;
+        "its fallback"
+    } else if field.starts_with(".records") && !steered.records.is_empty() {
+        steered.records.clear();
+        "its records other than addresses"
+    } else if field.starts_with(".min_healthy") && steered.min_healthy.take().is_some() {
+        "its least number of healthy endpoints"
+    } else {
+        return draft.left_out(&steered.origin, format!("the whole name: {why}"));
+    };
+    draft.left_out(&steered.origin, format!("{what}: {why}"));
+    draft.names.insert(name.clone(), steered);
+}
+
+/// `field` is `.OWNER`, perhaps followed by a type.
+fn take_records(draft: &mut Draft, apex: &str, field: &str, why: &str) -> Option<()> {
+    let apex: DnsName = apex.parse().ok()?;
+    let mut words = field.strip_prefix('.')?.split(' ');
+    let owner: DnsName = words.next()?.parse().ok()?;
+    let here: Vec<u16> = draft.zones.get(&apex)?.get(&owner)?.iter().map(|of| of.rtype).collect();
+    let likely = [rtype::CNAME, rtype::SOA, rtype::NS].into_iter().find(|of| here.contains(of));
+    let rtype = words.next().and_then(type_number).or(likely).or(here.first().copied())?;
+    // A zone cannot do without these; the operator has to name other servers.
+    if owner == apex && [rtype::SOA, rtype::NS].contains(&rtype) {
+        return None;
+    }
+    draft.take_from(&apex, &owner, rtype).pop()?;
+    draft.left_out(&Origin::of(format!("{owner} {}", type_word(rtype))), why);
+    Some(())
+}

@@ -1,0 +1,110 @@
+use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Monitor, Steered};
+use crate::{Draft, Imported, NoteKind, Origin};
+use geo::Selector;
+
+fn steered(name: &str, endpoints: &[(&str, &str)]) -> Steered {
+    let endpoint = |(region, target): &(&str, &str)| Endpoint {
+        monitor: Some(Monitor::new("tcp").with("port", 443)),
+        ..Endpoint::new(*region, Endpoint::target_of(target).unwrap())
+    };
+    let endpoints = endpoints.iter().map(endpoint).collect();
+    Steered { endpoints, ..Steered::new(name.parse().unwrap(), Origin::new("old", Some(7), name)) }
+}
+
+fn written(names: impl IntoIterator<Item = Steered>) -> Imported {
+    let mut draft = Draft::default();
+    names.into_iter().for_each(|name| draft.name(name));
+    draft.finish("Test.").unwrap_or_else(|faults| panic!("{faults}"))
+}
+
+fn order(regions: &[&str]) -> Filter {
+    Filter::order(regions.iter().map(|region| (*region).to_owned()))
+}
+
+#[test]
+fn names_that_are_answered_alike_share_a_pool_in_a_guessed_zone() {
+    let two = [("Frankfurt", "192.0.2.1"), ("US East", "192.0.2.2")];
+    let name = |name| Steered { filters: vec![order(&["US East", "gone"])], ..steered(name, &two) };
+    let done = written([name("www.example.com"), name("a.b.example.com")]);
+    assert_eq!((done.config.pools.len(), done.config.zones.len()), (1, 1));
+    assert_eq!(done.answer("a.b.example.com", "DE", &[]), "192.0.2.2");
+    assert_eq!(done.answer("www.example.com", "DE", &["192.0.2.2"]), "192.0.2.1");
+    assert!(done.noted(NoteKind::Guess).contains("zone example.com.: the source does not name"));
+    assert!(done.files[0].text.contains("# Frankfurt, DE"), "{}", done.files[0].text);
+    assert_eq!(done.records("example.com")[0], "3600 NS ns1.invalid.");
+}
+
+#[test]
+fn each_address_family_keeps_its_own_steering() {
+    let mut v4 = steered("www.example.com", &[("a", "192.0.2.1"), ("b", "192.0.2.2")]);
+    let mut v6 = steered("www.example.com", &[("a", "2001:db8::1"), ("b", "2001:db8::2")]);
+    v4.weights = [("a".to_owned(), 30_000), ("b".to_owned(), 10_000)].into();
+    v6.filters = vec![order(&["b", "a"])];
+    let done = written([v4, v6]);
+    assert_eq!(done.answer("www.example.com", "DE", &[]), "192.0.2.1 75%, 192.0.2.2 25%");
+    assert_eq!(done.answer_v6("www.example.com", "DE", &[]), "2001:db8::2");
+}
+
+#[test]
+fn more_sites_than_regions_give_the_same_answers() {
+    let done = written((0..300).map(|n| {
+        let (one, two) = (format!("one-{n}"), format!("two-{n}"));
+        let name =
+            steered(&format!("n{n}.example.com"), &[(&one, "192.0.2.1"), (&two, "192.0.2.2")]);
+        Steered { filters: vec![order(&[&two, &one])], ..name }
+    }));
+    assert_eq!((done.config.regions.len(), done.config.names.len()), (250, 300));
+    for name in ["n0.example.com", "n299.example.com", "n99.example.com"] {
+        assert_eq!(done.answer(name, "DE", &[]), "192.0.2.2");
+    }
+}
+
+#[test]
+fn what_apply_would_refuse_is_taken_out_and_reported() {
+    let one = [("a", "192.0.2.1")];
+    let mut sorry = steered("sorry.example.com", &one);
+    let other_family = Endpoint::new("b", Endpoint::target_of("2001:db8::1").unwrap());
+    sorry.all_down = AllDown::Fallback(vec![other_family]);
+    let mut nowhere = steered("nowhere.example.com", &one);
+    let rule = GeoRule {
+        places: Selector::Country("ZZ".parse().unwrap()),
+        regions: vec!["a".to_owned()],
+        is_order: false,
+    };
+    nowhere.filters = vec![Filter::Geo(vec![rule])];
+    let mut slow = steered("slow.example.com", &one);
+    slow.endpoints[0].monitor = Some(Monitor::new("http").with("fall", 99).with("path", "/up"));
+    slow.filters = vec![Filter::Proximity];
+    let done = written([sorry, nowhere, slow]);
+    let notes = done.noted(NoteKind::LeftOut);
+    for expected in [
+        "sorry.example.com (old:7): its fallback: ",
+        "nowhere.example.com (old:7): the whole name: ZZ ",
+        "slow.example.com (old:7): fall = 99 of its health check: ",
+        "slow.example.com (old:7): steering by proximity: the location of a is not known",
+    ] {
+        assert!(notes.contains(expected), "{expected}\n{notes}");
+    }
+    assert_eq!(done.config.names.len(), 2);
+    assert!(done.files[0].text.contains("path = \"/up\""));
+}
+
+#[test]
+fn endpoints_that_are_checked_at_other_ports_keep_them() {
+    let mut name = steered("www.example.com", &[("a", "192.0.2.1"), ("b", "192.0.2.2")]);
+    name.endpoints[1].monitor = Some(Monitor::new("tcp").with("port", 8443));
+    let done = written([name]);
+    assert!(done.files[0].text.contains("probe = \"192.0.2.2:8443\""), "{}", done.files[0].text);
+    assert!(!done.noted(NoteKind::Guess).contains("health check"));
+}
+
+#[test]
+fn text_of_the_source_stays_text() {
+    let evil = "x\"\n[[places]]\rprefix = \"10.0.0.0/8\"\u{7f}";
+    let mut name = steered("www.example.com", &[(evil, "192.0.2.1")]);
+    name.origin.object = evil.to_owned();
+    name.endpoints[0].monitor = Some(Monitor::new("http").with("body", evil).named(evil));
+    let done = written([name]);
+    assert!(done.config.places.is_empty() && done.noted(NoteKind::LeftOut).is_empty());
+    assert_eq!(done.answer("www.example.com", "DE", &[]), "192.0.2.1");
+}

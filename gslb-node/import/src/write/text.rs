@@ -1,0 +1,88 @@
+//! Identifiers, strings and comments: whatever the source calls a thing, it stays text.
+
+use gslb_model::limits::ID_LEN_MAX;
+use std::collections::{HashMap, HashSet};
+
+const COMMENT_WIDTH: usize = 120;
+
+/// A TOML string on one line.
+pub(crate) fn quoted(text: &str) -> String {
+    // TOML has the escapes of JSON, and also forbids a bare DEL.
+    serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
+}
+
+pub(super) fn list<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> String {
+    let all: Vec<String> = texts.into_iter().map(|text| quoted(text.as_ref())).collect();
+    format!("[{}]", all.join(", "))
+}
+
+/// A key of a table: a dot in a bare one would open another table.
+pub(super) fn key(id: &str) -> String {
+    if id.contains('.') { quoted(id) } else { id.to_owned() }
+}
+
+pub(super) fn comment(text: &str, out: &mut String) {
+    let mut width = 0;
+    out.push('#');
+    for word in text.split(|c: char| c.is_whitespace() || c.is_control()).filter(|w| !w.is_empty())
+    {
+        if width > 0 && width + word.len() > COMMENT_WIDTH {
+            out.push_str("\n#  ");
+            width = 0;
+        }
+        out.push(' ');
+        out.push_str(word);
+        width += word.len() + 1;
+    }
+    out.push('\n');
+}
+
+/// The characters that an identifier may have: `São Paulo` becomes `sao-paulo`.
+pub(crate) fn slug(name: &str) -> String {
+    const ACCENTED: &str = "àáâãäåçèéêëìíîïñòóôõöøùúûüýß";
+    const PLAIN: &str = "aaaaaaceeeeiiiinoooooouuuuys";
+    let mut slug = String::new();
+    for c in name.chars().flat_map(char::to_lowercase) {
+        let plain = || ACCENTED.chars().zip(PLAIN.chars()).find(|(of, _)| *of == c);
+        match if c.is_ascii() { c } else { plain().map_or('-', |(_, plain)| plain) } {
+            c if c.is_ascii_alphanumeric() => slug.push(c),
+            _ if !slug.ends_with(|c: char| c.is_ascii_alphanumeric()) => {}
+            c @ ('.' | '_') => slug.push(c),
+            _ => slug.push('-'),
+        }
+    }
+    slug.trim_end_matches(['-', '.', '_']).to_owned()
+}
+
+/// Hands out identifiers that differ from each other.
+#[derive(Debug, Default)]
+pub(super) struct Ids {
+    taken: HashSet<String>,
+    /// The last number behind each stem.
+    numbers: HashMap<String, usize>,
+}
+
+impl Ids {
+    /// `unnamed` stands in for a name that has no usable character.
+    pub(super) fn new_id(&mut self, name: &str, unnamed: &str) -> String {
+        let mut stem = Some(slug(name)).filter(|of| !of.is_empty()).unwrap_or(unnamed.to_owned());
+        // Leaves room for `-1000000`.
+        stem.truncate(ID_LEN_MAX - 8);
+        let (mut id, number) = (stem.clone(), self.numbers.entry(stem.clone()).or_insert(1));
+        while !self.taken.insert(id.clone()) {
+            *number += 1;
+            id = format!("{stem}-{number}");
+        }
+        id
+    }
+}
+
+/// Scales weights down to `most`; one above 0 stays above 0.
+pub(super) fn scaled(weight: u64, largest: u64, most: u16) -> u64 {
+    let most = u64::from(most);
+    if largest <= most || weight == 0 {
+        return weight;
+    }
+    let (weight, largest) = (u128::from(weight), u128::from(largest));
+    u64::try_from((weight * u128::from(most) + largest / 2) / largest).unwrap_or(most).max(1)
+}

@@ -1,0 +1,257 @@
+//! The text of the traffic file. Names that are answered alike share their pool, policy and monitor.
+
+use super::text::{Ids, comment, key, list, quoted, scaled};
+use super::{OutputFile, filters, monitors};
+use crate::draft::{AllDown, Endpoint, Filter, Monitor, Steered};
+use crate::{Draft, Note, Origin, cloud};
+use gslb_model::limits::{ANSWERS_MAX, WEIGHT_MAX};
+use gslb_model::{DnsName, Target};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fmt::Write as _;
+
+/// The names that depend on an object, by its path in faults: `pools[web]`.
+pub(super) type Users = HashMap<String, Vec<DnsName>>;
+
+pub(super) struct TrafficText {
+    pub(super) text: String,
+    pub(super) users: Users,
+}
+
+/// The tables of one kind.
+#[derive(Default)]
+struct Section {
+    text: String,
+    ids: Ids,
+    by_content: HashMap<String, String>,
+}
+
+impl Section {
+    /// The identifier of the table with this content, and whether it has yet to be written.
+    fn id_of(&mut self, content: &str, name: &str) -> (String, bool) {
+        if let Some(id) = self.by_content.get(content) {
+            return (id.clone(), false);
+        }
+        let id = self.ids.new_id(name, "unnamed");
+        self.by_content.insert(content.to_owned(), id.clone());
+        (id, true)
+    }
+
+    fn add(&mut self, kind: &str, name: &str, body: &str) -> String {
+        let (id, is_new) = self.id_of(body, name);
+        if is_new {
+            let _ = writeln!(self.text, "[[{kind}]]\nid = \"{id}\"\n{body}");
+        }
+        id
+    }
+}
+
+#[derive(Default)]
+struct Writer {
+    monitors: Section,
+    pools: Section,
+    policies: Section,
+    /// Of regions and endpoints: commands take either.
+    targets: Ids,
+    users: Users,
+}
+
+impl TrafficText {
+    pub(super) fn of(draft: &Draft, heading: &str, zones: &BTreeMap<DnsName, OutputFile>) -> Self {
+        let mut writer = Writer::default();
+        draft.sites.keys().for_each(|id| drop(writer.targets.new_id(id, "")));
+        let mut notes: HashMap<&Origin, Vec<&Note>> =
+            draft.names.values().map(|steered| (&steered.origin, Vec::new())).collect();
+        let mut text = String::new();
+        comment(heading, &mut text);
+        for note in &draft.notes {
+            match notes.get_mut(&note.origin) {
+                Some(of_name) => of_name.push(note),
+                None => comment(&note.to_string(), &mut text),
+            }
+        }
+        for (apex, file) in zones {
+            let (name, file) = (plain(apex), quoted(&file.path));
+            let _ = write!(text, "\n[[zones]]\nname = {}\nfile = {file}\n", quoted(&name));
+        }
+        text.push('\n');
+        regions(draft, &mut text);
+        let mut names = String::new();
+        for steered in draft.names.values() {
+            if steered.origin.file.is_some() {
+                comment(&format!("From {}", steered.origin), &mut names);
+            }
+            for note in notes.get(&steered.origin).into_iter().flatten() {
+                comment(&format!("{}: {}", note.kind, note.text), &mut names);
+            }
+            writer.name(steered, &mut names);
+        }
+        let Writer { monitors, pools, policies, users, .. } = writer;
+        text.extend([monitors.text, pools.text, policies.text, names]);
+        text.truncate(text.trim_end().len() + 1);
+        Self { text, users }
+    }
+}
+
+fn plain(name: &DnsName) -> String {
+    let text = name.to_string();
+    text.strip_suffix('.').filter(|text| !text.is_empty()).unwrap_or(&text).to_owned()
+}
+
+fn regions(draft: &Draft, out: &mut String) {
+    for (id, site) in &draft.sites {
+        let _ = writeln!(out, "[[regions]]\nid = \"{id}\"");
+        if let Some(point) = site.location {
+            let _ =
+                write!(out, "location = {{ lat = {:?}, lon = {:?} }}", point.lat(), point.lon());
+            let _ = match cloud::all().iter().find(|known| known.location == point) {
+                Some(known) => writeln!(out, " # {}, {}", known.city, known.country),
+                None => writeln!(out),
+            };
+        }
+        if site.bias != 0 {
+            let _ = writeln!(out, "bias = {}", site.bias);
+        }
+        out.push('\n');
+    }
+}
+
+impl Writer {
+    fn name(&mut self, steered: &Steered, out: &mut String) {
+        let name = plain(&steered.name);
+        let pool_name = steered.pool_name.clone().unwrap_or(name.replace('*', "any"));
+        let pool = self.pool(&pool_name, &steered.endpoints, &pool_settings(steered));
+        let _ = writeln!(out, "[[names]]\nname = {}\npool = \"{pool}\"", quoted(&name));
+        let mut uses = vec![format!("pools[{pool}]"), format!("names[{}]", steered.name)];
+        let mut settings = String::new();
+        if let Some(most) = steered.max_answers {
+            let _ = writeln!(settings, "max_answers = {most}");
+        }
+        let _ = match &steered.all_down {
+            AllDown::All => Ok(()),
+            AllDown::LastGood => writeln!(settings, "all_down = \"last_good\""),
+            AllDown::Nodata => writeln!(settings, "all_down = \"nodata\""),
+            AllDown::Servfail => writeln!(settings, "all_down = \"servfail\""),
+            AllDown::Fallback(endpoints) if are_plain_addresses(endpoints) => {
+                let addresses: BTreeSet<String> =
+                    endpoints.iter().map(|endpoint| endpoint.target.to_string()).collect();
+                writeln!(settings, "all_down = \"fallback\"\nfallback = {}", list(addresses))
+            }
+            AllDown::Fallback(endpoints) => {
+                let id = self.pool(&format!("{pool_name}-fallback"), endpoints, "");
+                uses.push(format!("pools[{id}]"));
+                writeln!(settings, "all_down = \"fallback\"\nfallback_pool = \"{id}\"")
+            }
+        };
+        if let Some(policy) = self.policy(steered, &settings) {
+            let _ = writeln!(out, "policy = \"{policy}\"");
+            uses.push(format!("policies[{policy}]"));
+        }
+        let _ = writeln!(out, "ttl = {}", steered.ttl);
+        for (word, by_region) in &steered.records {
+            let _ = writeln!(out, "[names.records.{}]", quoted(word));
+            for (region, data) in by_region.iter().filter(|(region, _)| !region.is_empty()) {
+                let _ = writeln!(out, "{} = {}", key(region), list(data));
+            }
+        }
+        out.push('\n');
+        uses.into_iter()
+            .for_each(|path| self.users.entry(path).or_default().push(steered.name.clone()));
+    }
+
+    fn policy(&mut self, steered: &Steered, settings: &str) -> Option<String> {
+        let regions = steered.regions();
+        let written = |filter| Some((Filter::kind(filter), filters::written(filter, &regions)?));
+        let (kinds, mut filters): (Vec<_>, Vec<_>) =
+            steered.filters.iter().filter_map(written).unzip();
+        // Without it `apply` asks whether the regions of a rule were meant as an order.
+        let has_ties = |of: &Filter| matches!(of, Filter::Geo(rules) if rules.iter().any(|of| of.regions.len() > 1 && !of.is_order));
+        if steered.filters.last().is_some_and(has_ties) {
+            filters.extend(filters::written(&Filter::Weighted, &regions));
+        }
+        let body = match filters.as_slice() {
+            [] if settings.is_empty() => return None,
+            [] => settings.to_owned(),
+            [one] if !one.contains('\n') => format!("filters = [{one}]\n{settings}"),
+            all => format!("filters = [\n    {},\n]\n{settings}", all.join(",\n    ")),
+        };
+        let usual = || if kinds.is_empty() { "weighted".to_owned() } else { kinds.join("-") };
+        let name = steered.policy_name.clone().unwrap_or_else(usual);
+        Some(self.policies.add("policies", &name, &body))
+    }
+
+    fn monitor(&mut self, monitor: &Monitor) -> String {
+        let mut parts: Vec<String> = monitor.of.iter().map(|part| self.monitor(part)).collect();
+        parts.sort();
+        parts.dedup();
+        let name = monitor.name.as_deref().unwrap_or(monitor.kind);
+        self.monitors.add("monitors", name, &monitors::body(monitor, &parts))
+    }
+
+    fn pool(&mut self, name: &str, endpoints: &[Endpoint], settings: &str) -> String {
+        let mut head = String::new();
+        if let Some(monitor) = endpoints.first().and_then(|first| first.monitor.as_ref()) {
+            let _ = writeln!(head, "monitor = \"{}\"", self.monitor(monitor));
+        }
+        head.push_str(settings);
+        let largest = endpoints.iter().filter_map(|endpoint| endpoint.weight).max().unwrap_or(0);
+        let mut seen = BTreeSet::new();
+        let rows = endpoints.iter().map(|of| (of, endpoint_fields(of, largest)));
+        let rows: Vec<_> = rows.filter(|(_, fields)| seen.insert(fields.clone())).collect();
+        let content = seen.into_iter().fold(head.clone(), |all, row| all + "\n" + &row);
+        let (id, is_new) = self.pools.id_of(&content, name);
+        if is_new {
+            let out = &mut self.pools.text;
+            let _ = writeln!(out, "[[pools]]\nid = \"{id}\"\n{head}endpoints = [");
+            for (endpoint, fields) in rows {
+                let own = self.targets.new_id(&format!("{id}-{}", endpoint.region), "");
+                let _ = writeln!(out, "    {{ id = \"{own}\", {fields} }},");
+            }
+            out.push_str("]\n\n");
+        }
+        id
+    }
+}
+
+fn pool_settings(steered: &Steered) -> String {
+    let mut text = String::new();
+    if let Some(largest) = steered.weights.values().max().copied() {
+        let pair = |region: &str| {
+            let weight = steered.weights.get(region).copied().unwrap_or(largest.max(1));
+            format!("{} = {}", key(region), scaled(weight, largest, WEIGHT_MAX))
+        };
+        let pairs: Vec<String> = steered.regions().into_iter().map(pair).collect();
+        let _ = writeln!(text, "weights = {{ {} }}", pairs.join(", "));
+    }
+    if let Some(least) = &steered.min_healthy {
+        let _ = writeln!(text, "min_healthy = {}", quoted(least));
+    }
+    if steered.partial_weight {
+        text.push_str("partial_weight = true\n");
+    }
+    if !steered.fallback().is_empty() && steered.regions().len() > 1 {
+        text.push_str(
+            "brake = \"off\" # or the fallback would wait for an operator after some failures\n",
+        );
+    }
+    text
+}
+
+fn endpoint_fields(endpoint: &Endpoint, largest: u64) -> String {
+    let mut text = format!("region = \"{}\", ", endpoint.region);
+    let _ = match &endpoint.target {
+        Target::Address(address) => write!(text, "address = \"{address}\""),
+        Target::Alias(name) => write!(text, "alias = {}", quoted(&plain(name))),
+    };
+    if let Some(weight) = endpoint.weight {
+        let _ = write!(text, ", weight = {}", scaled(weight, largest, WEIGHT_MAX));
+    }
+    if let Some(probe) = endpoint.probe.as_ref().filter(|_| endpoint.monitor.is_some()) {
+        let _ = write!(text, ", probe = {}", quoted(&probe.to_string()));
+    }
+    text
+}
+
+fn are_plain_addresses(endpoints: &[Endpoint]) -> bool {
+    let is_plain = |of: &Endpoint| matches!(of.target, Target::Address(_)) && of.monitor.is_none();
+    endpoints.len() <= usize::from(ANSWERS_MAX) && endpoints.iter().all(is_plain)
+}
