@@ -9,6 +9,7 @@ use crate::console::OpenConsole;
 use crate::dnssec::DnssecCommand;
 use crate::drill::DrillCommand;
 use crate::geo::GeoCommand;
+use crate::import::Import;
 use crate::key::KeyCommand;
 use crate::latency::LatencyCommand;
 use crate::monitor::MonitorCommand;
@@ -74,6 +75,7 @@ commands! {
         Undo(undo::Undo),
         History(history::History),
         Export(export::Export),
+        Import(Import),
         SetWeight(set_weight::SetWeight),
         Force(force::Force),
         Drain(drain::Drain),

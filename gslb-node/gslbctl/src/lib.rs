@@ -35,6 +35,7 @@ mod dnssec;
 mod drill;
 pub mod error;
 mod geo;
+mod import;
 mod key;
 mod latency;
 mod message;

@@ -1,0 +1,71 @@
+//! The files that an import reads and writes.
+
+use crate::{CtlError, Result};
+use gslb_import::{Files, OutputFile};
+use std::cell::Cell;
+use std::fs;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+/// Of all files of one import together, so that it also ends includes that multiply.
+const READ_MIB_MAX: u64 = 256;
+
+#[derive(Default)]
+pub(super) struct Disk {
+    bytes_read: Cell<u64>,
+}
+
+impl Files for Disk {
+    fn read(&self, path: &str) -> std::result::Result<Vec<u8>, String> {
+        let source: Box<dyn Read> = match path {
+            "-" => Box::new(std::io::stdin()),
+            _ => Box::new(fs::File::open(path).map_err(|error| error.to_string())?),
+        };
+        let (left, mut bytes) = ((READ_MIB_MAX << 20) - self.bytes_read.get(), Vec::new());
+        source.take(left + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+        if bytes.len() as u64 > left {
+            return Err(format!("an import reads at most {READ_MIB_MAX} MiB: do it zone by zone"));
+        }
+        self.bytes_read.set(self.bytes_read.get() + bytes.len() as u64);
+        match bytes.as_slice() {
+            [0x1f, 0x8b, ..] => Err("this file is compressed: unpack it first".to_owned()),
+            [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
+                Err("this is a workbook or an archive: save the sheet as CSV, or unpack it"
+                    .to_owned())
+            }
+            _ => Ok(bytes),
+        }
+    }
+
+    fn list(&self, folder: &str) -> Option<Vec<String>> {
+        let names =
+            fs::read_dir(folder).ok()?.filter_map(|of| of.ok()?.file_name().into_string().ok());
+        let path = |name: String| format!("{}/{name}", folder.trim_end_matches('/'));
+        let mut paths: Vec<String> =
+            names.filter(|name| !name.starts_with('.')).map(path).collect();
+        paths.sort();
+        Some(paths)
+    }
+}
+
+/// Writes nothing if one of them exists, unless `force` is set.
+pub(crate) fn write_files(
+    folder: &Path,
+    files: &[OutputFile],
+    force: bool,
+) -> Result<Vec<PathBuf>> {
+    let folder = if folder == Path::new(".") { Path::new("") } else { folder };
+    let paths: Vec<PathBuf> = files.iter().map(|file| folder.join(&file.path)).collect();
+    if let Some(taken) = paths.iter().find(|path| !force && path.symlink_metadata().is_ok()) {
+        return Err(CtlError::Usage(format!(
+            "{} exists: choose another folder with --out, or replace it with --force",
+            taken.display()
+        )));
+    }
+    for (path, file) in paths.iter().zip(files) {
+        let made = path.parent().map_or(Ok(()), fs::create_dir_all);
+        made.and_then(|()| fs::write(path, &file.text))
+            .map_err(|error| CtlError::File(format!("cannot write {}: {error}", path.display())))?;
+    }
+    Ok(paths)
+}
