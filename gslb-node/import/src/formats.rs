@@ -14,12 +14,20 @@ pub struct Format {
     read: fn(&Input<'_>, &mut Draft) -> Result<(), Fault>,
 }
 
-pub const FORMATS: &[Format] = &[Format {
-    word: "table",
-    product: "a table",
-    files: "CSV with a row for each name and address",
-    read: crate::table::read,
-}];
+pub const FORMATS: &[Format] = &[
+    Format {
+        word: "route53",
+        product: "Route 53",
+        files: "list-resource-record-sets and list-health-checks as JSON, or cli53 exports",
+        read: crate::route53::read,
+    },
+    Format {
+        word: "table",
+        product: "a table",
+        files: "CSV with a row for each name and address",
+        read: crate::table::read,
+    },
+];
 
 impl Format {
     pub fn import(&self, input: &Input<'_>) -> Result<Imported, Faults> {

@@ -16,6 +16,7 @@ pub mod note;
 pub mod table;
 
 mod formats;
+mod route53;
 
 mod write;
 

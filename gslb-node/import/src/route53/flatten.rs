@@ -1,0 +1,310 @@
+//! From a routing tree to regions and a list of filters.
+//!
+//! Each answer becomes a region. A filter only orders what those before it left tied, so the choices at one depth of the
+//! tree become one filter. Weights multiply down the tree, and are drawn last.
+
+use super::record_set::{RecordSet, Routing};
+use super::tree::{Branch, Tree};
+use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Rule, Site, Steered};
+use crate::{Draft, cloud};
+use geo::Selector;
+use gslb_model::Target;
+use std::collections::BTreeMap;
+
+/// What the choices at one depth ask for.
+#[derive(Default)]
+struct Level {
+    places: BTreeMap<Selector, Vec<String>>,
+    subnets: Vec<Rule<geo::Prefix>>,
+    primaries: Vec<String>,
+    secondaries: Vec<String>,
+    by_distance: Option<Filter>,
+}
+
+/// The way from the name to a branch.
+#[derive(Clone)]
+struct Way {
+    depth: usize,
+    label: String,
+    /// Where a latency or geoproximity record says that it is.
+    site: Option<Site>,
+    /// Of the weighted records on the way; `None` if there is none.
+    share: Option<f64>,
+    /// The weight as it is written, if just one record on the way has one.
+    weight: u64,
+}
+
+struct Flat<'a> {
+    draft: &'a mut Draft,
+    steered: Steered,
+    levels: Vec<Level>,
+    ways: BTreeMap<String, Way>,
+    weighted_choices: usize,
+}
+
+pub(super) fn add(tree: &Tree, first: &RecordSet, draft: &mut Draft) {
+    let steered =
+        Steered { ttl: u32::MAX, ..Steered::new(first.name.clone(), first.origin.clone()) };
+    let mut flat =
+        Flat { draft, steered, levels: Vec::new(), ways: BTreeMap::new(), weighted_choices: 0 };
+    let start = Way { depth: 0, label: String::new(), site: None, share: None, weight: 0 };
+    if !flat.as_orders(tree, &start) && !flat.as_fallback(tree, &start) {
+        flat.walk(tree, &start);
+    }
+    flat.finish();
+}
+
+/// The answers of a tree that has nothing but failover, best first, with the identifiers of their sets.
+fn order_of<'t>(tree: &'t Tree, id: &'t str) -> Option<Vec<(&'t str, &'t Tree)>> {
+    let Tree::Choice(branches) = tree else { return Some(vec![(id, tree)]) };
+    let mut all = Vec::new();
+    for is_primary in [true, false] {
+        let branch =
+            branches.iter().find(|of| of.routings == [Routing::Failover { is_primary }])?;
+        all.extend(order_of(&branch.tree, if is_primary { id } else { &branch.id })?);
+    }
+    Some(all)
+}
+
+impl Flat<'_> {
+    /// Geolocation over failover is an order of the same few regions for each place.
+    fn as_orders(&mut self, tree: &Tree, start: &Way) -> bool {
+        let Tree::Choice(branches) = tree else { return false };
+        let is_geo =
+            |of: &&Branch| of.routings.iter().all(|of| matches!(of, Routing::Geolocation(_)));
+        let orders = branches
+            .iter()
+            .map(|of| Some(of).filter(is_geo).and_then(|of| order_of(&of.tree, &of.id)));
+        let Some(orders) = orders.collect::<Option<Vec<_>>>() else { return false };
+        self.note_choice(branches, start);
+        // A region is named after the clients that prefer it.
+        let firsts = orders.iter().filter_map(|order| order.first());
+        let mut regions: Vec<(Vec<&Endpoint>, Vec<String>)> = Vec::new();
+        for (id, answer) in firsts.chain(orders.iter().flatten()) {
+            if !regions.iter().any(|(known, _)| *known == answer.endpoints()) {
+                let region = self.walk(answer, &Way { label: (*id).to_owned(), ..start.clone() });
+                regions.push((answer.endpoints(), region));
+            }
+        }
+        let mut rules = Vec::new();
+        for (branch, order) in branches.iter().zip(&orders) {
+            let known = order
+                .iter()
+                .filter_map(|(_, of)| regions.iter().find(|(known, _)| *known == of.endpoints()));
+            let regions: Vec<String> = known.flat_map(|(_, region)| region.clone()).collect();
+            for routing in &branch.routings {
+                if let Routing::Geolocation(places) = routing {
+                    rules.push(GeoRule {
+                        places: places.clone(),
+                        regions: regions.clone(),
+                        is_order: true,
+                    });
+                }
+            }
+        }
+        self.steered.filters.push(Filter::Geo(rules));
+        true
+    }
+
+    /// A secondary without a health check is answered whenever the primary is down.
+    fn as_fallback(&mut self, tree: &Tree, start: &Way) -> bool {
+        let Tree::Choice(branches) = tree else { return false };
+        let role = |is_primary| {
+            branches.iter().find(|of| of.routings == [Routing::Failover { is_primary }])
+        };
+        let (Some(primary), Some(secondary)) = (role(true), role(false)) else { return false };
+        let types = |of: &Branch| {
+            of.tree
+                .endpoints()
+                .iter()
+                .map(|of| of.rtype())
+                .collect::<std::collections::BTreeSet<_>>()
+        };
+        let Tree::Answer { endpoints, ttl } = &secondary.tree else { return false };
+        if secondary.tree.is_checked()
+            || !primary.tree.is_checked()
+            || types(primary) != types(secondary)
+        {
+            return false;
+        }
+        let region = aws_region(endpoints).unwrap_or(&secondary.id);
+        let placed =
+            endpoints.iter().map(|of| Endpoint { region: region.to_lowercase(), ..of.clone() });
+        self.steered.all_down = AllDown::Fallback(placed.collect());
+        self.steered.ttl = *ttl;
+        self.walk(&primary.tree, &Way { label: primary.id.clone(), ..start.clone() });
+        true
+    }
+
+    /// Returns the regions of a tree.
+    fn walk(&mut self, tree: &Tree, way: &Way) -> Vec<String> {
+        let branches = match tree {
+            Tree::Answer { endpoints, ttl } => {
+                self.steered.ttl = self.steered.ttl.min(*ttl);
+                return vec![self.region(endpoints, way)];
+            }
+            Tree::Choice(branches) => branches,
+        };
+        self.note_choice(branches, way);
+        let mut all = Vec::new();
+        for branch in branches {
+            let regions = self.walk(&branch.tree, &way.along(branch, branches));
+            if self.levels.len() <= way.depth {
+                self.levels.resize_with(way.depth + 1, Level::default);
+            }
+            self.levels
+                .get_mut(way.depth)
+                .into_iter()
+                .for_each(|level| level.add(branch, &regions));
+            all.extend(regions);
+        }
+        all
+    }
+
+    fn note_choice(&mut self, branches: &[Branch], way: &Way) {
+        let routings: Vec<&Routing> = branches.iter().flat_map(|of| &of.routings).collect();
+        let has_default = routings.iter().any(|of| of.preference() > 0);
+        let origin = &self.steered.origin;
+        match routings.first() {
+            Some(Routing::Weighted(_)) => return self.weighted_choices += 1,
+            Some(Routing::Geolocation(_) | Routing::Cidr(_)) if !has_default => {
+                self.draft.guess(
+                    origin,
+                    "it has no default record: other clients got no answer, and now get any region",
+                );
+            }
+            Some(Routing::Latency(_)) => {
+                let why = "latency is estimated from distance until your load balancers report it (gslbctl latency report)";
+                self.draft.guess(origin, why);
+            }
+            _ => {}
+        }
+        if way.share.is_some() {
+            let why = "routing below weighted records is applied before the weights: when a region fails, its clients go to the other weighted records first";
+            self.draft.guess(origin, why);
+        }
+    }
+
+    fn region(&mut self, endpoints: &[Endpoint], way: &Way) -> String {
+        let label = aws_region(endpoints).filter(|_| way.site.is_none()).unwrap_or(&way.label);
+        let label = if label.is_empty() { "default".to_owned() } else { label.to_lowercase() };
+        let (mut region, mut number) = (label.clone(), 1);
+        loop {
+            if let Some(site) = way.site {
+                region = self.draft.region(&region, site);
+            }
+            if !self.ways.contains_key(&region) {
+                break;
+            }
+            number += 1;
+            region = format!("{label}-{number}");
+        }
+        self.ways.insert(region.clone(), way.clone());
+        self.steered
+            .endpoints
+            .extend(endpoints.iter().map(|of| Endpoint { region: region.clone(), ..of.clone() }));
+        region
+    }
+
+    fn finish(self) {
+        let Self { draft, mut steered, levels, ways, weighted_choices } = self;
+        for level in levels {
+            level.write(&mut steered.filters);
+        }
+        let weight = |way: &Way| match way.share {
+            Some(_) if weighted_choices == 1 => way.weight,
+            Some(share) => (share * 1000.0).ceil() as u64,
+            None if weighted_choices == 1 => 100,
+            None => 1000,
+        };
+        if weighted_choices > 0 {
+            steered.weights =
+                ways.iter().map(|(region, way)| (region.clone(), weight(way))).collect();
+        }
+        draft.name(steered);
+    }
+}
+
+impl Way {
+    fn along(&self, branch: &Branch, all: &[Branch]) -> Self {
+        let mut way = Self { depth: self.depth + 1, ..self.clone() };
+        way.label = match (self.label.as_str(), branch.routings.first()) {
+            ("", _) => branch.id.clone(),
+            (above, Some(Routing::Failover { is_primary: true })) => above.to_owned(),
+            (above, _) => format!("{above}-{}", branch.id),
+        };
+        match branch.routings.first() {
+            Some(Routing::Weighted(weight)) => {
+                let weights =
+                    all.iter().flat_map(|of| &of.routings).map(|of| of.preference() as f64);
+                // If all weights are 0, Route 53 treats them as equal.
+                let sum: f64 = weights.sum();
+                let (weight, sum) = if sum > 0.0 { (*weight, sum) } else { (1, all.len() as f64) };
+                way.share = Some(self.share.unwrap_or(1.0) * weight as f64 / sum);
+                way.weight = weight;
+            }
+            Some(Routing::Latency(region)) => {
+                way.site =
+                    Some(Site { location: cloud::find(region).map(|of| of.location), bias: 0 });
+                way.label.clone_from(region);
+            }
+            Some(Routing::Geoproximity { region, site }) => {
+                way.site = Some(*site);
+                way.label = region.clone().unwrap_or(way.label);
+                if site.bias != 0 {
+                    way.label = format!("{}-bias{}", way.label, site.bias);
+                }
+            }
+            _ => {}
+        }
+        way
+    }
+}
+
+impl Level {
+    fn add(&mut self, branch: &Branch, regions: &[String]) {
+        for routing in &branch.routings {
+            match routing {
+                Routing::Geolocation(places) => {
+                    self.places.entry(places.clone()).or_default().extend_from_slice(regions)
+                }
+                Routing::Failover { is_primary: true } => self.primaries.extend_from_slice(regions),
+                Routing::Failover { is_primary: false } => {
+                    self.secondaries.extend_from_slice(regions)
+                }
+                Routing::Latency(_) => self.by_distance = Some(Filter::Latency),
+                Routing::Geoproximity { .. } => self.by_distance = Some(Filter::Proximity),
+                Routing::Simple | Routing::Multivalue | Routing::Weighted(_) | Routing::Cidr(_) => {
+                }
+            }
+        }
+        if !branch.blocks.is_empty() {
+            self.subnets.push(Rule { clients: branch.blocks.clone(), regions: regions.to_vec() });
+        }
+    }
+
+    fn write(self, filters: &mut Vec<Filter>) {
+        let rule = |(places, regions)| GeoRule { places, regions, is_order: false };
+        if filters.iter().any(|of| matches!(of, Filter::Failover(_))) && !self.primaries.is_empty()
+        {
+            // A policy has one failover filter with tiers; a rule for all clients prefers regions just as well.
+            filters.push(Filter::Geo(vec![rule((Selector::Anywhere, self.primaries))]));
+        } else if !self.primaries.is_empty() {
+            filters.push(Filter::tiers([self.primaries, self.secondaries]));
+        }
+        if !self.places.is_empty() {
+            filters.push(Filter::Geo(self.places.into_iter().map(rule).collect()));
+        }
+        if !self.subnets.is_empty() {
+            filters.push(Filter::Subnet(self.subnets));
+        }
+        filters.extend(self.by_distance);
+    }
+}
+
+/// The host names of AWS services have their region as a label.
+fn aws_region(endpoints: &[Endpoint]) -> Option<&'static str> {
+    let Target::Alias(host) = &endpoints.first()?.target else { return None };
+    let mut known = cloud::all().iter().filter(|of| of.provider == "aws").map(|of| of.code);
+    known.find(|code| host.labels().any(|label| label.ends_with(code.as_bytes())))
+}

@@ -1,0 +1,129 @@
+//! Health checks. Route 53 checks one host for a record set, whatever its values are; here that is the `probe` address.
+
+use super::json::Object;
+use crate::draft::Monitor;
+use crate::{Draft, Origin};
+use gslb_model::endpoint::ProbeAddress;
+use std::collections::HashMap;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Probe {
+    pub(super) monitor: Monitor,
+    pub(super) host: Option<ProbeAddress>,
+}
+
+pub(super) enum HealthCheck {
+    Endpoint(Probe),
+    Calculated {
+        children: Vec<String>,
+        need: Option<usize>,
+        is_inverted: bool,
+    },
+    /// Why it is left out.
+    Unusable(String),
+}
+
+impl HealthCheck {
+    pub(super) fn read(config: Object<'_>) -> Self {
+        Self::of(config).unwrap_or_else(Self::Unusable)
+    }
+
+    fn of(config: Object<'_>) -> Result<Self, String> {
+        let is_inverted = config.flag("Inverted");
+        if config.flag("Disabled") {
+            return Err(match is_inverted {
+                true => "it is disabled and inverted, so the record is out of service now: drain its region",
+                false => "it is disabled",
+            }
+            .to_owned());
+        }
+        let kind = config.text("Type").unwrap_or_default().to_uppercase();
+        // Route 53 allows 4 seconds to connect and 2 for the reply, 10 for a TCP check, and verifies no certificate.
+        let web =
+            |kind| Monitor::new(kind).with("status", vec!["200-399"]).with_ms("timeout", 6_000);
+        let mut monitor = match kind.trim_end_matches("_STR_MATCH") {
+            "HTTP" => web("http"),
+            "HTTPS" => web("https").with("verify", false),
+            "TCP" => Monitor::new("tcp").with_ms("timeout", 10_000),
+            "CALCULATED" => {
+                let children = config.texts("ChildHealthChecks", "HealthCheckId");
+                return Ok(Self::Calculated { children, need: config.parsed("HealthThreshold")?, is_inverted });
+            }
+            "CLOUDWATCH_METRIC" => return Err("it follows a CloudWatch alarm: have the alarm run gslbctl force, or use a push monitor".to_owned()),
+            "RECOVERY_CONTROL" => return Err("it is a routing control of ARC: use gslbctl drain, and gslbctl rule for its safety rules".to_owned()),
+            other => return Err(format!("its type {other:?} is not known")),
+        };
+        let (address, name) = (config.text("IPAddress"), config.text("FullyQualifiedDomainName"));
+        if kind != "TCP" {
+            let path = config
+                .text("ResourcePath")
+                .map(|path| format!("/{}", path.trim_start_matches('/')));
+            monitor = monitor
+                .with_some("path", path)
+                .with_some("host", name.clone().filter(|_| address.is_some()))
+                .with_some(
+                    "body",
+                    config.text("SearchString").filter(|_| kind.ends_with("_STR_MATCH")),
+                );
+        }
+        let threshold = config.parsed::<i64>("FailureThreshold")?.unwrap_or(3);
+        let monitor = monitor
+            .with_some("port", config.parsed::<i64>("Port")?)
+            .with_ms(
+                "interval",
+                u64::from(config.parsed::<u16>("RequestInterval")?.unwrap_or(30)) * 1000,
+            )
+            .with("fall", threshold)
+            .with("rise", threshold)
+            .with_some("invert", is_inverted.then_some(true));
+        Ok(Self::Endpoint(Probe {
+            monitor,
+            host: address.or(name).map(|host| host.parse()).transpose()?,
+        }))
+    }
+}
+
+/// The check of this id; what is lost of it is noted.
+pub(super) fn probe(
+    checks: &HashMap<String, HealthCheck>,
+    id: &str,
+    origin: &Origin,
+    draft: &mut Draft,
+) -> Option<Probe> {
+    let why = match checks.get(id) {
+        Some(HealthCheck::Endpoint(probe)) => return Some(probe.clone()),
+        Some(HealthCheck::Calculated { children, need, is_inverted }) => {
+            let is_plain =
+                |id: &&String| !matches!(checks.get(*id), Some(HealthCheck::Calculated { .. }));
+            let parts: Vec<Probe> = children
+                .iter()
+                .filter(is_plain)
+                .filter_map(|id| probe(checks, id, origin, draft))
+                .collect();
+            let host = parts.first()?.host.clone();
+            let same: Vec<Monitor> = parts
+                .into_iter()
+                .filter(|part| part.host == host)
+                .map(|part| part.monitor)
+                .collect();
+            if same.len() < children.len() {
+                draft.guess(
+                    origin,
+                    "a calculated health check counts only its direct checks of one host",
+                );
+            }
+            // Those that are missing count as up.
+            let need = need
+                .unwrap_or(children.len())
+                .saturating_sub(children.len() - same.len())
+                .clamp(1, same.len());
+            let monitor = Monitor::calculated(same, &need.to_string())
+                .with_some("invert", is_inverted.then_some(true));
+            return Some(Probe { monitor, host });
+        }
+        Some(HealthCheck::Unusable(why)) => why,
+        None => "it is not in the files: add the output of aws route53 list-health-checks",
+    };
+    draft.left_out(origin, format!("a health check: {why}"));
+    None
+}

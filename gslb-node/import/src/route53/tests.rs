@@ -1,0 +1,191 @@
+use crate::testing::{damaged, import, seeded, try_import};
+use crate::{Imported, NoteKind};
+use serde_json::{Value, json};
+
+const RECORDS: &str = include_str!("records.json");
+
+const CLI53: &str = "\
+$ORIGIN example.com.
+@\t900\tIN\tSOA\tns-1.dns.example.org. hostmaster.example.org. 1 7200 900 1209600 86400
+@\t172800\tIN\tNS\tns-1.dns.example.org.
+@\t86400\tAWS\tALIAS\tA www $self false
+@\t300\tIN\tTXT\t\"a ; AWS b\"
+go\t60\tIN\tCNAME\twww ; AWS routing=\"GEOLOCATION\" countryCode=\"DE\" identifier=\"The \\\"first\\\"\"
+go\t60\tIN\tCNAME\tcdn.example.net. ; AWS routing=\"GEOLOCATION\" countryCode=\"*\" identifier=\"a=b\"
+www\t30\tIN\tA\t192.0.2.1 ; AWS routing=\"WEIGHTED\" weight=3 healthCheckId=\"fra\" identifier=\"blue\"
+www\t30\tIN\tA\t192.0.2.2 ; AWS routing=\"WEIGHTED\" weight=3 healthCheckId=\"fra\" identifier=\"blue\"
+www\t30\tIN\tA\t198.51.100.1 ; AWS routing=\"WEIGHTED\" weight=1 healthCheckId=\"iad\" identifier=\"green\"
+";
+
+const WWW: &str = "192.0.2.1 192.0.2.2 75%, 198.51.100.1 25%";
+
+fn checks() -> String {
+    let https = |id, address| {
+        let config = json!({"Type": "HTTPS_STR_MATCH", "IPAddress": address, "Port": 443, "ResourcePath": "up",
+            "FullyQualifiedDomainName": "www.example.com", "SearchString": "ok", "RequestInterval": 10, "FailureThreshold": 2});
+        json!({"Id": id, "HealthCheckConfig": config})
+    };
+    let all = json!({"HealthChecks": [
+        https("fra", "192.0.2.1"), https("iad", "198.51.100.1"), https("nrt", "203.0.113.1"),
+        {"Id": "tcp", "HealthCheckConfig": {"Type": "TCP", "IPAddress": "192.0.2.1", "Port": 5432}},
+        {"Id": "both", "HealthCheckConfig": {"Type": "CALCULATED", "ChildHealthChecks": ["fra", "tcp"], "HealthThreshold": 2}},
+        {"Id": "alarm", "HealthCheckConfig": {"Type": "CLOUDWATCH_METRIC"}},
+    ]});
+    format!(
+        "{all}\n{}",
+        json!({"CidrBlocks": [{"CidrBlock": "203.0.113.0/24", "LocationName": "lan"}]})
+    )
+}
+
+fn imported(records: &str) -> Imported {
+    import("route53", &[("records", records), ("checks.json", &checks())])
+}
+
+fn sets() -> Vec<Value> {
+    serde_json::from_str::<Value>(RECORDS).unwrap()["ResourceRecordSets"]
+        .as_array()
+        .unwrap()
+        .clone()
+}
+
+#[test]
+fn each_routing_policy_gives_the_answers_that_route_53_documents() {
+    let done = imported(RECORDS);
+    let blue = ["192.0.2.1", "192.0.2.2"];
+    for (name, client, down, expected) in [
+        ("www", "DE", &[][..], WWW),
+        ("www", "DE", &blue, "198.51.100.1"),
+        ("x.apps", "DE", &[], "192.0.2.1 198.51.100.1"),
+        ("x.apps", "DE", &blue, "198.51.100.1"),
+        ("db", "DE", &[], "192.0.2.9"),
+        ("db", "DE", &["192.0.2.9"], "198.51.100.9"),
+        ("fast", "DE", &[], WWW),
+        ("fast", "JP", &[], "203.0.113.1"),
+        ("fast", "JP", &["203.0.113.1"], WWW),
+        ("geo", "FR", &[], "192.0.2.1"),
+        ("geo", "US-TX", &[], "192.0.2.1"),
+        ("geo", "US-CA", &[], "198.51.100.1"),
+        ("geo", "FR", &blue, "198.51.100.1"),
+        ("lb", "DE", &[], "lb-1.eu-west-1.elb.example.net"),
+        ("lb", "DE", &["lb-1.eu-west-1.elb.example.net"], "lb-2.us-east-1.elb.example.net"),
+        ("near", "50.1,8.7", &[], "192.0.2.1"),
+        // Dublin is 1,400 km from Munich; the bias makes 5,400 km to Ashburn count as 1,100.
+        ("near", "53.3,-6.3", &[], "198.51.100.1"),
+        ("office", "203.0.113.9", &[], "192.0.2.7"),
+        ("office", "DE", &[], "192.0.2.8"),
+    ] {
+        assert_eq!(
+            done.answer(&format!("{name}.example.com"), client, down),
+            expected,
+            "{name} {client} {down:?}"
+        );
+    }
+    assert_eq!(done.answer("example.com", "DE", &[]), WWW);
+    assert_eq!(
+        done.records("example.com")[2..],
+        ["300 MX 10 mail.example.com.", "300 TXT \"a@b\" \"c\""]
+    );
+    assert_eq!(done.noted(NoteKind::LeftOut), "");
+    assert!(
+        done.noted(NoteKind::Guess)
+            .contains("lb.example.com. A (records): only AWS knows the health")
+    );
+    let text = &done.files[0].text;
+    for expected in [
+        "probe = \"192.0.2.1\"",
+        "path = \"/up\"",
+        "verify = false",
+        "need = \"2\"",
+        "order = [\"europe\", \"world\"]",
+    ] {
+        assert!(text.contains(expected), "{expected}\n{text}");
+    }
+}
+
+#[test]
+fn nested_weights_multiply_and_nested_failover_keeps_its_order() {
+    let alias = |name: &str, id: &str, target: &str, key: &str, value: Value| {
+        json!({"Name": name, "Type": "A", "SetIdentifier": id, key: value,
+            "AliasTarget": {"DNSName": target, "EvaluateTargetHealth": true}})
+    };
+    let mut all = sets();
+    all.extend([
+        alias("mix.example.com", "a", "www.example.com", "Weight", json!(0)),
+        alias("mix.example.com", "b", "lb.example.net", "Weight", json!("0")),
+        alias("deep.example.com", "a", "eu.example.com", "Failover", json!("PRIMARY")),
+        alias("deep.example.com", "b", "lb.example.net", "Failover", json!("secondary")),
+    ]);
+    let done = imported(&Value::from(all).to_string());
+    let pool = &done.config.pools["mix.example.com"];
+    assert_eq!(pool.weights.values().copied().collect::<Vec<_>>(), [375, 125, 500]);
+    assert_eq!(done.answer("deep.example.com", "DE", &[]), "192.0.2.1");
+    assert_eq!(done.answer("deep.example.com", "DE", &["192.0.2.1"]), "198.51.100.1");
+}
+
+#[test]
+fn other_shapes_of_the_export_give_the_same() {
+    let clean = imported(RECORDS).config;
+    let lines: Vec<String> = sets().iter().map(Value::to_string).collect();
+    let batch: Vec<Value> = sets()
+        .into_iter()
+        .map(|set| json!({"Action": "UPSERT", "ResourceRecordSet": set}))
+        .collect();
+    for text in [
+        lines.join("\n"),
+        json!({"Changes": batch}).to_string(),
+        format!("ResourceRecordSets:\n- {}\n", lines.join("\n- ")),
+        RECORDS.replace("\"Name\"", "\"name\"").replace("\"TTL\": 30,", "\"ttl\": \"30\","),
+        format!("{RECORDS}{RECORDS}"),
+    ] {
+        assert!(imported(&text).config == clean, "{text}");
+    }
+}
+
+#[test]
+fn a_cli53_export_keeps_the_routing_in_its_comments() {
+    let done = imported(CLI53);
+    assert_eq!(done.answer("example.com", "DE", &[]), WWW);
+    assert_eq!(done.answer("www.example.com", "DE", &["198.51.100.1"]), "192.0.2.1 192.0.2.2");
+    assert_eq!(done.answer("go.example.com", "DE", &[]), "www.example.com");
+    assert_eq!(done.answer("go.example.com", "FR", &[]), "cdn.example.net");
+    assert_eq!(done.records("example.com")[2], "300 TXT \"a ; AWS b\"");
+    assert_eq!(done.noted(NoteKind::LeftOut), "");
+}
+
+#[test]
+fn what_cannot_be_carried_over_is_named() {
+    let text = json!({"IsTruncated": true, "ResourceRecordSets": [
+        {"Name": "a.example.com.", "Type": "A", "AliasTarget": {"DNSName": "a.example.com."}},
+        {"Name": "b.example.com.", "Type": "A", "TrafficPolicyInstanceId": "1"},
+        {"Name": "c.example.com.", "Type": "TXT", "SetIdentifier": "x", "Weight": 1, "TTL": 5, "ResourceRecords": ["\"x\""]},
+        {"Name": "c.example.com.", "Type": "TXT", "SetIdentifier": "y", "Weight": 2, "TTL": 5, "ResourceRecords": ["\"y\""]},
+        {"Name": "d.example.com.", "Type": "A", "SetIdentifier": "x", "Weight": 1, "HealthCheckId": "alarm", "ResourceRecords": ["192.0.2.1"]},
+        {"Name": "e.example.com.", "Type": "A", "SetIdentifier": "x", "Weight": 1, "HealthCheckId": "gone", "ResourceRecords": ["192.0.2.1"]},
+    ]});
+    let done = imported(&text.to_string());
+    let notes = done.noted(NoteKind::LeftOut);
+    for expected in [
+        "a.example.com. A (records): its aliases lead in a circle",
+        "b.example.com. A (records): it is made by a traffic policy",
+        "c.example.com. TXT (records): the record set \"x\"",
+        "d.example.com. A (records): a health check: it follows a CloudWatch alarm",
+        "e.example.com. A (records): a health check: it is not in the files",
+        "the rest of the list (records): ",
+    ] {
+        assert!(notes.contains(expected), "{expected}\n{notes}");
+    }
+    assert_eq!(done.records("c.example.com"), ["5 TXT \"y\""]);
+    let refused = |text| try_import("route53", &["r"], &[("r", text)]).unwrap_err().to_string();
+    assert!(refused("{\n\"a\": [,").starts_with("r:2: not JSON"));
+    assert!(refused("RESOURCERECORDSETS\texample.com.").contains("--output json"));
+}
+
+proptest::proptest! {
+    #![proptest_config(seeded())]
+    #[test]
+    fn a_damaged_export_is_imported_or_refused_with_its_file(text in proptest::prop_oneof![damaged(RECORDS), damaged(CLI53)]) {
+        if let Err(faults) = try_import("route53", &["export"], &[("export", &text)]) {
+            assert!(faults.to_string().contains("export"), "{faults}");
+        }
+    }
+}

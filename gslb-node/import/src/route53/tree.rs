@@ -1,0 +1,169 @@
+//! The routing of a name, with its aliases into the exported zones followed.
+
+use super::Account;
+use super::health::{Probe, probe};
+use super::record_set::{ALIAS_TTL, Data, RecordSet, Routing};
+use crate::draft::{Endpoint, Monitor};
+use crate::{Draft, Origin};
+use geo::Prefix;
+use gslb_model::Target;
+use gslb_model::limits::REGIONS_MAX;
+
+/// Aliases in a row; more are taken for a loop.
+pub(super) const DEPTH_MAX: usize = 10;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Tree {
+    /// Endpoints that are answered together; they have no region yet.
+    Answer {
+        endpoints: Vec<Endpoint>,
+        ttl: u32,
+    },
+    Choice(Vec<Branch>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Branch {
+    pub(super) id: String,
+    /// Several if record sets for different clients lead to the same.
+    pub(super) routings: Vec<Routing>,
+    pub(super) blocks: Vec<Prefix>,
+    pub(super) tree: Tree,
+}
+
+struct Builder<'a> {
+    account: &'a Account,
+    draft: &'a mut Draft,
+    /// Of the name that is built.
+    origin: &'a Origin,
+    sets_left: usize,
+}
+
+impl Tree {
+    pub(super) fn of(
+        account: &Account,
+        sets: &[RecordSet],
+        draft: &mut Draft,
+    ) -> Result<Self, String> {
+        let origin = &sets.first().ok_or("it has no record set")?.origin;
+        Builder { account, draft, origin, sets_left: 8 * REGIONS_MAX }.choice(sets, None, 0)
+    }
+
+    pub(super) fn endpoints(&self) -> Vec<&Endpoint> {
+        match self {
+            Self::Answer { endpoints, .. } => endpoints.iter().collect(),
+            Self::Choice(branches) => branches.iter().flat_map(|of| of.tree.endpoints()).collect(),
+        }
+    }
+
+    pub(super) fn is_checked(&self) -> bool {
+        self.endpoints().iter().any(|endpoint| endpoint.monitor.is_some())
+    }
+}
+
+impl Builder<'_> {
+    /// `above` is the check of the alias that leads here.
+    fn choice(
+        &mut self,
+        sets: &[RecordSet],
+        above: Option<&Probe>,
+        depth: usize,
+    ) -> Result<Tree, String> {
+        self.sets_left =
+            self.sets_left.checked_sub(sets.len()).filter(|_| depth < DEPTH_MAX).ok_or(
+                "its aliases lead in a circle, or to more record sets than a name can have",
+            )?;
+        let mut branches: Vec<Branch> = Vec::new();
+        for set in sets {
+            let tree = self.tree(set, above, depth)?;
+            let blocks = match &set.routing {
+                Routing::Simple => return Ok(tree),
+                Routing::Cidr(location) => self.blocks(location),
+                _ => Vec::new(),
+            };
+            let is_by_client = matches!(set.routing, Routing::Geolocation(_) | Routing::Cidr(_));
+            match branches.iter_mut().find(|of| is_by_client && of.tree == tree) {
+                Some(same) => {
+                    same.routings.push(set.routing.clone());
+                    same.blocks.extend(blocks);
+                }
+                None => branches.push(Branch {
+                    id: set.id.clone(),
+                    routings: vec![set.routing.clone()],
+                    blocks,
+                    tree,
+                }),
+            }
+        }
+        if sets.iter().any(|set| set.routing != Routing::Multivalue) {
+            return Ok(Tree::Choice(branches));
+        }
+        let endpoints = branches.iter().flat_map(|of| of.tree.endpoints()).cloned().collect();
+        Ok(Tree::Answer {
+            endpoints,
+            ttl: sets.iter().filter_map(|set| set.ttl).min().unwrap_or(ALIAS_TTL),
+        })
+    }
+
+    fn blocks(&mut self, location: &str) -> Vec<Prefix> {
+        if location == "*" {
+            return ["0.0.0.0/0", "::/0"].iter().filter_map(|all| all.parse().ok()).collect();
+        }
+        self.account.blocks.get(location).cloned().unwrap_or_else(|| {
+            let why = format!(
+                "the CIDR location {location:?}: add the output of aws route53 list-cidr-blocks"
+            );
+            self.draft.left_out(self.origin, why);
+            Vec::new()
+        })
+    }
+
+    fn tree(
+        &mut self,
+        set: &RecordSet,
+        above: Option<&Probe>,
+        depth: usize,
+    ) -> Result<Tree, String> {
+        let own = set
+            .check
+            .as_ref()
+            .and_then(|id| probe(&self.account.checks, id, self.origin, self.draft));
+        let mut check = own.or(above.cloned());
+        let is_routed = set.routing != Routing::Simple;
+        let targets = match &set.data {
+            Data::Values(values) => {
+                values.iter().map(|value| Endpoint::target_of(value)).collect::<Result<_, _>>()?
+            }
+            Data::Alias { target, evaluates_health } => {
+                if let Some(sets) = self.account.sets.get(&(target.clone(), set.rtype.clone())) {
+                    let tree = self.choice(sets, check.as_ref(), depth + 1)?;
+                    if is_routed && !evaluates_health && check.is_none() && tree.is_checked() {
+                        let why = "an alias does not evaluate the health of its target: here clients leave a target that is down";
+                        self.draft.guess(self.origin, why);
+                    }
+                    return Ok(tree);
+                }
+                if *evaluates_health && check.is_none() && (is_routed || depth > 0) {
+                    let why = "only AWS knows the health of its alias targets: a TCP check of port 443 stands in for it";
+                    self.draft.guess(self.origin, why);
+                    check =
+                        Some(Probe { monitor: Monitor::new("tcp").with("port", 443), host: None });
+                }
+                vec![Target::Alias(target.clone())]
+            }
+        };
+        let endpoint = |target: Target| {
+            let is_elsewhere = |host: &_| ToString::to_string(host) != target.to_string();
+            let probe = check.as_ref().and_then(|of| of.host.clone()).filter(is_elsewhere);
+            Endpoint {
+                monitor: check.as_ref().map(|of| of.monitor.clone()),
+                probe,
+                ..Endpoint::new("", target)
+            }
+        };
+        Ok(Tree::Answer {
+            endpoints: targets.into_iter().map(endpoint).collect(),
+            ttl: set.ttl.unwrap_or(ALIAS_TTL),
+        })
+    }
+}
