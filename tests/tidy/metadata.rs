@@ -114,7 +114,8 @@ fn gslbctl_needs_nothing_of_a_node_on_any_system() {
         command.args(["--edges", "normal,build", "--prefix", "none", "--target", target]);
         let tree = output(&mut command);
         assert!(tree.contains("\nclap v"), "{tree}");
-        for node in ["gslb-consensus v", "gslb-data-path v", "openraft", "redb", "hickory-server"] {
+        // The data path is pure, and `replay` answers by it; its sockets are in gslb-serve.
+        for node in ["gslb-consensus v", "gslb-serve v", "openraft", "redb", "hickory-server"] {
             assert!(!tree.lines().any(|line| line.starts_with(node)), "{target}: {node}");
         }
     }
