@@ -54,6 +54,16 @@ pub(crate) struct Record {
     pub(crate) data: String,
 }
 
+impl Record {
+    pub(crate) fn in_words(&self, is_referral: bool) -> String {
+        match self.rtype {
+            _ if is_referral => format!("delegated to {}", self.data),
+            rtype::CNAME => format!("CNAME {}", self.data),
+            _ => self.data.clone(),
+        }
+    }
+}
+
 impl Answer {
     /// None: it is malformed.
     pub(crate) fn read(message: &[u8]) -> Option<Self> {

@@ -94,6 +94,15 @@ impl Compare {
                 findings.push(Finding::about(&zone.name, Kind::NotCompared, what));
             }
         }
+        let by_place = questions.iter().find(|of| of.steering.is_some_and(|of| of.is_by_place));
+        // With the nodes' own files, a place that these lack has no clients.
+        if let Some(question) = by_place
+            && self.places.is_empty()
+            && !clients.missing.is_empty()
+        {
+            let what = "policies name places that the built-in table lacks: give GeoIP files with --places";
+            findings.push(Finding::about(&question.zone, Kind::NotCompared, what));
+        }
         let judge = Judge {
             servers: &servers,
             clients: &clients.found,

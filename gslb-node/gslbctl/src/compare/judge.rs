@@ -24,6 +24,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Clients of each place that ask for a steered name, and those that do once the sides have disagreed there.
 const CLIENTS_AT_FIRST: u32 = 3;
 const CLIENTS_IN_DOUBT: u32 = 12;
+/// Of so few networks, as of one place in both families, the shares are counted even if the first clients agree.
+const NETWORKS_COUNTED: usize = 2;
 /// Aliases that are followed in a row.
 const ALIASES_MAX: usize = 8;
 
@@ -84,7 +86,10 @@ impl Asking<'_> {
                 }
                 vec![vec![&here]]
             }
-            Some(scope) if is_by_place || scope > 0 => self.places_in_doubt().await?,
+            Some(scope) if (is_by_place || scope > 0) && all.len() > NETWORKS_COUNTED => {
+                self.places_in_doubt().await?
+            }
+            Some(scope) if is_by_place || scope > 0 => all.iter().map(|of| vec![*of]).collect(),
             _ if question.steering.is_none() && first.agree_so_far() => Vec::new(),
             _ => vec![all],
         };

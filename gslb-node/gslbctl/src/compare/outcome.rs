@@ -19,11 +19,7 @@ impl Outcome {
     pub(super) fn of(answer: &Answer, name: &DnsName) -> Self {
         let is_own = |record: &&Record| answer.is_referral || record.owner == *name;
         let records = answer.records.iter().filter(is_own);
-        let item = |record: &Record| match record.rtype {
-            _ if answer.is_referral => format!("delegated to {}", record.data),
-            rtype::CNAME => format!("CNAME {}", record.data),
-            _ => record.data.clone(),
-        };
+        let item = |record: &Record| record.in_words(answer.is_referral);
         let mut items: BTreeSet<String> = records.clone().map(item).collect();
         if items.is_empty() {
             items.insert(without_records(answer.code));

@@ -186,8 +186,7 @@ impl Report {
         }
         if !self.places_not_asked.is_empty() {
             let places = listed(&self.places_not_asked, o);
-            let what =
-                format!("! not asked from {places}: give GeoIP files that have them with --places");
+            let what = format!("! not asked from {places}: the place data has no address there");
             o.say(Tone::Warn, &what);
         }
         let names = |kinds: &[Kind]| {

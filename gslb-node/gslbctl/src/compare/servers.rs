@@ -5,7 +5,7 @@ use super::report::{Finding, Kind};
 use crate::delegation::ask::{is_truncated, over_tcp, over_udp, random_id};
 use crate::message::{Answer, code_word, query};
 use crate::{CtlError, Result};
-use futures::future::join_all;
+use futures::future::{join_all, ready};
 use futures::{StreamExt, stream};
 use geo::Prefix;
 use gslb_data_path::wire::code::{rcode, rtype};
@@ -70,10 +70,11 @@ impl Servers {
             let remedy = "say with --nodes where the cluster answers queries from here";
             return Err(CtlError::Answer(format!("nothing was compared: {silent}; {remedy}")));
         }
-        let lacking = stream::iter(&zones).filter_map(async |zone| {
+        let lacking = stream::iter(&zones).map(async |zone| {
             let why = self.old.lacks(zone).await?;
             Some((zone, Finding::about(zone, Kind::NotCompared, &why)))
         });
+        let lacking = lacking.buffered(IN_FLIGHT).filter_map(ready);
         let (lacking, findings): (BTreeSet<&DnsName>, Vec<Finding>) = lacking.unzip().await;
         all.retain(|question| !lacking.contains(&question.zone));
         if let Some(Question { zone, .. }) = all.first() {
