@@ -51,6 +51,7 @@ mod readme;
 mod reference;
 mod registers;
 mod released;
+mod replay;
 mod resolver;
 mod returns;
 mod rfc;

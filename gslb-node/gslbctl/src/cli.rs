@@ -16,6 +16,7 @@ use crate::monitor::MonitorCommand;
 use crate::node::NodeCommand;
 use crate::print::Output;
 use crate::record::RecordCommand;
+use crate::replay::Replay;
 use crate::rule::RuleCommand;
 use crate::secondary::SecondaryCommand;
 use crate::shell::{Api, Completions, Man};
@@ -105,6 +106,7 @@ commands! {
         Explain(explain::Explain),
         Queries(queries::Queries),
         Compare(Compare),
+        Replay(Replay),
         #[command(subcommand)]
         Latency(LatencyCommand),
         #[command(subcommand)]

@@ -44,6 +44,7 @@ pub mod node;
 pub mod print;
 mod read;
 mod record;
+mod replay;
 mod rule;
 mod secondary;
 pub mod session;

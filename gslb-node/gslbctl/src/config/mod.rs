@@ -7,3 +7,5 @@ mod send;
 mod traffic_file;
 pub mod traffic_parts;
 pub(crate) mod undo;
+
+pub(crate) use traffic_file::read_config;

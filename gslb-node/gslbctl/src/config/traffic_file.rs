@@ -124,6 +124,11 @@ impl TrafficFile {
     }
 }
 
+/// What a traffic file declares, for commands that send nothing.
+pub(crate) fn read_config(file: &Path) -> Result<Config> {
+    Ok(Arc::unwrap_or_clone(TrafficFile::read(file, None)?.config))
+}
+
 /// The traffic file in what `gslbctl export --json` printed.
 fn in_json(text: &str) -> Option<String> {
     #[derive(serde::Deserialize)]

@@ -29,6 +29,7 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("pdns_server", "pdns-backend-bind", "the same"),
     ("fstrm_capture", "fstrm-bin", "a reader of dnstap"),
     ("dnstap-read", "bind9-dnsutils", "the same"),
+    ("tcpdump", "tcpdump", "captures of queries, which are replayed"),
     ("strace", "strace", "the system calls of a thread that answers"),
     ("valgrind", "valgrind", "the count of instructions that an answer takes"),
     ("ip", "iproute2", "nodes on hosts of their own, cut off from each other"),

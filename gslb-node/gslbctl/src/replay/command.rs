@@ -1,0 +1,152 @@
+//! What is typed, and the run over all logs.
+
+use super::engine::Engine;
+use super::log::{self, Logged, Skipped};
+use super::report::{Line, Tally};
+use crate::config::apply::agreed;
+use crate::config::read_config;
+use crate::geo::place_table;
+use crate::message::query;
+use crate::print::count;
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use geo::PlaceTable;
+use gslb_api::{PlaceDataReply, ReadParams};
+use gslb_model::Config;
+use gslb_state::Revision;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+const PROGRESS_EVERY: u64 = 1_000_000;
+
+/// Answer a log of real queries by a traffic file, and show what would change.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Reads JSON lines, query logs of Route 53 and BIND, dnstap, pcap and pcapng, also gzipped. The queries \
+are answered on this machine by the code of the nodes, with every endpoint up and the declared weights. \
+Nothing is sent or changed.
+
+Examples:
+  gslbctl replay queries.jsonl -f new.toml --places GeoLite2-City.mmdb
+  gslbctl replay dns.pcap -f new.toml --against old.toml
+  gslbctl replay route53/*.gz -f new.toml --alone --each")]
+pub struct Replay {
+    /// The logs; `-` reads standard input.
+    #[arg(required = true, value_name = "QUERIES")]
+    logs: Vec<PathBuf>,
+    /// The candidate traffic file.
+    #[arg(short, long)]
+    file: PathBuf,
+    /// The traffic file to compare it with [default: the configuration of the cluster].
+    #[arg(long, value_name = "FILE")]
+    against: Option<PathBuf>,
+    /// Compare it with nothing.
+    #[arg(long, conflicts_with = "against")]
+    alone: bool,
+    /// A GeoIP file, as the nodes have it; repeatable [default: the built-in countries].
+    #[arg(long, value_name = "FILE")]
+    places: Vec<PathBuf>,
+    /// Print each query with its answers instead of the summary.
+    #[arg(long)]
+    each: bool,
+    /// The same for the queries whose answer would change.
+    #[arg(long, conflicts_with_all = ["each", "alone"])]
+    changed: bool,
+}
+
+/// What the candidate is compared with.
+#[derive(Default)]
+struct Baseline {
+    config: Option<Config>,
+    /// Of the cluster: weighted draws depend on it.
+    history: u32,
+    warnings: Vec<String>,
+}
+
+impl Replay {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let candidate = read_config(&self.file)?;
+        let places = Arc::new(place_table(&self.places)?);
+        let Baseline { config, history, mut warnings } = self.baseline(session, &places).await?;
+        warnings.extend(unknown_here(&candidate));
+        let mut after = Engine::new(candidate, history, &places)?;
+        let mut now = config.map(|config| Engine::new(config, history, &places)).transpose()?;
+        let (output, mut tally, mut skipped) =
+            (session.output, Tally::default(), Skipped::default());
+        let (is_listing, mut replayed) = (self.each || self.changed, 0);
+        for file in &self.logs {
+            let before = replayed;
+            log::read(file, &mut skipped, &mut |logged: Logged| {
+                replayed += 1;
+                let packet = query(0, &logged.name, logged.qtype, logged.subnet);
+                // Without times a resolver would keep its first region to the end.
+                let now_s = logged.time_s.unwrap_or(replayed);
+                let now = now.as_mut().map(|now| now.answer(&packet, logged.client, now_s));
+                let after = after.answer(&packet, logged.client, now_s);
+                let is_changed = now.as_ref().is_some_and(|now| now.differs_from(&after));
+                if !is_listing {
+                    tally.add(&logged, now.as_ref(), &after, is_changed);
+                } else if self.each || is_changed {
+                    Line::new(&logged, now.as_ref(), &after).print(output);
+                }
+                if replayed.is_multiple_of(PROGRESS_EVERY) && !is_listing {
+                    output.progress(&format!("{} queries", count(replayed as usize)));
+                }
+            })?;
+            if replayed == before {
+                warnings.push(format!("{} has no queries", file.display()));
+            }
+        }
+        if replayed == 0 {
+            let why = skipped.first.map(|why| format!(" ({why})")).unwrap_or_default();
+            return Err(CtlError::File(format!(
+                "no query was found{why}: expected JSON lines with a name, a type and a client, a query log of \
+                 Route 53 or BIND, dnstap, pcap or pcapng"
+            )));
+        }
+        warnings.extend(skipped.warnings());
+        if is_listing {
+            warnings.iter().for_each(|warning| eprintln!("! {warning}"));
+            return Ok(());
+        }
+        let report = tally.report(now.is_some(), &places.edition().label, warnings);
+        output.show(&report, |o| report.print(o))
+    }
+
+    async fn baseline(&self, session: &Session, places: &PlaceTable) -> Result<Baseline> {
+        if self.alone || self.against.is_some() {
+            let config = self.against.as_deref().map(read_config).transpose()?;
+            return Ok(Baseline { config, ..Baseline::default() });
+        }
+        let client = session.client().map_err(|error| {
+            CtlError::Context(format!("{error}. Without a cluster use --against FILE or --alone"))
+        })?;
+        let (config, revision) = agreed(&client).await?;
+        let revision: Revision = revision.and_then(|text| text.parse().ok()).unwrap_or_default();
+        let data: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
+        let other = data.nodes.iter().find(|of| of.places.label != places.edition().label);
+        let is_same = data.nodes.iter().any(|of| of.places.id == places.edition().id.to_string());
+        let warnings = other.or(data.nodes.first()).filter(|_| !is_same).map(|of| {
+            format!(
+                "the nodes have other place data, {}: give their files with --places",
+                of.places.label
+            )
+        });
+        Ok(Baseline {
+            config: Some(config),
+            history: revision.history,
+            warnings: Vec::from_iter(warnings),
+        })
+    }
+}
+
+/// What only running nodes know.
+fn unknown_here(config: &Config) -> impl Iterator<Item = String> {
+    let flattened = config.resolved_names().first().map(|of| {
+        format!("host names are not looked up: {} and names like it lack their addresses", of.name)
+    });
+    let secondary = config.zones.values().find(|zone| zone.is_secondary());
+    let secondary =
+        secondary.map(|zone| format!("secondary zones such as {} have no records here", zone.name));
+    flattened.into_iter().chain(secondary)
+}

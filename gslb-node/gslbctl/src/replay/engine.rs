@@ -1,0 +1,143 @@
+//! A node without sockets: it compiles a configuration and answers queries by the data path.
+
+use crate::message::{Answer, without_records};
+use crate::{CtlError, Result};
+use geo::PlaceTable;
+use gslb_data_path::answer::{Identity, Meta, Staleness, Verdict, Worker, answer};
+use gslb_data_path::compile::{Compiler, Published};
+use gslb_data_path::wire::code::{rcode, rtype};
+use gslb_data_path::wire::{header, name::encoded_length};
+use gslb_model::Config;
+use gslb_state::State;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+pub(super) struct Engine {
+    published: Published,
+    worker: Worker,
+    buffer: Vec<u8>,
+    /// The name of each region, and what the worker's counter for it last said.
+    regions: Vec<(Arc<str>, u64)>,
+}
+
+pub(super) struct Given<'e> {
+    /// Empty: the data path leaves the query to others, as a zone transfer.
+    message: &'e [u8],
+    /// None: the answer is not steered, or has no records.
+    pub(super) region: Option<&'e Arc<str>>,
+}
+
+impl Engine {
+    pub(super) fn new(config: Config, history: u32, places: &Arc<PlaceTable>) -> Result<Self> {
+        let state = State { config: Arc::new(config), history, ..State::default() };
+        let state = State { config: state.served_config(), ..state };
+        let published = Compiler::new(0).compile(&state, places);
+        let published = published.map_err(|fault| CtlError::Usage(fault.to_string()))?;
+        Ok(Self {
+            regions: published.regions.iter().map(|id| (Arc::from(&**id), 0)).collect(),
+            published,
+            worker: Worker::new(Arc::new(Identity::new(None, None))),
+            buffer: vec![0; usize::from(u16::MAX)],
+        })
+    }
+
+    pub(super) fn answer(&mut self, query: &[u8], source: IpAddr, now_s: u64) -> Given<'_> {
+        // As over TCP: a client whose answer is cut asks again.
+        let meta =
+            Meta { source, tcp: true, now_s, stale: Staleness::Fresh, signatures_ended: false };
+        if let Some(start) = self.buffer.get_mut(..query.len()) {
+            start.copy_from_slice(query);
+        }
+        let verdict =
+            answer(&mut self.worker, &self.published, &mut self.buffer, query.len(), &meta);
+        let length = if let Verdict::Send(length) = verdict { length } else { 0 };
+        let message = self.buffer.get(..length).unwrap_or_default();
+        let counters = self.worker.counters();
+        let region = (0..).zip(&mut self.regions).find_map(|(number, (id, known))| {
+            let counted = counters.of_region(number);
+            (std::mem::replace(known, counted) != counted).then_some(&*id)
+        });
+        let has_records = message.get(6..8).is_some_and(|count| count != [0, 0]);
+        Given { message, region: region.filter(|_| has_records) }
+    }
+}
+
+impl Given<'_> {
+    pub(super) fn code(&self) -> u16 {
+        self.message.get(3).map_or(rcode::NOTIMP, |flags| u16::from(flags & 0x0f))
+    }
+
+    /// TTLs and the order of records do not count.
+    pub(super) fn differs_from(&self, other: &Self) -> bool {
+        if self.message == other.message {
+            return false;
+        }
+        // Most answers are addresses, and reading them as text would take most of the time.
+        match self.addresses().zip(other.addresses()) {
+            Some((own, others)) => own != others,
+            None => self.records() != other.records(),
+        }
+    }
+
+    /// Sorted; none: it has other records, or none.
+    fn addresses(&self) -> Option<Vec<&[u8]>> {
+        let count = u16::from_be_bytes(*self.message.get(6..)?.first_chunk()?);
+        let question = self.message.get(header::LENGTH..)?;
+        let (mut rest, mut addresses) =
+            (question.get(encoded_length(question)? + 4..)?, Vec::new());
+        for _ in 0..count {
+            let (head, data) = rest.get(encoded_length(rest)?..)?.split_first_chunk::<10>()?;
+            let [0, 1 | 28, .., 0, length] = *head else { return None };
+            rest = data;
+            addresses.push(rest.split_off(..usize::from(length))?);
+        }
+        addresses.sort_unstable();
+        (count > 0).then_some(addresses)
+    }
+
+    /// The aliases in their order and then the other records, or why there are none.
+    pub(super) fn records(&self) -> Vec<String> {
+        let Answer { mut records, is_referral, .. } =
+            Answer::read(self.message).unwrap_or_default();
+        if records.is_empty() {
+            return vec![without_records(self.code())];
+        }
+        let aliases = records.iter().take_while(|record| record.rtype == rtype::CNAME).count();
+        if let Some(others) = records.get_mut(aliases..) {
+            others.sort_by(|a, b| a.data.cmp(&b.data));
+        }
+        records.iter().map(|record| record.in_words(is_referral)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::query;
+
+    fn engine(records: &str) -> Engine {
+        let zone = "@ 60 SOA ns h 1 9 9 9 9\\n@ 60 NS ns\\nns 60 A 192.0.2.53";
+        let text = format!("[[zones]]\nname = \"a.example\"\nrecords = \"{zone}\\n{records}\"");
+        let config = gslb_model::document::read(&text, None, &|_| Err(String::new())).unwrap();
+        Engine::new(config, 0, &Arc::new(PlaceTable::empty())).unwrap()
+    }
+
+    #[test]
+    fn only_other_records_make_another_answer() {
+        let (query, client) = (query(0, &"w.a.example".parse().unwrap(), 1, None), [0; 4].into());
+        let mut now = engine("w 60 A 192.0.2.1\\nw 60 A 192.0.2.2");
+        for (records, differs) in [
+            ("w 9 A 192.0.2.2\\nw 9 A 192.0.2.1", false),
+            ("w 60 A 192.0.2.1\\nw 60 A 192.0.2.3", true),
+            ("w 60 CNAME ns", true),
+            ("w 60 TXT a", true),
+        ] {
+            let mut after = engine(records);
+            // Each rotates its records by itself.
+            for _ in 0..8 {
+                let (now, after) = (now.answer(&query, client, 0), after.answer(&query, client, 0));
+                assert_eq!(now.differs_from(&after), differs, "{records}");
+            }
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Logs with a line for each query: JSON, or the texts of Route 53 and BIND.
+
+use super::{ENTRY_BYTES_MAX, Logged, Sink, json};
+use geo::Prefix;
+use gslb_model::DnsName;
+use gslb_model::zone::type_number;
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use std::io::{self, BufRead, Read};
+use std::net::{IpAddr, SocketAddr};
+
+/// What a line says, as far as it could be read.
+#[derive(Debug, Default)]
+pub(super) struct Entry {
+    pub(super) time_s: Option<u64>,
+    pub(super) client: Option<IpAddr>,
+    pub(super) subnet: Option<IpAddr>,
+    pub(super) subnet_length: Option<u8>,
+    pub(super) name: Option<DnsName>,
+    pub(super) qtype: Option<u16>,
+    pub(super) sample: Option<u32>,
+    pub(super) was_answered: bool,
+    pub(super) is_query: bool,
+    pub(super) is_response: bool,
+    pub(super) dropped: Option<u64>,
+}
+
+pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<()> {
+    let mut bytes = Vec::new();
+    for number in 1.. {
+        bytes.clear();
+        match source.take(ENTRY_BYTES_MAX as u64).read_until(b'\n', &mut bytes)? {
+            0 => break,
+            ENTRY_BYTES_MAX if !bytes.ends_with(b"\n") => {
+                source.skip_until(b'\n')?;
+                sink.skip(number, "the line is longer than 1 MiB");
+                continue;
+            }
+            _ => {}
+        }
+        let line = String::from_utf8_lossy(&bytes);
+        let line = line.trim_start_matches('\u{feff}').trim_ascii();
+        if line.is_empty() {
+            continue;
+        }
+        let mut entry = Entry::default();
+        if !line.starts_with('{') {
+            entry.read_text(line);
+        } else if let Err(error) = json::read(line, &mut entry) {
+            sink.skip(number, &format!("no JSON object on one line ({:?})", error.classify()));
+            continue;
+        }
+        let (is_response, dropped) = (entry.is_response, entry.dropped);
+        match (entry.logged(), dropped) {
+            (Ok(logged), _) => sink.take(logged, is_response),
+            (_, Some(more)) => sink.skipped.dropped = sink.skipped.dropped.saturating_add(more),
+            (Err(why), None) => sink.skip(number, why),
+        }
+    }
+    Ok(())
+}
+
+impl Entry {
+    fn logged(self) -> Result<Logged, &'static str> {
+        let subnet = self.subnet.and_then(|address| {
+            let usual = if address.is_ipv4() { 24 } else { 56 };
+            Prefix::containing(address, self.subnet_length.unwrap_or(usual))
+        });
+        Ok(Logged {
+            time_s: self.time_s,
+            name: self.name.ok_or("no name")?,
+            qtype: self.qtype.ok_or("no type")?,
+            client: self.client.ok_or("no address of a client")?,
+            subnet: subnet.filter(|subnet| subnet.length() > 0),
+            stands_for: self.sample.unwrap_or(1).max(1),
+            was_answered: self.was_answered,
+        })
+    }
+
+    /// Whatever stands before the line itself is passed over, as what CloudWatch and syslog put there.
+    pub(super) fn read_text(&mut self, line: &str) {
+        let words: Vec<&str> = line.split_ascii_whitespace().collect();
+        if let [.., "1.0", time, _zone, name, qtype, code, _, _edge, client, subnet] = *words {
+            (self.time_s, self.client) = (time_of(time), address_of(client));
+            (self.name, self.qtype) = (name.parse().ok(), type_of(qtype));
+            self.was_answered = code == "NOERROR";
+            return self.read_subnet(subnet);
+        }
+        // 01-Mar-2026 12:00:00.123 client @0x7f 192.0.2.7#4123 (a.example): query: a.example IN A +E(0) (192.0.2.53) [ECS ..]
+        let Some(at) = words.iter().position(|word| *word == "query:") else { return };
+        let (before, behind) = words.split_at(at);
+        let [_, name, "IN", qtype, rest @ ..] = behind else { return };
+        (self.name, self.qtype) = (name.parse().ok(), type_of(qtype));
+        self.client = before.iter().find_map(|word| word.split_once('#')?.0.parse().ok());
+        if let [day, time, ..] = before {
+            let local = DateTime::strptime("%d-%b-%Y %H:%M:%S%.f", format!("{day} {time}"));
+            let seconds =
+                local.and_then(|of| TimeZone::UTC.to_timestamp(of)).map(Timestamp::as_second);
+            self.time_s = seconds.ok().and_then(|of| of.try_into().ok()).or_else(|| time_of(day));
+        }
+        if let [.., "[ECS", subnet] = rest {
+            self.read_subnet(subnet);
+        }
+    }
+
+    /// `ADDRESS`, `ADDRESS/LENGTH` or `ADDRESS/LENGTH/SCOPE`.
+    pub(super) fn read_subnet(&mut self, text: &str) {
+        let mut parts = text.split('/');
+        if let Some(address) = parts.next().and_then(address_of) {
+            self.subnet = Some(address);
+            self.subnet_length = parts.next().and_then(|of| of.parse().ok()).or(self.subnet_length);
+        }
+    }
+}
+
+pub(super) fn address_of(text: &str) -> Option<IpAddr> {
+    let with_port = || text.parse().ok().map(|address: SocketAddr| address.ip());
+    text.trim_matches(['[', ']']).parse().ok().or_else(with_port)
+}
+
+pub(super) fn type_of(word: &str) -> Option<u16> {
+    let of_questions = [("ANY", 255), ("*", 255), ("AXFR", 252), ("IXFR", 251)];
+    let of_question = || of_questions.iter().find(|(of, _)| of.eq_ignore_ascii_case(word));
+    type_number(word).or_else(|| Some(of_question()?.1)).or_else(|| word.parse().ok())
+}
+
+pub(super) fn time_of(text: &str) -> Option<u64> {
+    text.parse::<Timestamp>().ok()?.as_second().try_into().ok()
+}

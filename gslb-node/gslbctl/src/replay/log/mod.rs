@@ -1,0 +1,182 @@
+//! Logs of queries, in whatever format: the first bytes tell it. They are read as a stream.
+//!
+//! ```text
+//! file -> gunzip? -+-> lines: json, text ------------------------.
+//!                  +-> dnstap -----------------+-> DNS message --+-> Logged
+//!                  `-> capture -> packet ------'
+//! ```
+
+mod capture;
+mod dnstap;
+mod json;
+mod lines;
+mod packet;
+#[cfg(test)]
+mod tests;
+
+use crate::message::subnet_option;
+use crate::print::count;
+use crate::{CtlError, Result};
+use flate2::bufread::MultiGzDecoder;
+use geo::Prefix;
+use gslb_data_path::wire::code::class;
+use gslb_data_path::wire::header;
+use gslb_data_path::wire::records::Reader;
+use gslb_data_path::wire::subnet::ClientSubnet;
+use gslb_model::DnsName;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::net::IpAddr;
+use std::path::Path;
+
+/// Longest line, frame or block.
+const ENTRY_BYTES_MAX: usize = 1 << 20;
+const BUFFER_BYTES: usize = 1 << 16;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Logged {
+    pub(super) time_s: Option<u64>,
+    pub(super) client: IpAddr,
+    pub(super) subnet: Option<Prefix>,
+    pub(super) name: DnsName,
+    pub(super) qtype: u16,
+    /// More than 1 in a log that is a sample.
+    pub(super) stands_for: u32,
+    /// Whether the log says that it got NOERROR.
+    pub(super) was_answered: bool,
+}
+
+/// What is missing from the replay.
+#[derive(Debug, Default)]
+pub(super) struct Skipped {
+    entries: usize,
+    /// Where the first of them is, and why.
+    pub(super) first: Option<String>,
+    /// By the node that wrote the log.
+    dropped: u64,
+    broken_files: Vec<String>,
+}
+
+impl Skipped {
+    pub(super) fn warnings(self) -> impl Iterator<Item = String> {
+        let entries = count(self.entries);
+        let first = self.first.filter(|_| self.entries > 0);
+        let first =
+            first.map(|first| format!("entries that are no query: {entries}, such as {first}"));
+        let dropped =
+            format!("the log says that it lacks {} queries", count(self.dropped as usize));
+        first.into_iter().chain((self.dropped > 0).then_some(dropped)).chain(self.broken_files)
+    }
+}
+
+/// Takes what the readers find in one file.
+struct Sink<'a> {
+    file: &'a str,
+    skipped: &'a mut Skipped,
+    each: &'a mut dyn FnMut(Logged),
+    has_queries: bool,
+}
+
+impl Sink<'_> {
+    /// Responses stand for their queries only in a log that has none.
+    fn take(&mut self, logged: Logged, is_response: bool) {
+        self.has_queries |= !is_response;
+        if !(is_response && self.has_queries) {
+            (self.each)(Logged { client: logged.client.to_canonical(), ..logged });
+        }
+    }
+
+    /// `at`: the number of its line, frame or packet.
+    fn skip(&mut self, at: u64, why: &str) {
+        self.skipped.entries += 1;
+        self.skipped.first.get_or_insert_with(|| format!("{}:{at}: {why}", self.file));
+    }
+}
+
+pub(super) fn read(file: &Path, skipped: &mut Skipped, each: &mut dyn FnMut(Logged)) -> Result<()> {
+    let shown = file.display().to_string();
+    let failed = |error| CtlError::File(format!("cannot read {shown}: {error}"));
+    let source: Box<dyn Read> = match shown.as_str() {
+        "-" => Box::new(io::stdin()),
+        _ => Box::new(File::open(file).map_err(failed)?),
+    };
+    read_from(source, &mut Sink { file: &shown, skipped, each, has_queries: false }).map_err(failed)
+}
+
+fn read_from(source: Box<dyn Read>, sink: &mut Sink<'_>) -> io::Result<()> {
+    let (mut start, mut source) = first_bytes(source)?;
+    if start.starts_with(&[0x1f, 0x8b]) {
+        (start, source) = first_bytes(Box::new(MultiGzDecoder::new(source)))?;
+    }
+    let read = match *start.as_slice() {
+        [0xd4, 0xc3, 0xb2, 0xa1] | [0x4d, 0x3c, 0xb2, 0xa1] | [0xa1, 0xb2, ..] => {
+            capture::read_pcap(&mut source, sink)
+        }
+        [0x0a, 0x0d, 0x0d, 0x0a] => capture::read_pcapng(&mut source, sink),
+        [0, 0, 0, 0] => dnstap::read(&mut source, sink),
+        [0x28, 0xb5, 0x2f, 0xfd]
+        | [0xfd, b'7', b'z', b'X']
+        | [b'B', b'Z', b'h', _]
+        | [b'P', b'K', 3, 4] => {
+            return Err(io::Error::other("only gzip is unpacked: pipe it into `gslbctl replay -`"));
+        }
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
+            return Err(io::Error::other("it is in UTF-16: save it as UTF-8"));
+        }
+        _ => lines::read(&mut source, sink),
+    };
+    // A log that is still being written, or whose writer was killed, is good up to there.
+    if read.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::UnexpectedEof) {
+        sink.skipped.broken_files.push(format!("{} ends in the middle of an entry", sink.file));
+        return Ok(());
+    }
+    read
+}
+
+/// The first four bytes, and all of it.
+fn first_bytes(mut source: Box<dyn Read>) -> io::Result<(Vec<u8>, Box<dyn BufRead>)> {
+    let mut start = Vec::new();
+    source.by_ref().take(4).read_to_end(&mut start)?;
+    let whole = Cursor::new(start.clone()).chain(source);
+    Ok((start, Box::new(BufReader::with_capacity(BUFFER_BYTES, whole))))
+}
+
+/// The head of the next entry; none at the end of the file.
+fn next_head<const N: usize>(source: &mut dyn BufRead) -> io::Result<Option<[u8; N]>> {
+    if source.fill_buf()?.is_empty() {
+        return Ok(None);
+    }
+    let mut head = [0; N];
+    source.read_exact(&mut head)?;
+    Ok(Some(head))
+}
+
+fn read_entry(source: &mut dyn BufRead, length: u32, entry: &mut Vec<u8>) -> io::Result<()> {
+    if length as usize > ENTRY_BYTES_MAX {
+        return Err(io::Error::other(format!("it is damaged: an entry claims {length} bytes")));
+    }
+    entry.resize(length as usize, 0);
+    source.read_exact(entry)
+}
+
+fn is_response(message: &[u8]) -> bool {
+    message.get(2).is_some_and(|flags| flags & header::QR != 0)
+}
+
+/// The question of a query or of its response; none: it is something else.
+fn of_message(message: &[u8], client: IpAddr, time_s: Option<u64>) -> Option<Logged> {
+    let [_, _, flags, code] = *message.first_chunk()?;
+    let mut reader = Reader::new(message).filter(|of| matches!(of.counts, [1, ..]))?;
+    let question = reader.question().filter(|of| of.class == class::IN)?;
+    let subnet = subnet_option(message).and_then(|data| {
+        // A response has a scope, which a query must not have.
+        let mut data = data.to_vec();
+        *data.get_mut(3)? = 0;
+        let (address, length) = ClientSubnet::read(&data)?.prefix()?;
+        Prefix::containing(address, length)
+    });
+    let (name, qtype) = (question.name, question.rtype);
+    let was_answered = is_response(message) && code & 0x0f == 0;
+    let logged = Logged { time_s, client, subnet, name, qtype, stands_for: 1, was_answered };
+    (flags & header::OPCODE == 0).then_some(logged)
+}

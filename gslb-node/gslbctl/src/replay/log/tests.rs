@@ -1,0 +1,208 @@
+use super::*;
+use crate::message::query;
+use flate2::{Compression, write::GzEncoder};
+use gslb_model::zone::type_word;
+use proptest::prelude::*;
+use std::io::Write;
+
+/// 2026-03-01T12:00:00Z.
+const NOON: u32 = 1_772_366_400;
+const ASKED: &str = "1772366400 192.0.2.7 198.51.100.0/24 www.shop.example. AAAA";
+
+/// Each query as a line, and the warnings.
+fn found(bytes: &[u8]) -> io::Result<(Vec<String>, Vec<String>)> {
+    let (mut lines, mut skipped) = (Vec::new(), Skipped::default());
+    let each = &mut |of: Logged| {
+        let subnet = of.subnet.map_or("-".to_owned(), |subnet| subnet.to_string());
+        let (time, qtype) = (of.time_s.unwrap_or(0), type_word(of.qtype));
+        let answered = if of.was_answered { " answered" } else { "" };
+        lines.push(format!("{time} {} {subnet} {} {qtype}{answered}", of.client, of.name));
+    };
+    let mut sink = Sink { file: "log", skipped: &mut skipped, each, has_queries: false };
+    read_from(Box::new(Cursor::new(bytes.to_vec())), &mut sink)?;
+    Ok((lines, skipped.warnings().collect()))
+}
+
+/// A line of each program, and whether it has the subnet and the response code.
+const LINES: [(&str, bool, bool); 12] = [
+    (
+        r#"{"time":"2026-03-01T12:00:00.1Z","client":"192.0.2.7","name":"www.shop.example.","type":"AAAA","subnet":"198.51.100.0/24","rcode":"NOERROR","answers":["::1"]}"#,
+        true,
+        true,
+    ),
+    (
+        "1.0 2026-03-01T12:00:00.130Z Z1 WWW.shop.example AAAA NOERROR UDP FRA6 192.0.2.7 198.51.100.0/24",
+        true,
+        true,
+    ),
+    (
+        "2026-03-01T12:00:09Z 1.0 2026-03-01T12:00:00Z Z1 www.shop.example AAAA NXDOMAIN TCP FRA6 192.0.2.7 -",
+        false,
+        false,
+    ),
+    (
+        r#"{"timestamp":1772366400000,"message":"1.0 2026-03-01T12:00:00Z Z1 www.shop.example AAAA NOERROR UDP FRA6 192.0.2.7 -"}"#,
+        false,
+        true,
+    ),
+    (
+        "01-Mar-2026 12:00:00.123 queries: info: client @0x7f 192.0.2.7#4123 (www.shop.example): query: www.shop.example IN AAAA -E(0)DC (192.0.2.53) [ECS 198.51.100.0/24/0]",
+        true,
+        false,
+    ),
+    (
+        r#"{"network":{"query-ip":"192.0.2.7"},"dns":{"rcode":"NOERROR","qname":"www.shop.example","qtype":"AAAA","resource-records":{"an":[{"name":"x"}]}},"edns":{"rcode":0,"options":[{"name":"CSUBNET","data":"198.51.100.0/24"},{"name":"COOKIE","data":"-"}]},"dnstap":{"operation":"AUTH_QUERY","timestamp-rfc3339ns":"2026-03-01T12:00:00.5Z"}}"#,
+        true,
+        false,
+    ),
+    (
+        r#"{"dns.qname":"www.shop.example","dns.qtype":"AAAA","dns.rcode":"NOERROR","dnstap.operation":"CLIENT_RESPONSE","dnstap.timestamp-rfc3339ns":"2026-03-01T12:00:00Z","edns.options.0.data":"198.51.100.0/24","network.query-ip":"192.0.2.7"}"#,
+        true,
+        true,
+    ),
+    (
+        r#"{"query_timestamp":"2026-03-01T12:00:00Z","query_name":"www.shop.example.","query_type":"AAAA","rcode":"NOERROR","answers":[{"Type":"A"}],"srcaddr":"192.0.2.7"}"#,
+        false,
+        true,
+    ),
+    (
+        r#"{"EDNSSubnet":"198.51.100.0","EDNSSubnetLength":24,"QueryName":"www.shop.example","QueryType":28,"ResponseCode":3,"SourceIP":"::ffff:192.0.2.7","Timestamp":1772366400000000000}"#,
+        true,
+        false,
+    ),
+    (
+        r#"{"jsonPayload":{"queryName":"www.shop.example.","queryType":"AAAA","responseCode":"NOERROR","sourceIP":"192.0.2.7"},"resource":{"type":"dns_query"},"timestamp":"2026-03-01T12:00:00Z"}"#,
+        false,
+        true,
+    ),
+    (
+        r#"{"ts":1772366400.25,"id.orig_h":"192.0.2.7","query":"www.shop.example","qtype":28,"rcode":0,"AA":true}"#,
+        false,
+        true,
+    ),
+    (
+        r#"{"timestamp":"2026-03-01T13:00:00.000001+0100","src_ip":"192.0.2.7","dns":{"type":"request","rcode":"NOERROR","queries":[{"rrname":"www.shop.example","rrtype":"AAAA"}]}}"#,
+        false,
+        false,
+    ),
+];
+
+#[test]
+fn lines_of_common_programs_give_the_same_query() {
+    for (line, has_subnet, was_answered) in LINES {
+        let asked =
+            if has_subnet { ASKED.to_owned() } else { ASKED.replace("198.51.100.0/24", "-") };
+        let asked = asked + if was_answered { " answered" } else { "" };
+        let text = format!("\u{feff}{line}\r\n\r\n");
+        assert_eq!(found(text.as_bytes()).unwrap(), (vec![asked], vec![]), "{line}");
+    }
+}
+
+#[test]
+fn what_is_missing_from_a_log_is_told() {
+    let long = "x".repeat(ENTRY_BYTES_MAX + 1);
+    let text =
+        format!("{{\"dropped\":312}}\n{{\"name\":\"a\",\"type\":1}}\n{long}\n{}", LINES[0].0);
+    let (lines, warnings) = found(text.as_bytes()).unwrap();
+    let entries = "entries that are no query: 2, such as log:2: no address of a client";
+    assert_eq!(warnings, [entries, "the log says that it lacks 312 queries"]);
+    assert_eq!(lines.len(), 1);
+    let (lines, warnings) =
+        found(&[&pcap(101, &[ip(17, &message())])[..], &[1, 2]].concat()).unwrap();
+    assert_eq!((lines.len(), &*warnings[0]), (1, "log ends in the middle of an entry"));
+}
+
+fn message() -> Vec<u8> {
+    query(0x1234, &"www.shop.example".parse().unwrap(), 28, "198.51.100.0/24".parse().ok())
+}
+
+fn ip(protocol: u8, payload: &[u8]) -> Vec<u8> {
+    let head = if protocol == 17 { vec![0; 8] } else { [&[0; 12][..], &[0x50; 8]].concat() };
+    let [high, low] = ((20 + head.len() + payload.len()) as u16).to_be_bytes();
+    let ip = [0x45, 0, high, low, 0, 0, 0x40, 0, 64, protocol, 0, 0, 192, 0, 2, 7, 192, 0, 2, 53];
+    [&ip[..], &head, payload].concat()
+}
+
+fn words(numbers: &[u32]) -> Vec<u8> {
+    numbers.iter().flat_map(|number| number.to_be_bytes()).collect()
+}
+
+/// Big-endian: tcpdump writes the other order in the end-to-end test.
+fn pcap(link: u32, frames: &[Vec<u8>]) -> Vec<u8> {
+    let record =
+        |of: &Vec<u8>| [words(&[NOON, 0, of.len() as u32, of.len() as u32]), of.clone()].concat();
+    let head = words(&[0xa1b2_c3d4, 0x2_0004, 0, 0, 65_535, link]);
+    head.into_iter().chain(frames.iter().flat_map(record)).collect()
+}
+
+/// With times in nanoseconds.
+fn pcapng(frame: &[u8]) -> Vec<u8> {
+    let block = |kind: u32, mut body: Vec<u8>| {
+        body.resize(body.len().next_multiple_of(4), 0);
+        let length = body.len() as u32 + 12;
+        [words(&[kind, length]), body, words(&[length])].concat()
+    };
+    let (ticks, length) = (u64::from(NOON) * 1_000_000_000, frame.len() as u32);
+    let packet = words(&[0, (ticks >> 32) as u32, ticks as u32, length, length]);
+    [
+        block(0x0a0d_0d0a, words(&[0x1a2b_3c4d, 0x1_0000, u32::MAX, u32::MAX])),
+        block(1, words(&[101 << 16, 0, 0x2_0002, 0x6c6f_0000, 0x9_0001, 9 << 24, 0])),
+        block(5, words(&[0, 0, 0])),
+        block(6, [&packet, frame].concat()),
+    ]
+    .concat()
+}
+
+fn dnstap() -> Vec<u8> {
+    let (message, time) = (message(), [0xc0, 0xd4, 0x90, 0xcd, 6]);
+    let inner =
+        [&[8, 1, 0x22, 4, 192, 0, 2, 7, 0x40][..], &time, &[0x52, message.len() as u8], &message]
+            .concat();
+    let frame = [&[0x72, inner.len() as u8][..], &inner].concat();
+    [words(&[0, 4, 2, frame.len() as u32]), frame, words(&[0, 4, 3])].concat()
+}
+
+fn binary_logs() -> Vec<Vec<u8>> {
+    let (udp, message) = (ip(17, &message()), message());
+    let mut response = message.clone();
+    response[2] |= header::QR;
+    let tagged = [&[0; 12][..], &[0x81, 0, 0, 5, 8, 0], &udp, &[0; 4]].concat();
+    let framed = [&[0, message.len() as u8][..], &message].concat();
+    let mut zipped = GzEncoder::new(Vec::new(), Compression::fast());
+    zipped.write_all(&pcapng(&udp)).unwrap();
+    vec![
+        pcap(1, &[tagged]),
+        pcap(113, &[[&[0; 16][..], &udp].concat()]),
+        pcap(101, &[udp.clone(), ip(17, &response)]),
+        pcap(101, &[ip(6, &[]), ip(6, &framed)]),
+        pcap(101, &[ip(6, &framed[..2]), ip(6, &message)]),
+        pcapng(&udp),
+        zipped.finish().unwrap(),
+        dnstap(),
+    ]
+}
+
+#[test]
+fn captures_and_dnstap_give_the_same_query_once() {
+    for (number, log) in binary_logs().iter().enumerate() {
+        assert_eq!(found(log).unwrap(), (vec![ASKED.to_owned()], vec![]), "{number}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 1_000,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(43),
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn a_damaged_log_ends_the_reading_at_worst(which in 0..20_usize, damage: [(usize, u8); 3], cut: u16) {
+        let lines = LINES.iter().map(|(line, ..)| line.as_bytes().to_vec());
+        let mut log = lines.chain(binary_logs()).nth(which).unwrap();
+        let length = log.len();
+        damage.iter().for_each(|(at, byte)| log[at % length] = *byte);
+        log.truncate(usize::from(cut) % (2 * length));
+        prop_assert!(found(&log).map_or(0, |(lines, _)| lines.len()) <= 2);
+    }
+}

@@ -1,0 +1,293 @@
+//! What the answers add up to, for people and as JSON.
+
+use super::engine::Given;
+use super::log::Logged;
+use crate::message::code_word;
+use crate::print::{Cell, Output, Table, Tone, count, span};
+use geo::Prefix;
+use gslb_data_path::wire::code::rcode;
+use gslb_model::DnsName;
+use gslb_model::zone::type_word;
+use serde::Serialize;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// Most names that each list keeps: a flood of random names must not fill the memory.
+const NAMES_MAX: usize = 100_000;
+/// Rows of a list that are printed without `--wide`.
+const LISTED: usize = 20;
+
+type Region = Option<Arc<str>>;
+
+#[derive(Default)]
+pub(super) struct Tally {
+    queries: u64,
+    changed: u64,
+    /// The earliest and the latest time, seconds.
+    times: Option<(u64, u64)>,
+    codes: BTreeMap<u16, u64>,
+    /// Queries by their region now and after.
+    ways: BTreeMap<(Region, Region), u64>,
+    changes: HashMap<(DnsName, u16), Change>,
+    /// Those that the log has answers for apart, so that a flood cannot crowd them out.
+    failures: [HashMap<DnsName, Failure>; 2],
+}
+
+#[derive(Serialize)]
+struct Change {
+    queries: u64,
+    /// The first of them.
+    #[serde(flatten)]
+    example: Line,
+}
+
+#[derive(Serialize)]
+struct Failure {
+    name: DnsName,
+    rcode: String,
+    queries: u64,
+    /// Whether the log says that it was answered with NOERROR.
+    answered_in_log: bool,
+}
+
+/// One query with its answers.
+#[derive(Serialize)]
+pub(super) struct Line {
+    client: IpAddr,
+    subnet: Option<Prefix>,
+    name: DnsName,
+    #[serde(rename = "type")]
+    qtype: String,
+    now: Option<Reply>,
+    after: Reply,
+}
+
+#[derive(Serialize)]
+struct Reply {
+    region: Region,
+    answer: Vec<String>,
+}
+
+impl Reply {
+    fn of(given: &Given<'_>) -> Self {
+        Self { region: given.region.cloned(), answer: given.records() }
+    }
+
+    fn in_words(&self) -> String {
+        let region = self.region.as_ref().map(|id| format!(" ({id})")).unwrap_or_default();
+        self.answer.join(", ") + &region
+    }
+}
+
+impl Line {
+    pub(super) fn new(logged: &Logged, now: Option<&Given<'_>>, after: &Given<'_>) -> Self {
+        Self {
+            client: logged.client,
+            subnet: logged.subnet,
+            name: logged.name.clone(),
+            qtype: type_word(logged.qtype),
+            now: now.map(Reply::of),
+            after: Reply::of(after),
+        }
+    }
+
+    pub(super) fn print(&self, o: Output) {
+        if o.json {
+            return drop(o.json_line(self));
+        }
+        let Self { client, name, qtype, .. } = self;
+        let subnet = self.subnet.map_or_else(|| "-".to_owned(), |subnet| subnet.to_string());
+        let after = self.after.in_words();
+        let now = self.now.as_ref().map(Reply::in_words).filter(|now| *now != after);
+        let now = now.map(|now| now + " -> ").unwrap_or_default();
+        o.line(&format!("{client} {subnet} {name} {qtype}: {now}{after}"));
+    }
+}
+
+impl Tally {
+    pub(super) fn add(
+        &mut self,
+        logged: &Logged,
+        now: Option<&Given<'_>>,
+        after: &Given<'_>,
+        is_changed: bool,
+    ) {
+        let queries = u64::from(logged.stands_for);
+        self.queries += queries;
+        if let Some(time) = logged.time_s {
+            let (first, last) = self.times.unwrap_or((time, time));
+            self.times = Some((first.min(time), last.max(time)));
+        }
+        *self.codes.entry(after.code()).or_default() += queries;
+        let way = (now.and_then(|now| now.region.cloned()), after.region.cloned());
+        *self.ways.entry(way).or_default() += queries;
+        if is_changed {
+            self.changed += queries;
+            let key = (logged.name.clone(), logged.qtype);
+            if self.changes.len() < NAMES_MAX || self.changes.contains_key(&key) {
+                let first = || Change { queries: 0, example: Line::new(logged, now, after) };
+                self.changes.entry(key).or_insert_with(first).queries += queries;
+            }
+        }
+        let [others, answered] = &mut self.failures;
+        let failures = if logged.was_answered { answered } else { others };
+        let is_kept = || failures.len() < NAMES_MAX || failures.contains_key(&logged.name);
+        if after.code() != rcode::NOERROR && is_kept() {
+            let failure = failures.entry(logged.name.clone()).or_insert_with(|| Failure {
+                name: logged.name.clone(),
+                rcode: code_word(after.code()),
+                queries: 0,
+                answered_in_log: logged.was_answered,
+            });
+            failure.queries += queries;
+        }
+    }
+
+    pub(super) fn report(self, is_compared: bool, places: &str, warnings: Vec<String>) -> Report {
+        let (mut regions, mut moves) = (BTreeMap::<_, Load>::new(), Vec::new());
+        for ((from, to), queries) in self.ways {
+            if let Some(region) = &from {
+                regions.entry(region.clone()).or_default().now += queries;
+            }
+            if let Some(region) = &to {
+                regions.entry(region.clone()).or_default().after += queries;
+            }
+            if is_compared && from != to {
+                moves.push(Move { from, to, queries });
+            }
+        }
+        moves.sort_by_key(|of| Reverse(of.queries));
+        let mut changes: Vec<_> = self.changes.into_iter().collect();
+        changes.sort_by(|(a, of_a), (b, of_b)| (of_b.queries, a).cmp(&(of_a.queries, b)));
+        let mut failures: Vec<_> =
+            self.failures.into_iter().flat_map(HashMap::into_values).collect();
+        failures.sort_by_key(|of| (!of.answered_in_log, Reverse(of.queries), of.name.clone()));
+        Report {
+            queries: self.queries,
+            seconds: self.times.map(|(first, last)| last - first),
+            changed: is_compared.then_some(self.changed),
+            rcodes: self.codes.into_iter().map(|(code, sum)| (code_word(code), sum)).collect(),
+            regions,
+            moves,
+            changes: changes.into_iter().map(|(_, change)| change).collect(),
+            failures,
+            places: places.to_owned(),
+            warnings,
+        }
+    }
+}
+
+#[derive(Serialize)]
+pub(super) struct Report {
+    queries: u64,
+    /// From the first to the last; none: the log has no times.
+    seconds: Option<u64>,
+    /// Queries with another answer; none: nothing was compared.
+    changed: Option<u64>,
+    /// Of the candidate.
+    rcodes: BTreeMap<String, u64>,
+    regions: BTreeMap<Arc<str>, Load>,
+    moves: Vec<Move>,
+    changes: Vec<Change>,
+    failures: Vec<Failure>,
+    places: String,
+    warnings: Vec<String>,
+}
+
+#[derive(Default, Serialize)]
+struct Load {
+    now: u64,
+    after: u64,
+}
+
+#[derive(Serialize)]
+struct Move {
+    from: Region,
+    to: Region,
+    queries: u64,
+}
+
+fn number(queries: u64) -> String {
+    count(queries as usize)
+}
+
+fn percent(part: u64, whole: u64) -> String {
+    format!("{:.1} %", 100.0 * part as f64 / whole.max(1) as f64)
+}
+
+impl Report {
+    pub(super) fn print(&self, o: Output) {
+        let time = self.seconds.map(|s| format!(" in {}", span(s.saturating_mul(1_000))));
+        let changed = self.changed.map(|changed| {
+            format!(
+                ": {} ({}) would get another answer",
+                number(changed),
+                percent(changed, self.queries)
+            )
+        });
+        let (time, changed) = (time.unwrap_or_default(), changed.unwrap_or_default());
+        o.say(Tone::Strong, &format!("{} queries{time}{changed}", number(self.queries)));
+        let listed = if o.wide() { usize::MAX } else { LISTED };
+        let list = |headings: &[&str], rows: &mut dyn ExactSizeIterator<Item = Vec<Cell>>| {
+            let (mut table, all) = (Table::new(headings).at_most(usize::MAX), rows.len());
+            rows.take(listed).for_each(|row| table.cells(row));
+            if all > 0 {
+                o.line("");
+                o.table(&table);
+            }
+            if all > listed {
+                o.line(&format!("and {} more: --wide shows them", count(all - listed)));
+            }
+        };
+        let headings = match self.changed {
+            Some(_) => &["REGION", "NOW", "SHARE", "AFTER", "SHARE", "CHANGE"][..],
+            None => &["REGION", "QUERIES", "SHARE"],
+        };
+        list(headings, &mut self.region_rows().into_iter());
+        let region = |of: &Region| of.as_deref().unwrap_or("(none)").into();
+        let row = |of: &Move| vec![region(&of.from), region(&of.to), number(of.queries).into()];
+        list(&["FROM", "TO", "QUERIES"], &mut self.moves.iter().map(row));
+        let row = |Change { queries, example: of }: &Change| {
+            let now = of.now.as_ref().map(Reply::in_words).unwrap_or_default();
+            let cells =
+                [of.name.to_string(), of.qtype.clone(), number(*queries), now, of.after.in_words()];
+            cells.map(Cell::from).to_vec()
+        };
+        list(&["NAME", "TYPE", "CHANGED", "SUCH AS", "TO"], &mut self.changes.iter().map(row));
+        let row = |of: &Failure| {
+            let logged = Cell::new(Tone::Bad, if of.answered_in_log { "NOERROR" } else { "" });
+            vec![(&of.name).into(), number(of.queries).into(), (&of.rcode).into(), logged]
+        };
+        list(
+            &["NOT ANSWERED", "QUERIES", "WITH", "IN THE LOG"],
+            &mut self.failures.iter().map(row),
+        );
+        o.line("");
+        self.warnings.iter().for_each(|warning| o.say(Tone::Warn, &format!("! {warning}")));
+        let basis = "every endpoint up, declared weights; counts answers, not clients";
+        o.say(Tone::Faint, &format!("place data: {}; {basis}", self.places));
+    }
+
+    fn region_rows(&self) -> Vec<Vec<Cell>> {
+        let sum = |of: fn(&Load) -> u64| self.regions.values().map(of).sum::<u64>();
+        let (all_now, all_after) = (sum(|of| of.now), sum(|of| of.after));
+        let row = |(region, Load { now, after }): (&Arc<str>, &Load)| {
+            let mut row =
+                vec![region.into(), number(*after).into(), percent(*after, all_after).into()];
+            if self.changed.is_some() {
+                row.splice(1..1, [number(*now).into(), percent(*now, all_now).into()]);
+                row.push(match after.cmp(now) {
+                    std::cmp::Ordering::Greater => {
+                        Cell::new(Tone::Warn, format!("+{}", number(after - now)))
+                    }
+                    std::cmp::Ordering::Less => format!("-{}", number(now - after)).into(),
+                    std::cmp::Ordering::Equal => "0".into(),
+                });
+            }
+            row
+        };
+        self.regions.iter().map(row).collect()
+    }
+}

@@ -1,0 +1,113 @@
+//! `gslbctl replay`, with the logs that a node and tcpdump write of the same queries.
+
+use crate::traffic;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::{Operator, find, list};
+use gslb_tests::process::Process;
+use gslb_tests::{programs, tree, wait};
+use serde_json::{Value, json};
+use std::path::Path;
+use std::process::Command;
+
+/// Frankfurt, Ashburn and Singapore in the lab's place data.
+const PLACES: [u8; 3] = [1, 11, 27];
+/// Two names from ten clients of each place, and two more.
+const QUERIES: usize = 62;
+
+fn ask(cluster: &Cluster) {
+    let server = cluster.nodes[0].dns();
+    for (place, client) in PLACES.iter().flat_map(|place| (0..10).map(move |n| (place, n))) {
+        let source = format!("127.{place}.0.{}", client + 1).parse().unwrap();
+        Query::new("Near.Shop.Example.", "A").source(source).ask(server);
+        let subnet = format!("2001:db8:{place:x}:{client}00::/56");
+        Query::new("shares.shop.example.", "AAAA").subnet(&subnet).ask(server);
+    }
+    Query::new("www-static.shop.example.", "A").tcp().ask(server);
+    Query::new("none.shop.example.", "A").ask(server);
+}
+
+fn replay(operator: &Operator, log: &Path, more: &str) -> String {
+    let places = tree::data("place/lab/lab-city.mmdb");
+    operator.run(&format!("replay {} --places {} {more}", log.display(), places.display()), &[]).out
+}
+
+/// Captures the queries to the node, where that is allowed.
+fn capture(cluster: &Cluster, file: &Path) -> Option<Process> {
+    let (server, log) = (cluster.nodes[0].dns(), file.with_extension("log"));
+    let mut command = Command::new(programs::find("tcpdump")?);
+    command.args(["-i", "lo", "-n", "-p", "-U", "-s", "600", "--immediate-mode", "-w"]).arg(file);
+    command.args(["-Z", "root"]).arg(format!(
+        "dst host {} and dst port {}",
+        server.ip(),
+        server.port()
+    ));
+    let mut tcpdump = Process::start("tcpdump", &mut command, &log);
+    let is_listening = |of: &Process| of.log().contains("listening on");
+    wait::until_true("tcpdump to start", || is_listening(&tcpdump) || tcpdump.ended().is_some());
+    is_listening(&tcpdump).then_some(tcpdump)
+}
+
+#[test]
+fn a_replay_gives_what_the_node_gave_and_says_what_a_candidate_changes() {
+    let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
+    cluster.nodes[0].edit_config(|text| format!("{text}\n[query_log]\n[dnstap]\n"));
+    cluster.start();
+    cluster.apply(&traffic::file(&[]));
+    let (operator, data) = (&cluster.operator, cluster.nodes[0].folder.join("data"));
+    let (lines, pcap) = (data.join("queries/queries.jsonl"), cluster.folder().join("dns.pcap"));
+    let tcpdump = capture(&cluster, &pcap);
+    ask(&cluster);
+    let read = || std::fs::read_to_string(&lines).unwrap_or_default();
+    let logged = wait::until_fits("all lines", read, |text| text.matches('\n').count() == QUERIES);
+
+    let same = cluster.write("same.toml", traffic::file(&[]));
+    let each = replay(operator, &lines, &format!("-f {same} --each --json"));
+    assert_eq!(each.lines().count(), QUERIES);
+    let (mut unlike, mut sin) = (Vec::new(), 0);
+    for (logged, replayed) in logged.lines().zip(each.lines()) {
+        let [logged, replayed]: [Value; 2] = [logged, replayed].map(|of| of.parse().unwrap());
+        sin += usize::from(replayed["now"]["region"] == "sin");
+        if logged["rcode"] == "NOERROR" && replayed["after"]["answer"] != logged["answers"] {
+            unlike.push((logged, replayed));
+        }
+    }
+    // A draw changes every 72 s, maybe between the answer and the time of its line.
+    assert!(unlike.len() <= 5 && unlike.iter().all(|(of, _)| of["type"] == "AAAA"), "{unlike:#?}");
+
+    // The region of Singapore moves to the other side of the earth, and a name is gone.
+    let moved =
+        traffic::file(&[]).replace("lon = 103.85", "lon = -76.0").replace("www-static", "old");
+    let candidate = format!("-f {}", cluster.write("new.toml", moved));
+    let report: Value = replay(operator, &lines, &format!("{candidate} --json")).parse().unwrap();
+    assert_eq!(report["regions"]["sin"], json!({ "now": sin, "after": sin - 10 }), "{report:#}");
+    assert_eq!(report["moves"], json!([{ "from": "sin", "to": "fra", "queries": 10 }]));
+    assert_eq!((&report["changed"], list(&report["warnings"])), (&json!(11), &[][..]));
+    assert_eq!(
+        find(&report["failures"], "name", "www-static.shop.example.")["answered_in_log"],
+        true
+    );
+    let changed = replay(operator, &lines, &format!("{candidate} --changed"));
+    let first = "127.27.0.1 - near.shop.example. A: 198.51.100.3 (sin) -> 198.51.100.1 (fra)\n";
+    assert!(changed.starts_with(first) && changed.lines().count() == 11, "{changed}");
+
+    let nobody = Operator::new(Path::new("none.toml"));
+    let mut logs = vec![data.join("dnstap/dnstap.fstrm")];
+    match tcpdump {
+        Some(_) => logs.push(pcap),
+        None => {
+            programs::skip(&programs::test(), "tcpdump cannot capture: no pcap file is replayed")
+        }
+    }
+    for log in logs {
+        let line = format!("{candidate} --against {same}");
+        let places = tree::data("place/lab/lab-city.mmdb");
+        let line = format!("replay {} --places {} {line}", log.display(), places.display());
+        let other = nobody.until("all queries", &line, |report| report["queries"] == QUERIES);
+        assert_eq!((&other["moves"], &other["changed"]), (&report["moves"], &json!(11)));
+    }
+    let said = operator.run(&format!("replay {} {candidate}", lines.display()), &[]).out;
+    assert!(said.contains("! the nodes have other place data"), "{said}");
+    let said = nobody.attempt(&format!("replay {same} {candidate} --alone"), &[]);
+    assert!(said.code == 1 && said.err.contains("no query was found"), "{said:?}");
+}
