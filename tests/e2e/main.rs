@@ -43,6 +43,7 @@ mod openapi;
 mod outages;
 mod package;
 mod partitions;
+mod place_updates;
 mod places;
 mod plans;
 mod policies;

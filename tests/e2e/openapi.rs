@@ -293,6 +293,7 @@ impl Types {
                     let schema = self.body(path, inner[0]);
                     body = Some(json!({"application/json": {"schema": schema}}));
                 }
+                "Upload" => body = Some(json!({"application/octet-stream": {}})),
                 "Text" => body = Some(json!({"application/toml": {"schema": {"type": "string"}}})),
                 _ => {}
             }

@@ -84,7 +84,9 @@ fn the_package_is_installed_upgraded_and_removed() {
     assert_ne!(process(), before);
     wait_for_answer(server);
     the_demo_runs_as_anybody(&machine);
+    the_timer_hands_place_data_over(&machine);
     keys_and_data_outlive_the_package(&machine, server);
+    machine.run("! systemctl is-active gslb-geoip.timer && ! ls /var/lib/gslb-geoip");
     machine.run("rm -r /etc/gslb /var/lib/gslb");
     install(&packages[1]);
     machine.run("dpkg --purge gslb && ! ls -d /etc/gslb /var/lib/gslb /usr/bin/gslb*");
@@ -155,6 +157,25 @@ fn a_node_is_configured(machine: &Machine) -> SocketAddr {
     let server = SocketAddr::new(address, 53);
     wait_for_answer(server);
     server
+}
+
+/// By the lines of the manual.
+fn the_timer_hands_place_data_over(machine: &Machine) {
+    let program = machine.path("/usr/local/bin/geoipupdate");
+    crate::place_updates::write_geoipupdate(&program, Path::new(DESK));
+    let file = machine.path(DESK).join("GeoLite2-City.mmdb");
+    std::fs::copy(tree::data("place/lab/lab-city.mmdb"), file).unwrap();
+    let ctl = format!("GSLBCTL_CONTEXT={DESK}/prod/ctl.toml gslbctl");
+    machine.run(&format!("{ctl} token add geoip --role operator --out /etc/gslb/geoip"));
+    // The lab's file has next to nothing of the Internet.
+    let wider = "[Service]\nEnvironment=MAX_MOVED=100%%\n";
+    machine.run("mkdir /run/systemd/system/gslb-geoip.service.d");
+    machine.run(&format!("echo '{wider}' > /run/systemd/system/gslb-geoip.service.d/wider.conf"));
+    follow(machine, "docs/steering.md", "", &["chown -R gslb", "systemctl enable"]);
+    let said = machine.attempt("systemctl daemon-reload && systemctl start gslb-geoip");
+    assert_eq!(said.code, 0, "{}", machine.run("journalctl --unit=gslb-geoip"));
+    let status = machine.run(&format!("{ctl} geo status"));
+    assert!(status.contains("all nodes use GeoLite2-City.mmdb"), "{status}");
 }
 
 fn wait_for_answer(server: SocketAddr) {

@@ -135,7 +135,7 @@ fn the_unit_runs_the_node_as_nobody_special_and_may_bind_port_53() {
 }
 
 /// Lets systemd read the unit too, where it is installed.
-fn verify_by_systemd(path: &Path) {
+pub(crate) fn verify_by_systemd(path: &Path) {
     let Some(analyze) = programs::find("systemd-analyze") else { return };
     let out = Command::new(analyze).args(["verify", "--man=no"]).arg(path).output().unwrap();
     let said = String::from_utf8_lossy(&out.stderr);

@@ -149,6 +149,17 @@ impl Client {
         json(self.send(Method::PUT, path, &(), &in_json(body)?, WITHIN).await?).await
     }
 
+    /// Asks about files, which may be large.
+    pub async fn post_files<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        params: &impl Serialize,
+        bytes: Vec<u8>,
+    ) -> Result<T> {
+        let payload = Some(("application/octet-stream", bytes));
+        json(self.send(Method::POST, path, params, &payload, FILE_WITHIN).await?).await
+    }
+
     /// Sends a file, which may be large.
     pub async fn put_file<T: DeserializeOwned>(&self, path: &str, bytes: Vec<u8>) -> Result<T> {
         let payload = Some(("application/octet-stream", bytes));

@@ -8,8 +8,8 @@ use super::changes::{
 use super::cluster::{dnssec, joining, nodes, place_data, snapshot};
 use super::dns_requests::forward;
 use super::reads::{
-    anycast_status, audit, explain, flows, health, keys, latency, probes, queries, ready, records,
-    secondaries, status, wait, zones,
+    anycast_status, audit, explain, flows, health, keys, latency, places, probes, queries, ready,
+    records, secondaries, status, wait, zones,
 };
 use crate::control::http::authenticate::{after_dns, identify, slow_down};
 use crate::control::http::removed::mark_removed;
@@ -41,6 +41,7 @@ pub fn operator_routes(api: Api) -> Router {
         .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX));
     let files = Router::new()
         .route(&format!("{PLACE_FILES_PATH}{{name}}"), put(place_data::upload))
+        .route("/v1/place-data/diff", post(places::diff))
         .layer(DefaultBodyLimit::disable());
     let small = Router::new()
         .route("/v1/config/sums", get(config::sums))
@@ -71,6 +72,7 @@ pub fn operator_routes(api: Api) -> Router {
         .route("/v1/latency", get(latency::latency))
         .route("/v1/latency/reports", post(latency::report))
         .route("/v1/place-data", get(place_data::place_data))
+        .route("/v1/place-data/lookup", get(places::lookup))
         .route("/v1/records", get(records::records))
         .route("/v1/keys", get(keys::keys))
         .route("/v1/zones", get(zones::zones))

@@ -7,7 +7,7 @@
 //! ```
 
 mod form;
-mod plan;
+pub(crate) mod plan;
 mod routes;
 mod wait;
 

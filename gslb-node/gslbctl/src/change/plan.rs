@@ -3,6 +3,7 @@
 use crate::print::{Cell, Output, Table, Tone, dated, span};
 use gslb_api::{Forecast, PlanReply, RegionLoad, Settings};
 use gslb_model::RegionId;
+use std::collections::BTreeMap;
 
 /// Most countries that are named; the rest are added up.
 const COUNTRIES: usize = 6;
@@ -19,7 +20,7 @@ pub(crate) fn tell(reply: &PlanReply, o: Output) {
     let forecast = &reply.forecast;
     if forecast.queries > 0.0 {
         o.line("");
-        o.table(&regions(reply));
+        o.table(&regions(forecast, &reply.capacities));
         o.line("");
         o.say(Tone::Plain, &moved(forecast));
         let over = |(region, load): (&RegionId, &RegionLoad)| {
@@ -47,10 +48,9 @@ pub(crate) fn tell(reply: &PlanReply, o: Output) {
     o.say(Tone::Faint, &rests_on(reply));
 }
 
-fn regions(reply: &PlanReply) -> Table {
-    let forecast = &reply.forecast;
+pub(crate) fn regions(forecast: &Forecast, capacities: &BTreeMap<RegionId, f64>) -> Table {
     let mut heads = vec!["REGION", "NOW", "SHARE", "AFTER", "SHARE"];
-    if !reply.capacities.is_empty() {
+    if !capacities.is_empty() {
         heads.push("OF CAPACITY");
     }
     let mut table = Table::new(&heads);
@@ -68,8 +68,8 @@ fn regions(reply: &PlanReply) -> Table {
             Cell::new(tone, rate(load.after)),
             Cell::new(tone, share(load.after)),
         ];
-        if !reply.capacities.is_empty() {
-            row.push(match reply.capacities.get(region) {
+        if !capacities.is_empty() {
+            row.push(match capacities.get(region) {
                 None => "not declared".into(),
                 Some(most) => {
                     let tone = if load.after > *most { Tone::Bad } else { Tone::Plain };
@@ -89,7 +89,7 @@ fn rate(queries: f64) -> String {
     format!("{queries:.digits$}/s")
 }
 
-fn moved(forecast: &Forecast) -> String {
+pub(crate) fn moved(forecast: &Forecast) -> String {
     let percent = |part: f64| format!("{:.1} %", 100.0 * part / forecast.queries);
     let all: f64 = forecast.moved.values().sum();
     if all <= 0.0 {
@@ -150,14 +150,14 @@ mod tests {
     fn a_plan_is_a_table_by_region_and_a_line_of_who_moves() {
         let mut reply = PlanReply { forecast: forecast(), ..PlanReply::default() };
         assert_eq!(
-            regions(&reply).render(false),
+            regions(&reply.forecast, &reply.capacities).render(false),
             "REGION  NOW     SHARE   AFTER   SHARE\n\
              fra     150/s   75.0 %  0.00/s  0.0 %\n\
              iad     50.0/s  25.0 %  200/s   100.0 %\n"
         );
         reply.capacities.insert("iad".parse().unwrap(), 160.0);
         assert_eq!(
-            regions(&reply).render(false),
+            regions(&reply.forecast, &reply.capacities).render(false),
             "REGION  NOW     SHARE   AFTER   SHARE    OF CAPACITY\n\
              fra     150/s   75.0 %  0.00/s  0.0 %    not declared\n\
              iad     50.0/s  25.0 %  200/s   100.0 %  125 % of 160/s\n"

@@ -33,6 +33,9 @@ pub struct Rollout {
     /// Have each node use the files of its node.toml again.
     #[arg(long)]
     node_files: bool,
+    /// Succeed if the nodes use these files already.
+    #[arg(long)]
+    if_changed: bool,
     /// Reason, for `geo status` and the audit trail.
     #[arg(long, default_value = "", hide_default_value = true)]
     reason: String,
@@ -48,12 +51,20 @@ impl Rollout {
         for path in &self.files {
             files.push(send(&client, path).await?);
         }
+        if self.if_changed {
+            let now: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
+            if now.next.is_none() && now.active.files == files {
+                return session
+                    .output
+                    .show(&now, |o| o.line("the nodes use this place data already"));
+            }
+        }
         self.wait.roll_out(session, &client, PlaceDataRequest { files, reason: self.reason }).await
     }
 }
 
 /// What is rolled out replaces all files: who updates one of two would take the places of all clients away.
-fn check(files: &[PathBuf]) -> Result<()> {
+pub(super) fn check(files: &[PathBuf]) -> Result<()> {
     if files.is_empty() {
         return Ok(());
     }
@@ -65,9 +76,13 @@ fn check(files: &[PathBuf]) -> Result<()> {
     Ok(())
 }
 
+pub(super) fn read(path: &Path) -> Result<Vec<u8>> {
+    fs::read(path)
+        .map_err(|error| CtlError::File(format!("cannot read {}: {error}", path.display())))
+}
+
 async fn send(client: &Client, path: &Path) -> Result<PlaceFileLine> {
-    let bytes = fs::read(path)
-        .map_err(|error| CtlError::File(format!("cannot read {}: {error}", path.display())))?;
+    let bytes = read(path)?;
     let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     let name = name.trim_start_matches('.').replace(|letter| !is_plain(letter), "_");

@@ -154,7 +154,7 @@ fn facts(reply: &ExplainReply, decision: &Explanation, is_wide: bool) -> Vec<Str
     lines
 }
 
-fn place(place: &Place) -> String {
+pub(crate) fn place(place: &Place) -> String {
     let mut parts: Vec<String> = Vec::new();
     parts.extend(place.continent.map(|c| c.to_string()));
     parts.extend(place.country.map(|c| c.to_string()));

@@ -37,10 +37,7 @@ pub(crate) async fn upload(
     Path(name): Path<String>,
     body: Body,
 ) -> Result<Json<PlaceFileLine>> {
-    let (files, reason) = (Vec::new(), String::new());
-    let roll_out = Command::RollOutPlaces(RollOutPlaces { files, reason });
-    let who = &operator.who;
-    api.parts.cluster.state().may(&who.name, &who.grant, &roll_out.into())?;
+    may_roll_out(&api, &operator)?;
     let store = api.parts.places.clone();
     let disk = |error: std::io::Error| ApiError::internal(format!("cannot keep the file: {error}"));
     let written = NamedTempFile::new_in(store.folder().map_err(disk)?).map_err(disk)?;
@@ -65,6 +62,14 @@ pub(crate) async fn upload(
     };
     let taken = spawn_blocking(take).await.map_err(ApiError::internal)??;
     Ok(Json(line(&taken)))
+}
+
+/// Files take disk or memory of a node: only who may roll them out may send them.
+pub(crate) fn may_roll_out(api: &Api, operator: &Operator) -> Result<()> {
+    let (files, reason) = (Vec::new(), String::new());
+    let roll_out = Command::RollOutPlaces(RollOutPlaces { files, reason });
+    let who = &operator.who;
+    Ok(api.parts.cluster.state().may(&who.name, &who.grant, &roll_out.into())?)
 }
 
 /// `GET /v1/place-data`: the place data that all nodes use, and what is being rolled out.

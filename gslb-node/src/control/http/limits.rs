@@ -35,7 +35,7 @@ pub(crate) const DEPTH_MAX: usize = 16;
 pub(crate) fn cost(method: &Method, path: &str) -> f64 {
     let is_large = match path {
         "/v1/config" => method == Method::PUT,
-        "/v1/plan" | "/v1/history/diff" | "/v1/queries" => true,
+        "/v1/plan" | "/v1/history/diff" | "/v1/queries" | "/v1/place-data/diff" => true,
         "/v1/drills" => method == Method::POST,
         _ => path.starts_with("/v1/history/"),
     };

@@ -10,6 +10,7 @@ pub(crate) mod flows;
 pub(crate) mod health;
 pub(crate) mod keys;
 pub(crate) mod latency;
+pub(crate) mod places;
 pub(crate) mod probes;
 pub(crate) mod queries;
 pub(crate) mod ready;

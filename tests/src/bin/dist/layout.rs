@@ -11,10 +11,12 @@ use std::path::Path;
 use std::process::Command;
 
 /// Files of the tree, and where they go.
-const FILES: [(&str, &str); 8] = [
+const FILES: [(&str, &str); 10] = [
     ("deploy/tarball.md", "README.md"),
     ("LICENSE-APACHE", "LICENSE-APACHE"),
     ("deploy/systemd/gslb-node.service", "lib/systemd/system/gslb-node.service"),
+    ("deploy/systemd/gslb-geoip.service", "lib/systemd/system/gslb-geoip.service"),
+    ("deploy/systemd/gslb-geoip.timer", "lib/systemd/system/gslb-geoip.timer"),
     ("deploy/systemd/sysusers.conf", "lib/sysusers.d/gslb.conf"),
     ("deploy/systemd/tmpfiles.conf", "lib/tmpfiles.d/gslb.conf"),
     ("README.md", "share/doc/gslb/README.md"),

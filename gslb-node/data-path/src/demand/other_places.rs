@@ -1,0 +1,120 @@
+//! Who would be led elsewhere by other place data.
+
+use super::decider::share_of;
+use super::projector::Projector;
+use super::sample::Sample;
+use super::shift::Shift;
+use geo::{Country, PlaceTable, Prefix};
+use gslb_api::{CountryMove, Forecast, PlaceDiff, RegionMove};
+use gslb_state::State;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+/// Both tables have the operator's prefixes over them.
+pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceTable) -> PlaceDiff {
+    let (mut projector, mut shift) = (Projector::new(state), Shift::default());
+    let (mut moved, mut moves) = (BTreeMap::new(), BTreeMap::new());
+    for (query, rate) in sample.rates() {
+        let places = [now, new].map(|table| table.place_of(query.client.address()).0);
+        let [Some(before), Some(after)] = places.map(|place| projector.shares(query.name, place))
+        else {
+            continue;
+        };
+        let elsewhere = shift.count(rate, Some(&before), Some(&after));
+        if elsewhere == 0.0 {
+            continue;
+        }
+        let [place, _] = places;
+        *moved.entry(code(place.country)).or_default() += elsewhere;
+        // What a region loses goes to those that gain, by their gains.
+        for (from, had) in before.iter() {
+            for (to, has) in after.iter() {
+                let (lost, gained) = (had - share_of(&after, from), has - share_of(&before, to));
+                if lost > 1e-9 && gained > 1e-9 {
+                    let way = moves.entry((from.clone(), to.clone())).or_insert(0.0);
+                    *way += rate * lost * (rate * gained / elsewhere);
+                }
+            }
+        }
+    }
+    let forecast = Forecast {
+        covers_s: sample.covers_s(),
+        sightings: sample.len() as u64,
+        seen: sample.seen(),
+        queries: shift.queries,
+        regions: shift.regions,
+        moved,
+    };
+    let moves = moves.into_iter().map(|((from, to), queries)| RegionMove { from, to, queries });
+    let (addresses, countries) = countries(now, new);
+    let data = now.edition().label.clone();
+    PlaceDiff { data, forecast, moves: moves.collect(), addresses, countries }
+}
+
+/// How many IPv4 addresses have a country in either table, and those that have another one. Counts of IPv6 addresses
+/// say nothing of clients.
+fn countries(now: &PlaceTable, new: &PlaceTable) -> (u64, Vec<CountryMove>) {
+    let mut moves: BTreeMap<_, (u64, Prefix)> = BTreeMap::new();
+    let (mut next, mut known) = (0_u64, 0);
+    while let Ok(bits) = u32::try_from(next) {
+        let [(before, one), (after, other)] =
+            [now, new].map(|table| table.place_of(Ipv4Addr::from_bits(bits).into()));
+        let prefix = if one.length() > other.length() { one } else { other };
+        let size = 1_u64 << (32 - prefix.length());
+        next += size;
+        known += if before.country.or(after.country).is_some() { size } else { 0 };
+        if before.country != after.country {
+            let (sum, widest) = moves.entry((before.country, after.country)).or_insert((0, prefix));
+            *sum += size;
+            *widest = if prefix.length() < widest.length() { prefix } else { *widest };
+        }
+    }
+    let line = |((from, to), (addresses, example))| CountryMove {
+        from: code(from),
+        to: code(to),
+        addresses,
+        example,
+    };
+    let mut moves: Vec<CountryMove> = moves.into_iter().map(line).collect();
+    moves.sort_by_key(|of| Reverse(of.addresses));
+    (known, moves)
+}
+
+fn code(country: Option<Country>) -> String {
+    country.map_or_else(|| "--".to_owned(), |country| country.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compile::Steered;
+    use crate::tests::{TWO_REGIONS, asked, name, state};
+    use geo::PlacePatch;
+
+    #[test]
+    fn clients_that_other_data_places_elsewhere_move_by_their_policy() {
+        let table = |rows: &[(&str, &str)]| {
+            let patch = |(prefix, country): &(&str, &str)| {
+                let patch = PlacePatch { country: country.parse().ok(), ..PlacePatch::default() };
+                (prefix.parse().unwrap(), patch)
+            };
+            PlaceTable::empty().with_overlay(&rows.iter().map(patch).collect::<Vec<_>>()).unwrap()
+        };
+        let now = table(&[("198.18.0.0/16", "DE")]);
+        let new =
+            table(&[("198.18.0.0/16", "DE"), ("198.18.4.0/23", "US"), ("192.0.2.0/24", "FR")]);
+        let (rule, mut sample) = (Steered::key_of(&name("rule.g.example")), Sample::default());
+        let clients = ["198.18.1.1", "198.18.5.1", "198.18.6.1", "192.0.2.1"];
+        sample.add(1, 40, &clients.map(|client| asked(rule, client)));
+        let diff = place_diff(&state(TWO_REGIONS), &sample, &now, &new);
+        let (from, to) = ("iad".parse().unwrap(), "fra".parse().unwrap());
+        assert_eq!(diff.moves, [RegionMove { from, to, queries: 10.0 }]);
+        assert_eq!((diff.forecast.queries, diff.forecast.moved["DE"]), (40.0, 10.0));
+        let line =
+            |of: &CountryMove| format!("{} {} {} {}", of.from, of.to, of.addresses, of.example);
+        let lines: Vec<String> = diff.countries.iter().map(line).collect();
+        assert_eq!(lines, ["DE US 512 198.18.4.0/23", "-- FR 256 192.0.2.0/24"]);
+        assert_eq!(diff.addresses, 65_536 + 256);
+    }
+}

@@ -1,0 +1,174 @@
+//! `gslbctl geo diff`.
+
+use super::rollout::{check, read};
+use crate::change::plan;
+use crate::client::Client;
+use crate::print::{Output, Table, Tone, count, span};
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use gslb_api::{NodesReply, PlaceDiff, PlaceDiffParams};
+use gslb_model::share::per_mille;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// Pairs of countries that are printed without `--wide`.
+const COUNTRIES: usize = 10;
+
+/// Show how many clients would move with other GeoIP files; changes nothing.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Each member loads the files beside its own, and places the queries of its last ten minutes by both. \
+Name all files, as for a rollout.
+
+Examples:
+  gslbctl geo diff GeoLite2-City.mmdb GeoLite2-ASN.mmdb
+  gslbctl geo diff new.mmdb --max-moved 5% && gslbctl geo rollout new.mmdb")]
+pub struct Diff {
+    /// MaxMind DB files, the one that counts most first.
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+    /// Ask this node or observer instead of all members; repeatable.
+    #[arg(long, value_name = "NAME")]
+    node: Vec<String>,
+    /// Exit code 1 if more of the queries would move, or more of all IPv4 addresses change their country.
+    #[arg(long, value_name = "SHARE", value_parser = per_mille)]
+    max_moved: Option<u16>,
+}
+
+#[derive(Default, Serialize)]
+struct Summary {
+    #[serde(flatten)]
+    diff: PlaceDiff,
+    /// Whose queries are counted.
+    nodes: Vec<String>,
+    /// Those that did not answer, with why.
+    missing: BTreeMap<String, String>,
+    /// How many were not asked.
+    observers: usize,
+}
+
+impl Diff {
+    pub(super) async fn run(self, session: &Session) -> Result<()> {
+        let (context, client) = session.connect()?;
+        check(&self.files)?;
+        let files = self.files.iter().map(|path| read(path)).collect::<Result<Vec<_>>>()?;
+        let lengths: Vec<String> = files.iter().map(|file| file.len().to_string()).collect();
+        let params = PlaceDiffParams { lengths: lengths.join(",") };
+        let NodesReply { mut nodes, .. } = client.get("/v1/nodes", &()).await?;
+        if let Some(name) = self.node.iter().find(|name| nodes.iter().all(|of| of.name != **name)) {
+            return Err(CtlError::Usage(format!("there is no node {name}: see gslbctl node list")));
+        }
+        let (mut summary, mut failure) = (Summary::default(), None);
+        if self.node.is_empty() {
+            summary.observers = nodes.extract_if(.., |node| node.member == "observer").count();
+        } else {
+            nodes.retain(|node| self.node.contains(&node.name));
+        }
+        // One at a time: loading takes a core of each.
+        for node in nodes {
+            session.output.progress(&format!("{} loads the files", node.name));
+            let client = Client::new(&context.only(&format!("https://{}", node.api)))?;
+            match client.post_files("/v1/place-data/diff", &params, files.concat()).await {
+                Ok(diff) => summary.add(node.name, diff),
+                Err(error) => {
+                    summary.missing.insert(node.name, error.in_short());
+                    failure = Some(error);
+                }
+            }
+        }
+        if let Some(error) = failure.filter(|_| summary.nodes.is_empty()) {
+            return Err(error);
+        }
+        summary.diff.moves.sort_by(|a, b| b.queries.total_cmp(&a.queries));
+        session.output.show(&summary, |o| summary.print(o))?;
+        let moved = summary.queries_moved().max(summary.addresses_moved());
+        match self.max_moved.map(|most| f64::from(most) / 10.0) {
+            Some(most) if moved > most => Err(CtlError::Answer(format!(
+                "{moved:.1} % would move, more than --max-moved {most}%"
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Summary {
+    /// Addresses are as the first node counts them.
+    fn add(&mut self, node: String, diff: PlaceDiff) {
+        self.nodes.push(node);
+        if self.nodes.len() == 1 {
+            self.diff = diff;
+            return;
+        }
+        let (sum, more) = (&mut self.diff.forecast, diff.forecast);
+        sum.covers_s = sum.covers_s.max(more.covers_s);
+        sum.sightings += more.sightings;
+        sum.seen += more.seen;
+        sum.queries += more.queries;
+        for (region, load) in more.regions {
+            let of = sum.regions.entry(region).or_default();
+            (of.now, of.after) = (of.now + load.now, of.after + load.after);
+        }
+        for (country, queries) in more.moved {
+            *sum.moved.entry(country).or_default() += queries;
+        }
+        for more in diff.moves {
+            match self.diff.moves.iter_mut().find(|of| of.from == more.from && of.to == more.to) {
+                Some(known) => known.queries += more.queries,
+                None => self.diff.moves.push(more),
+            }
+        }
+    }
+
+    /// Percent.
+    fn queries_moved(&self) -> f64 {
+        let forecast = &self.diff.forecast;
+        100.0 * forecast.moved.values().sum::<f64>() / forecast.queries.max(f64::MIN_POSITIVE)
+    }
+
+    /// Percent.
+    fn addresses_moved(&self) -> f64 {
+        let moved: u64 = self.diff.countries.iter().map(|of| of.addresses).sum();
+        100.0 * moved as f64 / self.diff.addresses.max(1) as f64
+    }
+
+    fn print(&self, o: Output) {
+        let PlaceDiff { data, forecast, moves, countries, .. } = &self.diff;
+        o.say(Tone::Strong, &format!("compared with {data}; nothing was changed"));
+        if forecast.queries > 0.0 {
+            o.line("");
+            o.table(&plan::regions(forecast, &BTreeMap::new()));
+            o.line("");
+            o.say(Tone::Plain, &plan::moved(forecast));
+            for of in moves {
+                let share = 100.0 * of.queries / forecast.queries;
+                o.line(&format!("  {} -> {}: {share:.1} %", of.from, of.to));
+            }
+        } else {
+            o.line("cannot predict the traffic: there were no recent queries for steered names");
+        }
+        o.line("");
+        o.line(&format!(
+            "{:.1} % of the IPv4 addresses would change their country",
+            self.addresses_moved()
+        ));
+        let mut table = Table::new(&["FROM", "TO", "ADDRESSES", "SUCH AS"]).at_most(usize::MAX);
+        for of in countries.iter().take(if o.wide() { usize::MAX } else { COUNTRIES }) {
+            let [from, to] = [&of.from, &of.to].map(|code| code.replace("--", "unknown"));
+            table.row(&[&from, &to, &count(of.addresses as usize), &of.example]);
+        }
+        if !countries.is_empty() {
+            o.table(&table);
+        }
+        for (node, why) in &self.missing {
+            o.say(Tone::Warn, &format!("! the queries of {node} are not counted: {why}"));
+        }
+        if self.observers > 0 {
+            o.say(Tone::Warn, "! the queries of observers are not counted: name some with --node");
+        }
+        let (seen, time) = (count(forecast.seen as usize), span(forecast.covers_s * 1_000));
+        let basis =
+            format!("based on {seen} queries to {} in the last {time}", self.nodes.join(", "));
+        o.say(Tone::Faint, &basis);
+    }
+}

@@ -1,0 +1,66 @@
+//! `gslbctl geo lookup`.
+
+use super::place_table;
+use crate::print::{Table, Tone};
+use crate::show::explain::place;
+use crate::{Result, Session};
+use clap::Args;
+use gslb_api::{LookupParams, LookupReply};
+use gslb_model::document::input::Address;
+use serde_json::json;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+/// Show where the nodes, or GeoIP files, place an address.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+`gslbctl explain NAME --client ADDRESS` shows what follows from it.
+
+Examples:
+  gslbctl geo lookup 203.0.113.7 2001:db8::1
+  gslbctl geo lookup 203.0.113.7 --places GeoLite2-City.mmdb")]
+pub struct Lookup {
+    /// Addresses; of a prefix, the first one counts.
+    #[arg(required = true, value_name = "ADDRESS", value_parser = address)]
+    addresses: Vec<IpAddr>,
+    /// Look into this GeoIP file instead, without a cluster; repeatable.
+    #[arg(long, value_name = "FILE")]
+    places: Vec<PathBuf>,
+}
+
+fn address(text: &str) -> Result<IpAddr, &'static str> {
+    let first = text.split('/').next().unwrap_or(text).trim().parse();
+    first.map(|Address(ip)| ip).map_err(|_| "expected an address, such as 203.0.113.7")
+}
+
+impl Lookup {
+    pub(super) async fn run(self, session: &Session) -> Result<()> {
+        let mut found: Vec<LookupReply> = Vec::new();
+        if self.places.is_empty() {
+            let client = session.client()?;
+            for address in self.addresses {
+                found.push(client.get("/v1/place-data/lookup", &LookupParams { address }).await?);
+            }
+        } else {
+            let table = place_table(&self.places)?;
+            found.extend(self.addresses.into_iter().map(|address| {
+                let ((place, prefix), data) =
+                    (table.place_of(address), table.edition().label.clone());
+                LookupReply { address, place: place.clone(), prefix, declared: None, data }
+            }));
+        }
+        session.output.show(&json!({ "addresses": found }), |o| {
+            let mut table = Table::new(&["ADDRESS", "PLACE", "PREFIX"]).at_most(usize::MAX);
+            for of in &found {
+                let declared = of.declared.map(|prefix| format!(", by [[places]] {prefix}"));
+                let place = place(&of.place) + &declared.unwrap_or_default();
+                table.row(&[&of.address, &place, &of.prefix]);
+            }
+            o.table(&table);
+            found
+                .iter()
+                .take(1)
+                .for_each(|of| o.say(Tone::Faint, &format!("place data: {}", of.data)));
+        })
+    }
+}
