@@ -24,6 +24,7 @@ mod disk;
 mod dnssec;
 mod dnssec_validators;
 mod drills;
+mod first_hour;
 mod floods;
 mod frozen;
 mod health;

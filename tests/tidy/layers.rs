@@ -51,8 +51,13 @@ const CRATES: &[(&str, &[Row])] =
     &[("gslb-node/data-path", DATA_PATH), ("gslb-node", NODE), ("gslb-consensus", CONSENSUS)];
 
 /// Crates that may name no clock, file, thread, socket, runtime or random source.
-const PURE: &[&str] =
-    &["gslb-consensus/model", "gslb-consensus/state", "gslb-node/api", "gslb-node/data-path"];
+const PURE: &[&str] = &[
+    "gslb-consensus/model",
+    "gslb-consensus/state",
+    "gslb-node/api",
+    "gslb-node/data-path",
+    "gslb-node/import",
+];
 
 /// Crates that `gslbctl` is made of: they build on any system.
 const PORTABLE: &[&str] = &[
@@ -64,6 +69,7 @@ const PORTABLE: &[&str] = &[
     "gslb-node/api",
     "gslb-node/data-path",
     "gslb-node/gslbctl",
+    "gslb-node/import",
     "gslb-node/listener",
 ];
 

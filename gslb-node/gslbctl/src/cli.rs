@@ -4,7 +4,7 @@ use crate::access::{UserCommand, tokens, whoami};
 use crate::anycast::AnycastCommand;
 use crate::cluster::ClusterCommand;
 use crate::compare::Compare;
-use crate::config::{apply, export, history, undo};
+use crate::config::{TrafficCommand, apply, export, history, undo};
 use crate::console::OpenConsole;
 use crate::dnssec::DnssecCommand;
 use crate::drill::DrillCommand;
@@ -77,6 +77,8 @@ commands! {
         History(history::History),
         Export(export::Export),
         Import(Import),
+        #[command(subcommand)]
+        Traffic(TrafficCommand),
         SetWeight(set_weight::SetWeight),
         Force(force::Force),
         Drain(drain::Drain),

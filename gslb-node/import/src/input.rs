@@ -1,7 +1,8 @@
 //! What an import is given: files, and what the operator says beside them.
 
+use crate::draft::Endpoint;
 use gslb_model::document::input::text_of;
-use gslb_model::{DnsName, Fault};
+use gslb_model::{DnsName, Fault, Target};
 use std::net::IpAddr;
 use std::str::FromStr;
 
@@ -35,16 +36,12 @@ impl FromStr for NameServer {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (name, addresses) = text.split_once('=').unwrap_or((text, ""));
-        let name = name.trim();
-        if name.is_empty() || name.parse::<IpAddr>().is_ok() {
-            return Err("a name server needs a name: write ns1.example.com=192.0.2.53".to_owned());
-        }
+        let Ok(Target::Alias(name)) = Endpoint::target_of(name) else {
+            return Err("expected a host name, as in ns1.example.com=192.0.2.53".to_owned());
+        };
         let address = |text: &str| text.parse().map_err(|_| format!("{text} is not an IP address"));
         let addresses = addresses.split(',').map(str::trim).filter(|text| !text.is_empty());
-        Ok(Self {
-            name: name.parse().map_err(|error| format!("{name}: {error}"))?,
-            addresses: addresses.map(address).collect::<Result<_, _>>()?,
-        })
+        Ok(Self { name, addresses: addresses.map(address).collect::<Result<_, _>>()? })
     }
 }
 

@@ -13,10 +13,11 @@ pub mod cloud;
 pub mod draft;
 pub mod input;
 pub mod note;
-pub mod table;
+pub mod shorthand;
 
 mod formats;
 mod route53;
+mod table;
 
 mod write;
 

@@ -56,16 +56,21 @@ pub(crate) fn write_files(
 ) -> Result<Vec<PathBuf>> {
     let folder = if folder == Path::new(".") { Path::new("") } else { folder };
     let paths: Vec<PathBuf> = files.iter().map(|file| folder.join(&file.path)).collect();
-    if let Some(taken) = paths.iter().find(|path| !force && path.symlink_metadata().is_ok()) {
-        return Err(CtlError::Usage(format!(
-            "{} exists: choose another folder with --out, or replace it with --force",
-            taken.display()
-        )));
-    }
+    refuse_existing(&paths, force)?;
     for (path, file) in paths.iter().zip(files) {
         let made = path.parent().map_or(Ok(()), fs::create_dir_all);
         made.and_then(|()| fs::write(path, &file.text))
             .map_err(|error| CtlError::File(format!("cannot write {}: {error}", path.display())))?;
     }
     Ok(paths)
+}
+
+pub(crate) fn refuse_existing(paths: &[PathBuf], force: bool) -> Result<()> {
+    if let Some(taken) = paths.iter().find(|path| !force && path.symlink_metadata().is_ok()) {
+        return Err(CtlError::Usage(format!(
+            "{} exists: choose another folder with --out, or replace it with --force",
+            taken.display()
+        )));
+    }
+    Ok(())
 }

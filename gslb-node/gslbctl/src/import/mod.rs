@@ -3,7 +3,7 @@
 mod disk;
 mod report;
 
-pub(crate) use disk::write_files;
+pub(crate) use disk::{refuse_existing, write_files};
 
 use crate::{CtlError, Result, Session};
 use clap::Args;

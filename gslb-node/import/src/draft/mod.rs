@@ -29,7 +29,7 @@ pub struct Site {
 
 #[derive(Debug, Default)]
 pub struct Draft {
-    pub(crate) options: Options,
+    pub options: Options,
     pub(crate) zones: BTreeMap<DnsName, Zone>,
     pub(crate) names: BTreeMap<DnsName, Steered>,
     pub(crate) sites: BTreeMap<String, Site>,

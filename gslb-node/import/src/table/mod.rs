@@ -8,14 +8,13 @@ mod columns;
 mod row;
 
 use crate::draft::{Filter, GeoRule, Steered};
+use crate::shorthand::add_policy;
 use crate::{Draft, Input, Origin, Text};
 use columns::{Column, Columns};
 use geo::Selector;
 use gslb_model::{DnsName, Fault};
 use row::Row;
 use std::collections::{BTreeMap, BTreeSet};
-
-pub use row::{POLICIES, monitor_of, policy_of};
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let mut names: BTreeMap<DnsName, Vec<Row>> = BTreeMap::new();
@@ -95,20 +94,10 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
     if !places.is_empty() {
         steered.filters.push(Filter::Geo(places.into_iter().map(rule).collect()));
     }
-    let policy = rows.iter().find_map(|row| row.policy);
     if !tiers.is_empty() {
         steered.filters.push(Filter::tiers(tiers.into_values()));
-    } else if policy == Some("failover") {
-        steered.filters.push(Filter::order(rows.iter().map(|row| row.region.clone())));
     }
-    steered.filters.extend(match policy {
-        Some("geo") if steered.filters.is_empty() => Some(Filter::Proximity),
-        Some("proximity") => Some(Filter::Proximity),
-        Some("latency") => Some(Filter::Latency),
-        Some("sticky") => Some(Filter::Sticky),
-        Some("all") => Some(Filter::All),
-        _ => None,
-    });
+    add_policy(&mut steered, rows.iter().find_map(|row| row.policy).unwrap_or_default());
     Some(steered)
 }
 

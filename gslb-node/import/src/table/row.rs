@@ -2,22 +2,12 @@
 
 use super::columns::Column;
 use crate::draft::{Endpoint, Monitor, Site};
+use crate::shorthand::{monitor_of, policy_of};
 use crate::write::slug;
 use crate::{Draft, Origin};
 use geo::{Continent, Country, Point, Selector};
 use gslb_model::DnsName;
 use gslb_model::document::units::parse_ms;
-
-/// Each policy with what else people call it.
-pub const POLICIES: [(&str, &str); 7] = [
-    ("weighted", "weight ratio round-robin roundrobin random"),
-    ("failover", "priority active-passive global-availability"),
-    ("proximity", "nearest closest geoproximity distance"),
-    ("latency", "fastest performance"),
-    ("geo", "geolocation geographic topology"),
-    ("sticky", "persistent hash"),
-    ("all", "multivalue simple"),
-];
 
 const CONTINENTS: [(&str, Continent); 6] = [
     ("africa", Continent::Africa),
@@ -147,15 +137,6 @@ fn ttl_of(text: &str) -> Result<u32, String> {
         .ok_or_else(|| format!("the TTL {text:?} is not a time such as 30 or 5m"))
 }
 
-pub fn policy_of(text: &str) -> Result<&'static str, String> {
-    let word = slug(text).replace('_', "-");
-    let is_meant =
-        |(own, others): &(&str, &str)| *own == word || others.split(' ').any(|of| of == word);
-    let known = || POLICIES.map(|(word, _)| word).join(", ");
-    let found = POLICIES.into_iter().find(is_meant).map(|(word, _)| word);
-    found.ok_or_else(|| format!("the policy {text:?} is not one of {}", known()))
-}
-
 fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector, String> {
     let word = slug(text);
     if ["", "default", "anywhere", "world", "rest"].contains(&word.as_str()) {
@@ -181,43 +162,4 @@ fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector,
     found.ok_or_else(|| {
         format!("{text:?} is not a continent, a country or a subdivision such as US-CA")
     })
-}
-
-/// `/healthz` (over HTTPS), a URL such as `http://:8080/up`, `tcp:5432`, a port, `ping`, or `none`.
-pub fn monitor_of(text: &str, name: &DnsName) -> Result<Option<Monitor>, String> {
-    let (kind, rest) =
-        text.split_at(text.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(text.len()));
-    let kind = kind.to_lowercase();
-    let rest = rest
-        .strip_prefix("://")
-        .or(rest.strip_prefix("/").filter(|_| kind == "tcp"))
-        .unwrap_or(rest)
-        .trim();
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let (host, port) = match authority.rsplit_once(':') {
-        Some((host, port)) => (host, Some(port)),
-        None if authority.bytes().all(|byte| byte.is_ascii_digit()) => {
-            ("", Some(authority).filter(|of| !of.is_empty()))
-        }
-        None => (authority, None),
-    };
-    let expected = || format!("the check {text:?} is not a path, a URL, tcp:PORT, ping or none");
-    let port = port.map(|port| port.parse::<u16>().map_err(|_| expected())).transpose()?;
-    let web = |kind| {
-        let own = name.to_string().replace('*', "www");
-        let host = if host.is_empty() { own.trim_end_matches('.') } else { host };
-        Monitor::new(kind)
-            .with("host", host)
-            .with_some("path", Some(path).filter(|of| !of.is_empty()))
-    };
-    let monitor = match kind.as_str() {
-        "" | "none" | "no" if rest.is_empty() => return Ok(None),
-        "" if !path.is_empty() => web("https"),
-        "https" => web("https"),
-        "http" => web("http"),
-        "" | "tcp" if port.is_some() => Monitor::new("tcp"),
-        "ping" | "icmp" if rest.is_empty() => Monitor::new("icmp"),
-        _ => return Err(expected()),
-    };
-    Ok(Some(monitor.with_some("port", port.map(i64::from))))
 }

@@ -9,6 +9,15 @@ use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
 
+/// Above each section, in their order.
+const ABOUT: [&str; 5] = [
+    "Regions are what you drain, weigh and drill: gslbctl drain REGION --for 1h. `location` is for proximity and latency.",
+    "Monitors say how the nodes check endpoints. One is down after `fall` failures (3), up after `rise` successes (2).",
+    "A pool has the endpoints of a service. A region is up while one of its endpoints passes the pool's monitor.",
+    "A policy puts the regions in order for each client, filter by filter. The best that are up share the clients by weight.",
+    "Steered names are answered from a pool, by its policy or else by weight. Try: gslbctl explain NAME --client DE",
+];
+
 /// The names that depend on an object, by its path in faults: `pools[web]`.
 pub(super) type Users = HashMap<String, Vec<DnsName>>;
 
@@ -74,7 +83,6 @@ impl TrafficText {
             let _ = write!(text, "\n[[zones]]\nname = {}\nfile = {file}\n", quoted(&name));
         }
         text.push('\n');
-        regions(draft, &mut text);
         let mut names = String::new();
         for steered in draft.names.values() {
             if steered.origin.file.is_some() {
@@ -86,7 +94,12 @@ impl TrafficText {
             writer.name(steered, &mut names);
         }
         let Writer { monitors, pools, policies, users, .. } = writer;
-        text.extend([monitors.text, pools.text, policies.text, names]);
+        let sections = [regions(draft), monitors.text, pools.text, policies.text, names];
+        for (about, section) in ABOUT.iter().zip(sections).filter(|(_, of)| !of.is_empty()) {
+            comment(about, &mut text);
+            text.push('\n');
+            text.push_str(&section);
+        }
         text.truncate(text.trim_end().len() + 1);
         Self { text, users }
     }
@@ -97,7 +110,8 @@ fn plain(name: &DnsName) -> String {
     text.strip_suffix('.').filter(|text| !text.is_empty()).unwrap_or(&text).to_owned()
 }
 
-fn regions(draft: &Draft, out: &mut String) {
+fn regions(draft: &Draft) -> String {
+    let mut out = String::new();
     for (id, site) in &draft.sites {
         let _ = writeln!(out, "[[regions]]\nid = \"{id}\"");
         if let Some(point) = site.location {
@@ -113,6 +127,7 @@ fn regions(draft: &Draft, out: &mut String) {
         }
         out.push('\n');
     }
+    out
 }
 
 impl Writer {

@@ -1,0 +1,280 @@
+//! `gslbctl traffic new`.
+
+use crate::import::write_files;
+use crate::print::Tone;
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use geo::Point;
+use gslb_import::draft::{Endpoint, Site, Steered};
+use gslb_import::shorthand::{add_policy, monitor_of, policy_of};
+use gslb_import::{Draft, NameServer, Options, Origin, cloud};
+use gslb_model::{DnsName, Target};
+use serde_json::json;
+use std::io::{BufRead, IsTerminal, Write};
+use std::path::PathBuf;
+
+/// Ask five questions, and write a traffic file that can be applied at once.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Asks for what the options do not say. The locations of the regions of AWS, Azure, Google Cloud, OVH and \
+Hetzner and of large cities are known; give others as NAME=CITY or NAME=LAT/LON.
+
+Examples:
+  gslbctl traffic new
+  gslbctl traffic new --zone gslb.example.com --regions eu-west-1,dc2=Chicago \\
+    --endpoints 192.0.2.1 --endpoints 198.51.100.1,198.51.100.2 \\
+    --check /healthz --policy proximity")]
+pub struct New {
+    /// The zone that is delegated to the nodes.
+    #[arg(long)]
+    zone: Option<String>,
+    /// The regions, separated by commas.
+    #[arg(long)]
+    regions: Option<String>,
+    /// Addresses or host names, separated by commas; once for each region, in their order.
+    #[arg(long)]
+    endpoints: Vec<String>,
+    /// A path (checked over HTTPS), a URL such as http://:8080/up, tcp:PORT, ping or none.
+    #[arg(long)]
+    check: Option<String>,
+    /// proximity, latency, failover (in the order of the regions), weighted or sticky.
+    #[arg(long)]
+    policy: Option<String>,
+    /// The steered name, within the zone; `@` is the zone itself.
+    #[arg(long, default_value = "www")]
+    name: String,
+    /// A node for the NS records; can be repeated [default: the servers of the context].
+    #[arg(long = "name-server", value_name = "NAME[=ADDRESS,..]")]
+    name_servers: Vec<NameServer>,
+    /// The folder to write into.
+    #[arg(long, short, default_value = ".", value_name = "FOLDER")]
+    out: PathBuf,
+    /// Replace files that exist.
+    #[arg(long)]
+    force: bool,
+}
+
+type Answer<T> = std::result::Result<T, String>;
+
+struct Region {
+    name: String,
+    location: Option<Point>,
+}
+
+impl New {
+    pub(super) async fn run(self, session: &Session) -> Result<()> {
+        // Nobody should answer five questions to learn this.
+        crate::import::refuse_existing(&[self.out.join(gslb_import::TRAFFIC_FILE)], self.force)?;
+        let zone = ask(
+            "Zone that you will delegate to the nodes, such as gslb.example.com",
+            "--zone",
+            self.zone.as_deref(),
+            zone_of,
+        )?;
+        let name =
+            name_in(&self.name, &zone).map_err(|why| CtlError::Usage(format!("--name: {why}")))?;
+        let regions = ask(
+            "Regions, such as eu-central-1, us-east-1, dc3=Singapore",
+            "--regions",
+            self.regions.as_deref(),
+            regions_of,
+        )?;
+        if self.endpoints.len() > regions.len() {
+            return Err(CtlError::Usage(
+                "--endpoints is given more often than there are regions".to_owned(),
+            ));
+        }
+        let mut draft = Draft::new(Options {
+            zones: vec![zone.clone()],
+            name_servers: self.name_servers.clone(),
+        });
+        let mut steered = Steered {
+            pool_name: Some("web".to_owned()),
+            ..Steered::new(name.clone(), Origin::of(&name))
+        };
+        for (at, region) in regions.iter().enumerate() {
+            let question = format!("Addresses or host names of the endpoints in {}", region.name);
+            let targets = ask(
+                &question,
+                "--endpoints",
+                self.endpoints.get(at).map(String::as_str),
+                targets_of,
+            )?;
+            let id = draft.region(&region.name, Site { location: region.location, bias: 0 });
+            steered.endpoints.extend(targets.into_iter().map(|target| Endpoint::new(&id, target)));
+        }
+        let question =
+            "Health check: a path for HTTPS, a URL such as http://:8080/up, tcp:PORT or none [/]";
+        let monitor = ask(question, "--check", self.check.as_deref(), |text| {
+            monitor_of(if text.is_empty() { "/" } else { text }, &name)
+        })?;
+        steered.endpoints.iter_mut().for_each(|endpoint| endpoint.monitor.clone_from(&monitor));
+        let lost = regions.iter().find(|region| region.location.is_none());
+        let usual = if lost.is_none() { "proximity" } else { "weighted" };
+        let question =
+            format!("Policy: proximity, latency, failover, weighted or sticky [{usual}]");
+        let policy = ask(&question, "--policy", self.policy.as_deref(), |text| {
+            match (policy_of(if text.is_empty() { usual } else { text })?, lost) {
+                ("proximity" | "latency" | "geo", Some(Region { name, .. })) => Err(format!(
+                    "this needs to know where {name} is: choose another policy, or give the region as {name}=CITY or {name}=LAT/LON"
+                )),
+                (policy, _) => Ok(policy),
+            }
+        })?;
+        add_policy(&mut steered, policy);
+        draft.name(steered);
+        if self.name_servers.is_empty() {
+            use_servers_of_context(&mut draft, session, &zone);
+        }
+        self.write(draft, &name, session)
+    }
+
+    fn write(&self, draft: Draft, name: &DnsName, session: &Session) -> Result<()> {
+        let heading = "Written by gslbctl traffic new. Every field is in the manual: docs/reference/fields.md.";
+        let done = draft.finish(heading).map_err(|faults| CtlError::Faults(faults.0))?;
+        let files = write_files(&self.out, &done.files, self.force)?;
+        session.output.show(&json!({ "files": files, "notes": done.notes }), |output| {
+            let shown: Vec<String> = files.iter().map(|path| path.display().to_string()).collect();
+            output.say(Tone::Good, &format!("Wrote {}.", shown.join(" and ")));
+            done.notes.iter().for_each(|note| {
+                output.say(Tone::Warn, &format!("{}: {}", note.origin, note.text))
+            });
+            output.line("Next:");
+            output.line(&format!(
+                "  gslbctl apply -f {} --wait",
+                shown.first().map_or("", String::as_str)
+            ));
+            output.line(&format!(
+                "  gslbctl explain {} --client DE",
+                name.to_string().trim_end_matches('.')
+            ));
+            output.line("  gslbctl doctor");
+        })
+    }
+}
+
+/// Takes the value of the option, or asks. On a terminal a wrong answer is asked for again.
+fn ask<T>(
+    question: &str,
+    option: &str,
+    given: Option<&str>,
+    read: impl Fn(&str) -> Answer<T>,
+) -> Result<T> {
+    let refused = |why: String| CtlError::Usage(format!("{option}: {why}"));
+    if let Some(given) = given {
+        return read(given.trim()).map_err(refused);
+    }
+    let is_terminal = std::io::stdin().is_terminal();
+    loop {
+        if is_terminal {
+            let _ = write!(std::io::stderr(), "{question}:\n> ");
+        }
+        let mut line = String::new();
+        let length = std::io::stdin()
+            .lock()
+            .read_line(&mut line)
+            .map_err(|error| refused(error.to_string()))?;
+        match read(line.trim()) {
+            _ if is_terminal && length == 0 => return Err(CtlError::Declined),
+            Ok(value) => return Ok(value),
+            Err(why) if is_terminal => drop(writeln!(std::io::stderr(), "{why}")),
+            Err(why) => return Err(refused(why)),
+        }
+    }
+}
+
+fn zone_of(text: &str) -> Answer<DnsName> {
+    match Endpoint::target_of(text) {
+        Ok(Target::Alias(zone)) => Ok(zone),
+        _ => Err("expected a domain name such as gslb.example.com".to_owned()),
+    }
+}
+
+fn name_in(text: &str, zone: &DnsName) -> Answer<DnsName> {
+    match text.parse::<DnsName>() {
+        _ if text == "@" => Ok(zone.clone()),
+        Ok(name) if name.is_in(zone) => Ok(name),
+        _ => format!("{text}.{zone}").parse().map_err(|why| format!("{why}")),
+    }
+}
+
+fn regions_of(text: &str) -> Answer<Vec<Region>> {
+    // Some have spaces in their names: West Europe.
+    let has_commas = text.contains([',', ';']) || cloud::find(text).is_some();
+    let items = text.split(|c: char| if has_commas { ",;".contains(c) } else { c.is_whitespace() });
+    let mut regions: Vec<Region> = Vec::new();
+    for item in items.map(str::trim).filter(|item| !item.is_empty()) {
+        let (name, place) = item
+            .split_once('=')
+            .map_or((item, None), |(name, place)| (name.trim(), Some(place.trim())));
+        let degrees = || {
+            let (lat, lon) = place?.split_once('/')?;
+            Point::from_degrees(lat.trim().parse().ok()?, lon.trim().parse().ok()?)
+        };
+        let location = degrees().or_else(|| Some(cloud::find(place.unwrap_or(name))?.location));
+        if let (Some(place), None) = (place, location) {
+            return Err(format!(
+                "{place:?} is not a known place: give its degrees, as in {name}=50.11/8.68"
+            ));
+        }
+        if regions.iter().any(|other| other.name == name.to_lowercase()) {
+            return Err(format!("{name} is named twice"));
+        }
+        regions.push(Region { name: name.to_lowercase(), location });
+    }
+    if regions.is_empty() {
+        Err("expected at least one region, such as eu-central-1".to_owned())
+    } else {
+        Ok(regions)
+    }
+}
+
+fn targets_of(text: &str) -> Answer<Vec<Target>> {
+    let items =
+        text.split(|c: char| c.is_whitespace() || ",;".contains(c)).filter(|item| !item.is_empty());
+    let targets: Vec<Target> = items.map(Endpoint::target_of).collect::<Answer<_>>()?;
+    if targets.is_empty() {
+        Err("expected at least one address or host name for each region".to_owned())
+    } else {
+        Ok(targets)
+    }
+}
+
+fn use_servers_of_context(draft: &mut Draft, session: &Session, zone: &DnsName) {
+    let Ok(context) = session.context() else { return };
+    let server = |(url, number): (&String, usize)| {
+        let url = reqwest::Url::parse(url).ok()?;
+        let host = url.host_str()?;
+        match Endpoint::target_of(host).ok()? {
+            Target::Address(address) => format!("ns{number}.{zone}={address}").parse().ok(),
+            Target::Alias(_) => host.parse().ok(),
+        }
+    };
+    draft.options.name_servers = context.servers().iter().zip(1..).filter_map(server).collect();
+    if !draft.options.name_servers.is_empty() {
+        let why = "its name servers are the servers of your context: if resolvers reach the nodes at other addresses, change them in the zone file";
+        draft.guess(&Origin::of(format!("zone {zone}")), why);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn regions_are_read_with_commas_or_spaces() {
+        let read = |text| {
+            let regions = regions_of(text)?.into_iter();
+            Ok::<_, String>(regions.map(|of| (of.name, of.location.is_some())).collect::<Vec<_>>())
+        };
+        let located = |name: &str| (name.to_owned(), true);
+        assert_eq!(read("fra US-East-1"), Ok(vec![located("fra"), located("us-east-1")]));
+        assert_eq!(read("West Europe"), Ok(vec![located("west europe")]));
+        assert_eq!(
+            read("a=Hong Kong; b = 1.5/-3, c"),
+            Ok(vec![located("a"), located("b"), ("c".to_owned(), false)])
+        );
+        assert!(read("a=Atlantis").unwrap_err().contains("a=50.11/8.68"));
+        assert!(read("a A").is_err() && read(" ").is_err());
+    }
+}
