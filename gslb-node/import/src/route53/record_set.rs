@@ -67,7 +67,7 @@ impl Routing {
         let [continent, country, part] = ["ContinentCode", "CountryCode", "SubdivisionCode"]
             .map(|key| code(key).map(|of| of.to_uppercase()));
         let places = match (continent.as_deref(), country.as_deref(), part.as_deref()) {
-            (_, Some("*"), _) => Some(Selector::Anywhere),
+            (Some("*"), ..) | (_, Some("*"), _) => Some(Selector::Anywhere),
             (_, Some(country), None) => Country::named(country).map(Selector::Country),
             (_, Some(country), Some(part)) => Country::named(country)
                 .zip(part.parse().ok())

@@ -4,6 +4,7 @@ use crate::Text;
 use crate::write::slug;
 use csv::{ReaderBuilder, StringRecord, Trim};
 use gslb_model::Fault;
+use icu_normalizer::ComposingNormalizerBorrowed;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Column {
@@ -79,12 +80,14 @@ type Lines = Vec<(usize, StringRecord)>;
 
 impl Columns {
     pub(super) fn find(text: &Text) -> Result<(Self, Lines), Fault> {
+        // Full-width letters and digits, and accents that stand apart from their letters.
+        let plain = ComposingNormalizerBorrowed::new_nfkc().normalize(&text.text);
         for delimiter in *b",;\t|" {
             let mut reader = ReaderBuilder::new();
             reader.has_headers(false).flexible(true).trim(Trim::All).delimiter(delimiter);
             let mut line = LineCounter::default();
-            let records = reader.from_reader(text.text.as_bytes()).into_records();
-            let mut records = records.flatten().map(|cells| (line.of(&text.text, &cells), cells));
+            let records = reader.from_reader(plain.as_bytes()).into_records();
+            let mut records = records.flatten().map(|cells| (line.of(&plain, &cells), cells));
             let mut first = records.by_ref().take(ROWS_ABOVE_MAX);
             let Some((columns, heading)) =
                 first.find_map(|(line, cells)| Some((Self::of(line, &cells)?, cells)))

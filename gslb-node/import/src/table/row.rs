@@ -108,8 +108,9 @@ fn number(text: &str) -> Option<f64> {
 
 fn weight_of(text: &str) -> Result<u64, String> {
     // 1,000 and 1.000 are a thousand in some countries and one in others.
-    let is_unclear =
-        text.split_once([',', '.']).is_some_and(|(whole, rest)| whole != "0" && rest == "000");
+    let is_unclear = text
+        .split_once([',', '.'])
+        .is_some_and(|(whole, rest)| whole != "0" && rest.len() == 3 && !rest.ends_with('%'));
     match number(text.trim_end_matches('%').trim_end()).filter(|of| (0.0..=1e9).contains(of)) {
         Some(_) if is_unclear => {
             Err(format!("the weight {text} can be read in two ways: write it without a separator"))
@@ -130,7 +131,11 @@ fn priority_of(text: &str) -> Result<u64, String> {
 }
 
 fn ttl_of(text: &str) -> Result<u32, String> {
-    let seconds = number(text).filter(|of| *of >= 0.0).map(|of| of as u32);
+    // Seconds are whole, so a sign before three digits separates thousands.
+    let mut groups = text.split([',', '.', ' ', '\'']).skip(1);
+    let whole = groups.all(|of| of.len() == 3).then(|| text.replace([',', '.', ' ', '\''], ""));
+    let seconds =
+        number(whole.as_deref().unwrap_or(text)).filter(|of| *of >= 0.0).map(|of| of as u32);
     let with_unit = || u32::try_from(parse_ms(text).ok()? / 1000).ok();
     seconds
         .or_else(with_unit)
@@ -139,7 +144,7 @@ fn ttl_of(text: &str) -> Result<u32, String> {
 
 fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector, String> {
     let word = slug(text);
-    if ["", "default", "anywhere", "world", "rest"].contains(&word.as_str()) {
+    if text == "*" || ["default", "anywhere", "world", "rest"].contains(&word.as_str()) {
         return Ok(Selector::Anywhere);
     }
     let by_name = CONTINENTS.iter().find(|(name, _)| *name == word).map(|(_, of)| *of);

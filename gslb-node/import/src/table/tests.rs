@@ -6,8 +6,8 @@ name,region,address,weight,priority,clients,check,ttl
 www.example.com,fra,192.0.2.1,75,,,/healthz,60
 www.example.com,fra,192.0.2.2,75,,,/healthz,60
 www.example.com,iad,198.51.100.1,25,,,/healthz,60
-db.example.com,fra,192.0.2.5,,2,,tcp:5432,
-db.example.com,iad,198.51.100.5,,1,,tcp:5432,
+db.example.com,fra,192.0.2.5,,2,,tcp:5432,3600
+db.example.com,iad,198.51.100.5,,1,,tcp:5432,3600
 shop.example.com,fra,192.0.2.9,,,\"Europe, ZA\",,
 shop.example.com,iad,lb.example.net,,,*,,
 ";
@@ -34,9 +34,9 @@ Traffic plan;;
 
 Host Name;Data Center;IP Address;Weight (%);Role;Countries;Health check;TTL (s);Notes
 https://WWW.example.com/;FRA;192.0.2.1, 192.0.2.2;75,0 %;;;https://www.example.com/healthz;1m;main
-;IAD;'198.51.100.1/32;25 %;-;;;;
+;ＩＡＤ;'198.51.100.1/32;25 %;-;;;;
 ;;;;;;;;
-db.example.com.;fra;\"192.0.2.5\u{a0}\";;Standby;;5432;;
+db.example.com.;fra;\"192.0.2.5\u{a0}\";;Standby;;5432;3.600;
 ;iad;198.51.100.5;;Primary;;;;
 shop.example.com;fra;192.0.2.9;;;\"continent EU;South Africa\";none;;
 ;iad;LB.example.net;;;default;;;

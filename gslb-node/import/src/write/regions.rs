@@ -1,6 +1,6 @@
 //! Gives regions their identifiers and locations, and keeps their number within the limit.
 
-use super::text::Ids;
+use super::text::{Ids, slug};
 use crate::draft::{Site, Steered, V4, V6};
 use crate::{Draft, Origin, cloud};
 use gslb_model::limits::REGIONS_MAX;
@@ -33,6 +33,9 @@ pub(super) fn settle(draft: &mut Draft) {
         .into_iter()
         .map(|(name, site)| (name.as_str(), (ids.new_id(name, "region"), site)))
         .collect();
+    for (name, (id, _)) in own.iter().filter(|(name, _)| slug(name).is_empty()) {
+        draft.guess(&Origin::of(format!("region {name}")), format!("it is called {id} here"));
+    }
     draft.sites = own.values().cloned().collect();
     for steered in draft.names.values_mut() {
         let rare = regions_of(steered).into_iter().filter(|name| !own.contains_key(name.as_str()));

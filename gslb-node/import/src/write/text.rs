@@ -1,6 +1,7 @@
 //! Identifiers, strings and comments: whatever the source calls a thing, it stays text.
 
 use gslb_model::limits::ID_LEN_MAX;
+use icu_normalizer::DecomposingNormalizerBorrowed;
 use std::collections::{HashMap, HashSet};
 
 const COMMENT_WIDTH: usize = 120;
@@ -39,12 +40,10 @@ pub(super) fn comment(text: &str, out: &mut String) {
 
 /// The characters that an identifier may have: `São Paulo` becomes `sao-paulo`.
 pub(crate) fn slug(name: &str) -> String {
-    const ACCENTED: &str = "àáâãäåçèéêëìíîïñòóôõöøùúûüýß";
-    const PLAIN: &str = "aaaaaaceeeeiiiinoooooouuuuys";
     let mut slug = String::new();
-    for c in name.chars().flat_map(char::to_lowercase) {
-        let plain = || ACCENTED.chars().zip(PLAIN.chars()).find(|(of, _)| *of == c);
-        match if c.is_ascii() { c } else { plain().map_or('-', |(_, plain)| plain) } {
+    for c in DecomposingNormalizerBorrowed::new_nfkd().normalize(name).to_lowercase().chars() {
+        match c {
+            '\u{300}'..='\u{36f}' => {} // accents
             c if c.is_ascii_alphanumeric() => slug.push(c),
             _ if !slug.ends_with(|c: char| c.is_ascii_alphanumeric()) => {}
             c @ ('.' | '_') => slug.push(c),
