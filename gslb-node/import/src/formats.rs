@@ -27,6 +27,24 @@ pub const FORMATS: &[Format] = &[
         files: "CSV with a row for each name and address",
         read: crate::table::read,
     },
+    Format {
+        word: "f5",
+        product: "F5 BIG-IP DNS",
+        files: "bigip_gtm.conf, or the output of tmsh list gtm",
+        read: crate::f5::read,
+    },
+    Format {
+        word: "octodns",
+        product: "octoDNS",
+        files: "its main configuration, or the YAML files of zones",
+        read: crate::octodns::read,
+    },
+    Format {
+        word: "k8gb",
+        product: "k8gb",
+        files: "kubectl get gslb,ingress,dnsendpoint -A -o yaml",
+        read: crate::k8gb::read,
+    },
 ];
 
 impl Format {

@@ -15,11 +15,15 @@ pub mod input;
 pub mod note;
 pub mod shorthand;
 
+mod f5;
 mod formats;
+mod k8gb;
+mod octodns;
+mod ranks;
 mod route53;
 mod table;
-
 mod write;
+mod yaml;
 
 #[cfg(test)]
 mod testing;

@@ -113,6 +113,16 @@ impl Imported {
         }
     }
 
+    /// What a client gets while each of its answers fails in turn.
+    pub(crate) fn preference(&self, name: &str, client: &str, length: usize) -> Vec<String> {
+        let mut order: Vec<String> = Vec::new();
+        for _ in 0..length {
+            let down: Vec<&str> = order.iter().flat_map(|answer| answer.split(' ')).collect();
+            order.push(self.answer(name, client, &down));
+        }
+        order
+    }
+
     /// The static records of a name, as `300 MX 10 mail.example.com.`.
     pub(crate) fn records(&self, name: &str) -> Vec<String> {
         let name: DnsName = name.parse().unwrap();
@@ -130,6 +140,11 @@ impl Imported {
         let notes = self.notes.iter().filter(|note| note.kind == kind);
         notes.map(|note| format!("{}: {}\n", note.origin, note.text)).collect()
     }
+}
+
+#[track_caller]
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
+    parts.iter().for_each(|part| assert!(text.contains(part), "{part} is not in:\n{text}"));
 }
 
 fn located(client: &str) -> (IpAddr, PlaceTable) {

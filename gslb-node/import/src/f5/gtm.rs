@@ -1,0 +1,153 @@
+//! The objects of a configuration by kind and name.
+
+use super::tmsh::{Block, Object, is_type};
+use crate::{Draft, Origin};
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+/// `tmsh list` prints ports by these names.
+const SERVICES: &str = "any 0,* 0,ftp 21,ssh 22,telnet 23,smtp 25,domain 53,http 80,kerberos 88,pop3 110,ntp 123,\
+    imap 143,snmp 161,ldap 389,https 443,microsoft-ds 445,urd 465,smtps 465,isakmp 500,syslog 514,shell 514,\
+    submission 587,ldaps 636,ftps 990,imaps 993,pop3s 995,ms-sql-s 1433,ncube-lm 1521,radius 1812,radius-acct 1813,\
+    mysql 3306,ms-wbt-server 3389,sip 5060,sips 5061,postgres 5432,amqp 5672,irdmi 8000,http-alt 8008,\
+    webcache 8080,tproxy 8081,pcsync-https 8443,cslistener 9000,tungsten-https 9443";
+
+#[derive(Clone, Copy)]
+pub(super) struct Declared<'g> {
+    pub(super) file: &'g str,
+    pub(super) object: &'g Object,
+    /// The record type of a pool or wide IP (empty before version 12), or the kind of a monitor.
+    pub(super) kind: &'g str,
+    pub(super) name: &'g str,
+    pub(super) body: &'g Block,
+}
+
+impl Declared<'_> {
+    pub(super) fn origin(&self, object: impl std::fmt::Display) -> Origin {
+        Origin::new(self.file, Some(self.object.line), object)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Gtm<'g> {
+    pub(super) datacenters: HashMap<&'g str, &'g Block>,
+    /// By the names of server and virtual server.
+    virtual_servers: HashMap<(&'g str, &'g str), VirtualServer<'g>>,
+    pub(super) pools: HashMap<(&'g str, &'g str), Declared<'g>>,
+    pub(super) monitors: HashMap<&'g str, Declared<'g>>,
+    pub(super) regions: HashMap<&'g str, Declared<'g>>,
+    pub(super) records: Vec<Declared<'g>>,
+    pub(super) wide_ips: Vec<Declared<'g>>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct VirtualServer<'g> {
+    pub(super) server: &'g Block,
+    pub(super) body: &'g Block,
+}
+
+impl<'g> Gtm<'g> {
+    pub(super) fn new(files: &'g [(String, Vec<Object>)], draft: &mut Draft) -> Self {
+        let mut gtm = Self::default();
+        for (file, objects) in files {
+            for object in objects {
+                gtm.add(file, object, draft);
+            }
+        }
+        gtm
+    }
+
+    fn add(&mut self, file: &'g str, object: &'g Object, draft: &mut Draft) {
+        let head: Vec<&'g str> = object.head.iter().map(String::as_str).collect();
+        let (name, body) = (short(head.last().copied().unwrap_or_default()), &object.body);
+        let declared = |kind| Declared { file, object, kind, name, body };
+        let mut left_out = |why| draft.left_out(&declared("").origin(head.join(" ")), why);
+        match head.as_slice() {
+            ["gtm", "datacenter", _] => drop(self.datacenters.insert(name, body)),
+            ["gtm", "server", _] => {
+                for (own, virtual_server) in body.block("virtual-servers").entries() {
+                    let found = VirtualServer { server: body, body: virtual_server };
+                    self.virtual_servers.insert((name, short(own)), found);
+                }
+            }
+            ["gtm", "pool", _] => drop(self.pools.insert(("", name), declared(""))),
+            ["gtm", "pool", kind, _] => drop(self.pools.insert((kind, name), declared(kind))),
+            ["gtm", "wideip", _] => self.wide_ips.push(declared("")),
+            ["gtm", "wideip", kind, _] if is_type(kind) => self.wide_ips.push(declared(kind)),
+            ["gtm", "monitor", kind, _] => drop(self.monitors.insert(name, declared(kind))),
+            ["gtm", "region", _] => drop(self.regions.insert(name, declared(""))),
+            ["gtm", "topology", ..] => self.records.push(declared("")),
+            ["gtm", "rule", ..] => left_out("iRules are programs, which do not run here"),
+            ["gtm", "link", ..] => left_out("links are not checked, only endpoints"),
+            ["gtm", "prober-pool", ..] => left_out("every node probes every endpoint"),
+            ["gtm", "distributed-app", ..] => {
+                left_out(
+                    "names fail over each by itself; give their pools one monitor to tie them",
+                );
+            }
+            ["ltm", "dns", "dnssec", "zone", ..] => {
+                left_out(
+                    "DNSSEC keys cannot be taken over: see docs/dnssec.md before you delegate",
+                );
+            }
+            ["ltm", "dns", "zone", ..] => {
+                left_out("a zone of DNS Express: declare it with `primaries` in the traffic file");
+            }
+            [
+                "gtm",
+                "global-settings" | "listener" | "listener-doh-proxy" | "listener-doh-server",
+                ..,
+            ] => {}
+            ["gtm", ..] => left_out("objects of this kind are not known"),
+            _ => {}
+        }
+    }
+
+    /// That of a pool member, `SERVER:VIRTUAL`; either name may have colons itself.
+    pub(super) fn virtual_server(&self, member: &'g str) -> Option<VirtualServer<'g>> {
+        member.match_indices(':').find_map(|(at, _)| {
+            let (server, own) = (member.get(..at)?, member.get(at + 1..)?);
+            self.virtual_servers.get(&(short(server), short(own))).copied()
+        })
+    }
+}
+
+/// Files have `/Common/web`; listings have `web`, or `Common/web` if they are of all partitions.
+pub(super) fn short(name: &str) -> &str {
+    let name = name.trim_start_matches('/');
+    name.strip_prefix("Common/").unwrap_or(name)
+}
+
+/// The name without its partition and folder.
+pub(super) fn base(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or(name)
+}
+
+/// `192.0.2.1:80`, `2001:db8::1.https` or `*:*`; each part is `None` if it is open or not understood.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Destination {
+    pub(super) address: Option<IpAddr>,
+    pub(super) port: Option<u16>,
+    pub(super) has_unknown_port: bool,
+}
+
+impl Destination {
+    pub(super) fn of(text: &str) -> Self {
+        let separator = if text.matches(':').count() == 1 { ':' } else { '.' };
+        let (address, port) = text.rsplit_once(separator).unwrap_or((text, "any"));
+        let mut services = SERVICES.split(',').filter_map(|service| service.split_once(' '));
+        let number = services.find(|(name, _)| *name == port).map_or(port, |(_, number)| number);
+        let port = number.parse::<u16>().ok();
+        Self {
+            address: self::address(address),
+            port: port.filter(|port| *port != 0),
+            has_unknown_port: port.is_none(),
+        }
+    }
+}
+
+/// Without its route domain (`%2`); `None` also for `any`, `0.0.0.0` and `::`.
+pub(super) fn address(text: &str) -> Option<IpAddr> {
+    let address: IpAddr = text.split('%').next()?.parse().ok()?;
+    Some(address.to_canonical()).filter(|address| !address.is_unspecified())
+}

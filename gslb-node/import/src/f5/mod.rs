@@ -1,0 +1,62 @@
+//! F5 BIG-IP DNS (GTM): `bigip_gtm.conf`, or what `tmsh list gtm` prints.
+//!
+//! ```text
+//! text -> tmsh: objects -> gtm: by kind and name -> wide_ip -> pool -> members with their monitor
+//!                                                       +--------+---> topology: ranks by clients
+//! ```
+
+mod gtm;
+mod monitor;
+mod pool;
+mod states;
+mod tmsh;
+mod topology;
+mod wide_ip;
+
+use crate::input::fault_in;
+use crate::{Draft, Input, Origin};
+use gslb_model::Fault;
+use gtm::Gtm;
+use std::collections::HashMap;
+
+pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
+    let mut files = Vec::new();
+    for file in input.texts(&["gtm.conf"])? {
+        let parsed = tmsh::parse(&file.text);
+        let objects = parsed.map_err(|error| file.fault(Some(error.line), error.what))?;
+        files.push((file.path, objects));
+    }
+    let gtm = Gtm::new(&files, draft);
+    if gtm.wide_ips.is_empty() {
+        let what = "no wide IP found: give /config/bigip_gtm.conf and that of each partition, \
+                    or the output of `tmsh list gtm`";
+        return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
+    }
+    let topology = topology::Topology::new(&gtm, draft);
+    let (origin, status_codes) = Default::default();
+    Reader { gtm: &gtm, topology, draft, origin, status_codes }.wide_ips();
+    Ok(())
+}
+
+struct Reader<'r> {
+    gtm: &'r Gtm<'r>,
+    topology: topology::Topology<'r>,
+    draft: &'r mut Draft,
+    /// The wide IP that is being read; notes are written above its name.
+    origin: Origin,
+    /// Those that each receive string matches; many monitors have the same.
+    status_codes: HashMap<&'r str, Option<Vec<u16>>>,
+}
+
+impl Reader<'_> {
+    fn guess(&mut self, text: impl Into<String>) {
+        self.draft.guess(&self.origin, text);
+    }
+
+    fn left_out(&mut self, text: impl Into<String>) {
+        self.draft.left_out(&self.origin, text);
+    }
+}
+
+#[cfg(test)]
+mod tests;

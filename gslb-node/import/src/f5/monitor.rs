@@ -1,0 +1,270 @@
+//! The monitors of a pool member.
+
+use super::Reader;
+use super::gtm::{Destination, base, short};
+use super::tmsh::Block;
+use crate::draft::{Endpoint, Monitor};
+use gslb_model::endpoint::{ProbeAddress, ProbeHost};
+use gslb_model::limits::{RISE_FALL_MAX, TIMEOUT_MS_MAX};
+use gslb_model::monitor::BodyMatch;
+use std::net::IpAddr;
+
+/// Parents of a monitor that are followed; more are taken for a loop.
+const PARENTS_MAX: usize = 16;
+
+const OVER_UDP: [&str; 7] =
+    ["udp", "radius", "radius-accounting", "sip", "snmp", "snmp-link", "wap"];
+
+/// Those that receive strings are seen to name.
+const REASONS: [(u16, &str); 11] = [
+    (200, "OK"),
+    (204, "No Content"),
+    (301, "Moved Permanently"),
+    (302, "Found"),
+    (307, "Temporary Redirect"),
+    (400, "Bad Request"),
+    (401, "Unauthorized"),
+    (403, "Forbidden"),
+    (404, "Not Found"),
+    (500, "Internal Server Error"),
+    (503, "Service Unavailable"),
+];
+
+/// A monitor and those that it takes its defaults from.
+struct Settings<'g> {
+    name: &'g str,
+    kind: String,
+    chain: Vec<&'g Block>,
+}
+
+impl<'g> Settings<'g> {
+    fn text(&self, key: &str) -> Option<&'g str> {
+        self.chain.iter().find(|body| body.has(key))?.text(key)
+    }
+
+    fn seconds(&self, key: &str, default: u64) -> u64 {
+        self.text(key).and_then(|text| text.parse::<u32>().ok()).map_or(default, u64::from).max(1)
+    }
+
+    /// With the line ends that `\r` and `\n` stand for.
+    fn sent(&self) -> Option<String> {
+        Some(self.text("send")?.replace("\\r", "\r").replace("\\n", "\n"))
+    }
+}
+
+/// The monitors of a rule such as `a and b`, and how many must be up unless that is all.
+fn rule(body: &Block) -> (Vec<&str>, Option<&str>) {
+    match body.words("monitor").as_slice() {
+        ["min", need, "of", names @ ..] => (names.to_vec(), Some(*need)),
+        ["require", _, "from", _, names @ ..] => (names.to_vec(), None),
+        names => {
+            (names.iter().copied().filter(|of| !["and", "default"].contains(of)).collect(), None)
+        }
+    }
+}
+
+impl<'r> Reader<'r> {
+    /// A member's rule replaces that of its pool; that of the virtual server holds too; that of the server is the default.
+    pub(super) fn check(
+        &mut self,
+        endpoint: &mut Endpoint,
+        at: Destination,
+        layers: [&'r Block; 4],
+    ) {
+        let [member, pool, virtual_server, server] = layers.map(rule);
+        let mut rules = vec![if member.0.is_empty() { pool } else { member }, virtual_server];
+        rules.retain(|(names, _)| !names.is_empty());
+        if rules.is_empty() {
+            rules.push(server);
+        }
+        rules.dedup();
+        if rules.len() > 1 && rules.iter().any(|(_, need)| need.is_some()) {
+            self.left_out("the monitors of its virtual servers: those of the pool cannot be combined with them");
+            rules.truncate(1);
+        }
+        let need = rules.first().and_then(|(_, need)| *need).unwrap_or("all");
+        let mut names: Vec<&str> =
+            rules.iter().flat_map(|(names, _)| names).map(|of| short(of)).collect();
+        names.sort_unstable();
+        names.dedup();
+        let mut parts: Vec<_> = names.iter().filter_map(|name| self.monitor(name, at)).collect();
+        if parts.iter().any(|(_, other)| Some(other) != parts.first().map(|(_, first)| first)) {
+            self.left_out("monitors with an alias address beside others: all probes of an endpoint go to one address");
+            let kept = parts.iter().map(|(_, address)| *address).min().flatten();
+            parts.retain(|(_, address)| *address == kept);
+        }
+        let other = parts.first().and_then(|(_, address)| *address);
+        endpoint.probe =
+            other.map(|of| ProbeAddress { address: ProbeHost::Address(of), port: None });
+        let mut parts: Vec<Monitor> = parts.into_iter().map(|(monitor, _)| monitor).collect();
+        endpoint.monitor = match parts.len() {
+            0 | 1 => parts.pop(),
+            _ => Some(Monitor::calculated(parts, need)),
+        };
+    }
+
+    /// With the address that it probes instead of the member's.
+    fn monitor(&mut self, name: &'r str, member: Destination) -> Option<(Monitor, Option<IpAddr>)> {
+        let parent = |body: &&'r Block| {
+            Some(self.gtm.monitors.get(short(body.text("defaults-from")?))?.body)
+        };
+        let declared = self.gtm.monitors.get(name);
+        let chain =
+            std::iter::successors(declared.map(|of| of.body), parent).take(PARENTS_MAX).collect();
+        // Those that come with BIG-IP are in no file, and are called after their kind.
+        let kind =
+            declared.map_or(name.trim_end_matches("_head_f5"), |of| of.kind).replace('_', "-");
+        let settings = Settings { name: base(name), kind, chain };
+        let alias = settings.text("destination").map(Destination::of).unwrap_or_default();
+        if alias.has_unknown_port || alias.port.is_none() && member.has_unknown_port {
+            self.guess("a port has a name that is not known: check `port` of the monitor, or import bigip_gtm.conf");
+        }
+        let port = alias.port.or(member.port).map(i64::from);
+        let monitor = match (settings.kind.as_str(), port) {
+            ("none", _) => return None,
+            ("http", _) => {
+                self.http(Monitor::new("http"), &settings).with("port", port.unwrap_or(80))
+            }
+            ("https", _) => {
+                let https =
+                    Monitor::new("https").with("verify", false).with("port", port.unwrap_or(443));
+                self.http(
+                    https.with_some("server_name", settings.text("sni-server-name")),
+                    &settings,
+                )
+            }
+            ("tcp" | "tcp-half-open", Some(port)) => self.tcp(&settings).with("port", port),
+            ("icmp" | "gateway-icmp", _) => Monitor::new("icmp"),
+            (kind, port) => {
+                let port = port.filter(|_| !OVER_UDP.contains(&kind));
+                let instead =
+                    if port.is_some() { "a TCP connection to the member" } else { "a ping" };
+                let why = if declared.is_some() || kind == "bigip" {
+                    "has no equal here"
+                } else {
+                    "is not in these files"
+                };
+                self.guess(format!("monitor {name} {why}: {instead} is used"));
+                port.map_or(Monitor::new("icmp"), |port| Monitor::new("tcp").with("port", port))
+            }
+        };
+        for key in ["password", "cert"].into_iter().filter(|key| settings.text(key).is_some()) {
+            self.left_out(format!(
+                "{key} of monitor {name}: set `headers` of the monitor, or [probes] in node.toml"
+            ));
+        }
+        // BIG-IP marks a member down after `timeout` without a success, and up after the first one.
+        let interval = settings.seconds("interval", 30);
+        let timeout = settings.seconds("timeout", if settings.kind == "bigip" { 90 } else { 120 });
+        let fall = (timeout / interval).clamp(1, RISE_FALL_MAX.into()) as i64;
+        let monitor = (monitor.named(settings.name).with("fall", fall).with("rise", 1))
+            .with_ms("interval", interval * 1000)
+            .with_ms("recheck", interval * 1000)
+            .with_ms("timeout", (settings.seconds("probe-timeout", 5) * 1000).min(TIMEOUT_MS_MAX));
+        Some((monitor, alias.address))
+    }
+
+    fn tcp(&mut self, settings: &Settings<'r>) -> Monitor {
+        let expected = settings.text("recv");
+        let plain = expected.filter(|text| !text.contains(|c| "\\^$*+?()[]{}|".contains(c)));
+        let plain = plain.filter(|_| settings.text("reverse") != Some("enabled"));
+        if plain != expected {
+            self.left_out(format!(
+                "recv of monitor {}: `expect` is a plain text that must come",
+                settings.name
+            ));
+        }
+        Monitor::new("tcp").with_some("send", settings.sent()).with_some("expect", plain)
+    }
+
+    fn http(&mut self, mut monitor: Monitor, settings: &Settings<'r>) -> Monitor {
+        let usual = if settings.name.ends_with("_head_f5") { "HEAD /" } else { "GET /" };
+        let request = settings.sent().unwrap_or(usual.to_owned()).replace("\r\n", "\n");
+        let (head, content) = request.split_once("\n\n").unwrap_or((&request, ""));
+        let mut lines = head.lines();
+        let mut words = lines.next().unwrap_or_default().split_whitespace();
+        let (method, path) =
+            (words.next().unwrap_or("GET").to_uppercase(), words.next().unwrap_or("/"));
+        let mut headers = Vec::new();
+        for (name, value) in lines.filter_map(|line| line.split_once(':')) {
+            match (name.trim().to_lowercase().as_str(), value.trim()) {
+                ("connection" | "content-length", _) | (_, "") => {}
+                ("host", host) => monitor = monitor.with("host", host),
+                (name, value) => headers.push(format!("{name}: {value}")),
+            }
+        }
+        let (status, body) = self.expected(settings);
+        let content = Some(content.trim_end()).filter(|text| !text.is_empty() && method == "POST");
+        monitor
+            .with("path", path)
+            .with("status", status)
+            .with_some(
+                "method",
+                Some(method).filter(|of| of != "GET" && (of != "HEAD" || body.is_none())),
+            )
+            .with_some("body_regex", body)
+            .with_some("send", content)
+            .with_some("headers", Some(headers).filter(|all| !all.is_empty()))
+    }
+
+    /// Status codes, and an expression for the body. BIG-IP looks for `recv` in the whole response, and without one takes any.
+    fn expected(&mut self, settings: &Settings<'r>) -> (Vec<String>, Option<String>) {
+        let listed = settings.text("recv-status-code").unwrap_or("200-599");
+        let listed: Vec<String> =
+            listed.split([' ', ',']).filter(|of| !of.is_empty()).map(str::to_owned).collect();
+        let Some(recv) = settings.text("recv") else { return (listed, None) };
+        let (source, is_reversed) =
+            (format!("(?i){recv}"), settings.text("reverse") == Some("enabled"));
+        let codes = self.status_codes.entry(recv).or_insert_with(|| status_codes(&source)).clone();
+        let why = match codes {
+            Some(codes) if !codes.is_empty() => {
+                return (
+                    ranges((200..600).filter(|code| codes.contains(code) != is_reversed)),
+                    None,
+                );
+            }
+            None => "it is not a regular expression that is understood here",
+            _ if is_reversed => "a text cannot be forbidden",
+            _ if recv.contains("HTTP/") || is_header(recv) => {
+                "only the status code and the body are looked at"
+            }
+            _ => return (listed, Some(source)),
+        };
+        self.left_out(format!(
+            "recv of monitor {}: {why}; status 200 to 399 counts as up",
+            settings.name
+        ));
+        (vec!["200-399".to_owned()], None)
+    }
+}
+
+/// The codes whose status line an expression matches; `None` if it is not one.
+fn status_codes(source: &str) -> Option<Vec<u16>> {
+    let regex = BodyMatch::Regex(source.to_owned()).regex().ok()?;
+    let matches = |code: &u16| {
+        let reason = REASONS.iter().find(|(of, _)| of == code).map_or("", |(_, reason)| reason);
+        // Words such as `available` are meant for the body, though a reason phrase has them too.
+        let reason = if *code == 200 || source.contains(&code.to_string()) { reason } else { "" };
+        [0, 1]
+            .iter()
+            .any(|minor| regex.is_match(format!("HTTP/1.{minor} {code} {reason}\r\n").as_bytes()))
+    };
+    Some((200..600).filter(matches).collect())
+}
+
+fn is_header(recv: &str) -> bool {
+    let name = recv.trim_start_matches('^').split(':').next().unwrap_or_default().to_lowercase();
+    recv.contains(':')
+        && (["server", "location", "set-cookie"].contains(&&*name)
+            || name.starts_with("content-")
+            || name.starts_with("x-"))
+}
+
+fn ranges(codes: impl Iterator<Item = u16>) -> Vec<String> {
+    let codes: Vec<u16> = codes.collect();
+    let range = |run: &[u16]| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        one => one.iter().map(u16::to_string).collect(),
+    };
+    codes.chunk_by(|a, b| a + 1 == *b).map(range).collect()
+}

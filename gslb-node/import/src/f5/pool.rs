@@ -1,0 +1,201 @@
+//! A pool: its members, and the order that its load balancing modes put them in.
+
+use super::Reader;
+use super::gtm::{Declared, Destination, address, base, short};
+use super::tmsh::Block;
+use super::topology::Candidate;
+use crate::draft::Endpoint;
+use crate::ranks::Ranks;
+use gslb_model::Target;
+use std::net::IpAddr;
+
+/// The region of what stands in no data centre.
+const FIXED: &str = "fixed";
+
+/// The modes that need no measurements.
+const STATIC_MODES: [&str; 5] =
+    ["round-robin", "ratio", "global-availability", "topology", "static-persistence"];
+/// The modes that choose no member.
+const LAST_MODES: [&str; 4] = ["none", "return-to-dns", "drop-packet", "fallback-ip"];
+
+pub(super) struct Pool<'g> {
+    pub(super) declared: Declared<'g>,
+    /// With their ratios as weights, if the mode goes by them.
+    pub(super) endpoints: Vec<Endpoint>,
+    pub(super) ranks: Ranks,
+    pub(super) is_sticky: bool,
+}
+
+pub(super) fn max_answers(pool: &Block) -> u32 {
+    pool.number("max-answers-returned").or(pool.number("max-address-returned")).unwrap_or(1)
+}
+
+/// Preferred, alternate and fallback.
+pub(super) fn modes(pool: &Block) -> [&str; 3] {
+    [
+        pool.word("load-balancing-mode").unwrap_or("round-robin"),
+        pool.word("alternate-mode").unwrap_or("round-robin"),
+        pool.word("fallback-mode").unwrap_or("return-to-dns"),
+    ]
+}
+
+/// What the mode `fallback-ip` answers, if the pool has that mode.
+pub(super) fn fallback_ips(pool: &Block) -> Vec<Endpoint> {
+    let keys = ["fallback-ip", "fallback-ipv4", "fallback-ipv6"];
+    let addresses = keys.into_iter().filter_map(|key| address(pool.word(key)?));
+    let addresses = addresses.filter(|_| modes(pool).contains(&"fallback-ip"));
+    addresses.map(|address| Endpoint::new(FIXED, Target::Address(address))).collect()
+}
+
+/// The entries of a list, by their number under `key`. Listings leave a 0 out.
+pub(super) fn in_order<'b>(list: &'b Block, key: &str) -> Vec<(&'b str, &'b Block)> {
+    let mut entries: Vec<_> = list.entries().collect();
+    entries.sort_by_cached_key(|(_, body)| body.number(key).or(body.number("order")).unwrap_or(0));
+    entries
+}
+
+impl<'r> Reader<'r> {
+    /// `None` if it has nothing to answer with.
+    pub(super) fn pool(&mut self, declared: Declared<'r>) -> Option<Pool<'r>> {
+        let (body, name) = (declared.body, declared.name);
+        let [preferred, alternate, fallback] = modes(body);
+        let (mut endpoints, mut candidates, mut ratios) = (Vec::new(), Vec::new(), Vec::new());
+        if let Some(host) = body.text("canonical-name") {
+            endpoints.extend(self.host(host));
+        } else if !LAST_MODES.contains(&preferred) || preferred == "none" {
+            for (member, settings) in in_order(body.block("members"), "member-order") {
+                let Some((endpoint, candidate)) = self.member(declared, member, settings) else {
+                    continue;
+                };
+                ratios.push(u64::from(settings.number("ratio").unwrap_or(1)));
+                endpoints.push(endpoint);
+                candidates.push(candidate);
+            }
+        }
+        if endpoints.is_empty() {
+            endpoints = fallback_ips(body);
+        }
+        if endpoints.is_empty() {
+            self.left_out(format!("pool {name}: it answers with no member, in mode {preferred}"));
+            return None;
+        }
+        self.report_limits(body, &format!("pool {name}"));
+        let mut usable = [preferred, alternate].into_iter().filter(|of| STATIC_MODES.contains(of));
+        let (mode, second) = (usable.next().unwrap_or("round-robin"), usable.next());
+        if mode != preferred && !LAST_MODES.contains(&preferred) && endpoints.len() > 1 {
+            self.guess(format!(
+                "mode {preferred} goes by measurements of BIG-IP, so {mode} is used: see the `latency` filter and \
+                 `limits` of regions"
+            ));
+        }
+        // Topology leaves members without a score to the alternate mode.
+        let plain = if mode == "topology" { second.unwrap_or("round-robin") } else { mode };
+        // Several answers in the order of the members are all of them, if there is room.
+        let is_ordered =
+            plain == "global-availability" && (max_answers(body) as usize) < endpoints.len();
+        let rank = |at: usize| match (is_ordered, plain, ratios.get(at)) {
+            (true, ..) => at as u64,
+            (_, "ratio" | "static-persistence", Some(0)) => 1,
+            _ => 0,
+        };
+        let mut ranks = Ranks::for_all((0..endpoints.len()).map(rank).collect());
+        if mode == "topology" && candidates.len() > 1 {
+            ranks = Ranks::clone(&self.topology.ranks(&candidates));
+            let mut is_fenced = false;
+            for (at, own) in ranks.0.values_mut().flat_map(|row| row.iter_mut().enumerate()) {
+                let has_no_score = *own == u64::from(u32::MAX);
+                is_fenced |= has_no_score && second.is_none() && !STATIC_MODES.contains(&fallback);
+                *own += if has_no_score { rank(at) } else { 0 };
+            }
+            if is_fenced {
+                self.guess("members without a topology score for a client are its last choice; BIG-IP never gave them");
+            }
+        }
+        if matches!(plain, "ratio" | "static-persistence") {
+            endpoints.iter_mut().zip(ratios).for_each(|(of, ratio)| of.weight = Some(ratio.max(1)));
+        }
+        Some(Pool { declared, endpoints, ranks, is_sticky: mode == "static-persistence" })
+    }
+
+    fn member(
+        &mut self,
+        pool: Declared<'r>,
+        name: &'r str,
+        settings: &'r Block,
+    ) -> Option<(Endpoint, Candidate<'r>)> {
+        let mut candidate = Candidate { pool: Some(pool.name), ..Candidate::default() };
+        let found = self.gtm.virtual_server(name);
+        let datacenter = found.and_then(|of| of.server.text("datacenter")).map(short);
+        let site = datacenter.and_then(|name| self.gtm.datacenters.get(name).copied());
+        let layers = [
+            ("it", Some(settings)),
+            ("its virtual server", found.map(|of| of.body)),
+            ("its server", found.map(|of| of.server)),
+            ("its data centre", site),
+        ];
+        let label = format!("member {}", short(name));
+        if let Some((what, _)) =
+            layers.iter().find(|(_, of)| of.is_some_and(|of| of.has("disabled")))
+        {
+            self.left_out(format!("{label}: {what} is disabled"));
+            return None;
+        }
+        if pool.kind == "cname" {
+            if !settings.is_on("static-target") {
+                self.guess("its CNAME targets count as up, also while their own wide IPs are down");
+            }
+            return Some((self.host(base(name))?, candidate));
+        }
+        let destination = found.and_then(|of| of.body.word("destination")).map(Destination::of);
+        let (Some(found), Some(destination @ Destination { address: Some(address), .. })) =
+            (found, destination)
+        else {
+            self.left_out(format!("{label}: no `gtm server` in these files has its address"));
+            return None;
+        };
+        for body in [settings, found.body, found.server] {
+            self.report_limits(body, &label);
+        }
+        let mut endpoint = Endpoint::new(datacenter.map_or(FIXED, base), Target::Address(address));
+        self.check(&mut endpoint, destination, [settings, pool.body, found.body, found.server]);
+        if endpoint.monitor.is_some() && translation(found.body).is_some() {
+            self.guess("probes go to the public address; if the nodes reach only the translation address, set `probe`");
+        }
+        (candidate.datacenter, candidate.address) = (datacenter, Some(address));
+        Some((endpoint, candidate))
+    }
+
+    /// Each is a region, so that its ratio is a weight that can be changed at run time.
+    fn host(&mut self, name: &str) -> Option<Endpoint> {
+        let target = Endpoint::target_of(name).map_err(|why| self.left_out(why)).ok()?;
+        Some(Endpoint::new(name.trim_end_matches('.'), target))
+    }
+
+    fn report_limits(&mut self, body: &Block, label: &str) {
+        for key in body.keys() {
+            let why = match key {
+                "depends-on" if !body.words(key).is_empty() => {
+                    "an endpoint has only its own health"
+                }
+                "manual-resume" if body.is_on(key) => {
+                    "set resume = \"manual\" in a `failover` filter"
+                }
+                "min-members-up-mode" if body.word(key) != Some("off") => {
+                    "set `min_healthy` of the pool"
+                }
+                "dynamic-ratio" if body.is_on(key) => "weights do not follow measurements",
+                "verify-member-availability" if !body.is_on(key) && body.has("members") => {
+                    "members that fail their health check are not given out"
+                }
+                _ if key.starts_with("limit-") && body.is_on(key) => "set `limits` of the region",
+                _ => continue,
+            };
+            self.left_out(format!("{key} of {label}: {why}"));
+        }
+    }
+}
+
+/// The address behind a NAT. Clients get the `destination`.
+fn translation(virtual_server: &Block) -> Option<IpAddr> {
+    address(virtual_server.word("translation-address")?)
+}

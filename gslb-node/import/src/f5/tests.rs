@@ -1,0 +1,351 @@
+use crate::Imported;
+use crate::NoteKind::{Guess, LeftOut};
+use crate::testing::{assert_has, damaged, import, seeded, try_import};
+use proptest::prelude::*;
+
+const SERVERS: &str = r#"#TMSH-VERSION: 16.1.4
+gtm datacenter /Common/Frankfurt { location "Hall {2}" }
+gtm datacenter /Common/Ashburn { }
+gtm datacenter /Common/Tokyo { }
+gtm datacenter /Common/Closed {
+    disabled
+}
+gtm server /Common/fra {
+    datacenter /Common/Frankfurt
+    devices {
+        0 {
+            addresses {
+                10.0.0.2 { }
+            }
+        }
+    }
+    monitor /Common/bigip
+    virtual-servers {
+        /Common/one {
+            destination 192.0.2.1:443
+            translation-address 10.0.0.11
+        }
+        /Shop/app/two {
+            destination 192.0.2.2%3:8443
+        }
+        off {
+            destination 192.0.2.9:443
+            disabled
+        }
+        six {
+            destination 2001:db8::1.443
+        }
+    }
+}
+gtm server /Common/iad {
+    datacenter /Common/Ashburn
+    monitor /Common/bigip
+    virtual-servers {
+        one {
+            destination 198.51.100.1:443
+        }
+        six {
+            destination 2001:db8::2.443
+        }
+    }
+}
+gtm server /Common/nrt {
+    datacenter /Common/Tokyo
+    monitor /Common/bigip
+    virtual-servers { one { destination 203.0.113.1:443 } }
+}
+gtm server /Common/old {
+    datacenter /Common/Closed
+    virtual-servers { one { destination 203.0.113.9:443 } }
+}
+gtm pool a /Common/fra { members { /Common/fra:/Common/one { } } }
+gtm pool a /Common/iad { members { /Common/iad:one { } } }
+gtm pool a /Common/nrt { members { /Common/nrt:one { } } }
+"#;
+
+const FRA: &str = "192.0.2.1";
+const FRA_2: &str = "192.0.2.2";
+const IAD: &str = "198.51.100.1";
+const NRT: &str = "203.0.113.1";
+const WWW: &str = "www.example.com";
+
+fn with_servers(text: &str) -> Imported {
+    import("f5", &[("bigip_gtm.conf", SERVERS), ("partitions/Shop/bigip_gtm.conf", text)])
+}
+
+/// `www.example.com` with one pool.
+fn with_pool(settings: &str, more: &str) -> Imported {
+    with_servers(&format!(
+        "gtm pool a /Shop/web {{\n{settings}\n}}\n{more}\ngtm wideip a /Shop/{WWW} {{ pools {{ /Shop/web {{ }} }} }}"
+    ))
+}
+
+#[test]
+fn global_availability_follows_the_member_order_also_within_a_data_centre() {
+    let imported = with_pool(
+        "load-balancing-mode global-availability\nfallback-mode fallback-ip\nfallback-ip 203.0.113.99\nttl 45
+         members { /Common/fra:/Shop/app/two { member-order 2 } /Common/iad:one { member-order 1 }
+                   /Common/fra:/Common/one { member-order 0 } }",
+        "",
+    );
+    assert_eq!(imported.preference(WWW, "DE", 4), [FRA, IAD, FRA_2, "203.0.113.99"]);
+    assert_has(
+        &imported.files[0].text,
+        &["ttl = 45", "max_answers = 1", "probe = \"192.0.2.2:8443\""],
+    );
+    assert_has(
+        &imported.noted(Guess),
+        &["SITE-part-2", "monitor bigip has no equal", "translation"],
+    );
+}
+
+#[test]
+fn ratios_of_pools_and_members_multiply() {
+    let imported = with_servers(
+        "gtm pool a both { load-balancing-mode ratio members { fra:one { ratio 2 } iad:one { } } }
+         gtm wideip a www.example.com { pool-lb-mode ratio pools { both { ratio 3 } nrt { order 1 } } }
+         gtm wideip a equal.example.com { pools { both { ratio 3 } nrt { order 1 } } }",
+    );
+    assert_eq!(imported.answer(WWW, "DE", &[]), format!("{FRA} 50%, {IAD} 25%, {NRT} 25%"));
+    let equal = imported.answer("equal.example.com", "DE", &[]);
+    assert_eq!(equal, format!("{FRA} 33%, {IAD} 17%, {NRT} 50%"));
+}
+
+#[test]
+fn round_robin_shares_by_members_not_by_data_centres() {
+    let members = "members { fra:one { ratio 9 } fra:/Shop/app/two { } iad:one { } }";
+    let imported = with_pool(members, "");
+    assert_eq!(imported.answer(WWW, "DE", &[]), format!("{FRA} {FRA_2} 67%, {IAD} 33%"));
+    assert_eq!(imported.answer(WWW, "DE", &[FRA]), format!("{FRA_2} 50%, {IAD} 50%"));
+    let all = with_pool(&format!("max-answers-returned 3\n{members}"), "");
+    assert_eq!(all.answer(WWW, "DE", &[FRA_2]), format!("{FRA} {IAD}"));
+}
+
+#[test]
+fn a_ratio_of_zero_and_the_last_resort_pool_come_last() {
+    let imported = with_servers(
+        "gtm pool a web { load-balancing-mode ratio members { fra:one { ratio 0 } iad:one { } } }
+         gtm wideip a www.example.com { last-resort-pool a /Common/nrt failure-rcode-response enabled pools { web { } } }",
+    );
+    assert_eq!(imported.preference(WWW, "DE", 4), [IAD, FRA, NRT, "nodata"]);
+}
+
+const TOPOLOGY: &str = r#"
+gtm region /Common/west { region-members { state "US/California" { } state "US/Atlantis" { } country JP { } } }
+gtm region /Common/pacific { region-members { region /Common/west { } continent OC { } } }
+gtm topology ldns: subnet 10.1.0.0/16 server: datacenter /Common/Ashburn { order 1 score 0 }
+gtm topology ldns: subnet 10.0.0.0/8 server: subnet 203.0.113.0/24 { order 2 score 90 }
+gtm topology ldns: region /Common/pacific server: datacenter /Common/Tokyo { order 3 score 100 }
+gtm topology ldns: isp Comcast server: datacenter /Common/Tokyo { order 4 }
+gtm topology ldns: continent EU server: datacenter /Common/Frankfurt { order 6 score 100 }
+gtm topology ldns: country IE server: datacenter /Common/Frankfurt { order 5 score 10 }
+gtm topology ldns: not continent AS server: datacenter /Common/Ashburn { order 7 score 50 }
+gtm topology ldns: subnet 0.0.0.0/0 server: datacenter /Common/Frankfurt { order 8 score 20 }
+"#;
+
+#[test]
+fn the_first_matching_topology_record_scores_and_the_highest_score_wins() {
+    let imported = with_pool(
+        "load-balancing-mode topology\nmembers { fra:one { } iad:one { } nrt:one { } }",
+        TOPOLOGY,
+    );
+    for (client, order) in [
+        ("DE", [FRA, IAD, NRT]),
+        ("IE", [IAD, FRA, NRT]),
+        ("US-NY", [IAD, FRA, NRT]),
+        ("US-CA", [NRT, IAD, FRA]),
+        ("AU", [NRT, IAD, FRA]),
+        ("JP", [NRT, FRA, IAD]),
+        ("10.2.0.1", [NRT, IAD, FRA]),
+        ("10.1.0.1", [NRT, FRA, IAD]),
+    ] {
+        assert_eq!(imported.preference(WWW, client, 3), order, "{client}");
+    }
+    assert_eq!(imported.answer(WWW, "IN", &[FRA]), format!("{IAD} 50%, {NRT} 50%"));
+    assert_has(&imported.noted(LeftOut), &["state US/Atlantis", "isp Comcast", "`asn` filter"]);
+}
+
+#[test]
+fn topology_chooses_pools_by_regions_with_exceptions() {
+    let imported = with_servers(
+        "gtm region outside { region-members { not subnet 10.0.0.0/8 { } pool /Common/iad { } subnet 0.0.0.0/0 { } } }
+         gtm region inside { region-members { pool /Common/fra { } subnet 10.0.0.0/8 { } } }
+         gtm topology ldns: region /Common/outside server: region /Common/outside { order 1 }
+         gtm topology ldns: region /Common/inside server: region /Common/inside { order 2 }
+         gtm wideip a www.example.com { pool-lb-mode topology pools { fra { } iad { order 1 } } }",
+    );
+    assert_eq!(imported.preference(WWW, "10.9.9.9", 2), [FRA, IAD]);
+    assert_eq!(imported.preference(WWW, "DE", 2), [IAD, FRA]);
+}
+
+#[test]
+fn a_and_aaaa_keep_their_own_order_also_under_aliases() {
+    let imported = with_servers(
+        r#"gtm pool aaaa six { load-balancing-mode global-availability members { iad:six { } fra:six { member-order 1 } } }
+        gtm wideip a www.example.com {
+            aliases { "\*.shop.example.com" "www\?.example.com" }
+            pool-lb-mode global-availability
+            pools { fra { order 0 } iad { order 1 } }
+        }
+        gtm wideip aaaa www.example.com { pools { six { } } }"#,
+    );
+    assert_eq!(imported.preference(WWW, "DE", 2), [FRA, IAD]);
+    assert_eq!(imported.answer_v6(WWW, "DE", &[]), "2001:db8::2");
+    assert_eq!(imported.answer_v6(WWW, "DE", &["2001:db8::2"]), "2001:db8::1");
+    assert_eq!(imported.answer("*.shop.example.com", "DE", &[FRA]), IAD);
+    assert_has(&imported.noted(LeftOut), &["the name www?.example.com"]);
+}
+
+#[test]
+fn cname_pools_fixed_addresses_and_persistence() {
+    let imported = with_servers(
+        "gtm pool cname cdn { load-balancing-mode ratio
+             members { a.cdn.example.net { ratio 4 static-target yes } b.cdn.example.net { static-target yes } } }
+         gtm wideip cname cdn.example.com { pools { cdn { } } }
+         gtm pool a fixed { fallback-ip 192.0.2.77 load-balancing-mode fallback-ip members { iad:one { } } }
+         gtm wideip a fixed.example.com { pools { fixed { } } }
+         gtm wideip a www.example.com { persistence enabled pools { fra { } iad { } } }",
+    );
+    assert_eq!(
+        imported.answer("cdn.example.com", "DE", &[]),
+        "a.cdn.example.net 80%, b.cdn.example.net 20%"
+    );
+    assert_eq!(imported.answer("fixed.example.com", "DE", &[]), "192.0.2.77");
+    assert_has(&imported.files[0].text, &["kind = \"sticky\""]);
+}
+
+#[test]
+fn what_is_disabled_or_has_no_equal_is_reported() {
+    let imported = with_servers(
+        "gtm rule /Common/block {\nwhen DNS_REQUEST {\n  # a 5\" disk \\{\n  if { 1 } { drop }\n}\n}
+         gtm pool a web { manual-resume enabled
+             members { fra:one { } fra:off { } iad:one { disabled } old:one { } gone:one { } } }
+         gtm pool a parked { disabled members { nrt:one { } } }
+         gtm wideip a www.example.com { pools { web { } parked { } } rules { /Common/block } }
+         gtm wideip a off.example.com { disabled pools { web { } } }
+         gtm wideip naptr sip.example.com { }",
+    );
+    assert_eq!((imported.answer(WWW, "DE", &[]).as_str(), imported.config.names.len()), (FRA, 1));
+    let expected = [
+        "gtm rule /Common/block (partitions/Shop/bigip_gtm.conf:1): iRules",
+        "iRule block",
+        "member fra:off: its virtual server is disabled",
+        "member iad:one: it is disabled",
+        "member old:one: its data centre is disabled",
+        "member gone:one: no `gtm server`",
+        "pool parked: it is disabled",
+        "manual-resume of pool web",
+        "wide IP off.example.com A",
+        "wide IP sip.example.com NAPTR",
+    ];
+    assert_has(&imported.noted(LeftOut), &expected);
+}
+
+const MONITORS: &str = r#"
+gtm monitor https /Common/parent {
+    defaults-from /Common/https
+    interval 10
+    timeout 31
+    send "GET /health\?deep=1 HTTP/1.1\r\nHost: www.example.com\r\nX-Probe: yes\r\nConnection: Close\r\n\r\n"
+}
+gtm monitor https /Common/status { defaults-from /Common/parent recv "HTTP/1\\.[01] (200|30[12])" }
+gtm monitor http /Common/body { destination *:8080 recv "\"state\": ?\"up\"" password $M$secret }
+gtm monitor http /Common/not503 { recv 503 reverse enabled }
+gtm monitor tcp /Common/mail { destination 192.0.2.25:smtp recv 220 send "NOOP\r\n" }
+"#;
+
+#[test]
+fn send_and_receive_strings_become_the_fields_of_a_monitor() {
+    let cases: [(&str, &[&str]); 7] = [
+        (
+            "status",
+            &["path = \"/health?deep=1\"", "host = \"www.example.com\"", "[\"x-probe: yes\"]"],
+        ),
+        (
+            "/Common/status",
+            &[
+                "status = [\"200\", \"301-302\"]",
+                "fall = 3",
+                "interval = \"10s\"",
+                "verify = false",
+            ],
+        ),
+        (
+            "body",
+            &[
+                "port = 8080",
+                r#"body_regex = "(?i)\"state\": ?\"up\"""#,
+                "password of monitor body",
+            ],
+        ),
+        ("not503", &["status = [\"200-502\", \"504-599\"]"]),
+        ("mail", &["port = 25", "expect = \"220\"", "probe = \"192.0.2.25\""]),
+        (
+            "min 1 of { status /Common/gateway_icmp }",
+            &["of = [\"gateway_icmp\", \"status\"]", "need = \"1\""],
+        ),
+        (
+            "tcp and http_head_f5 and status",
+            &["need = \"all\"", "method = \"HEAD\"", "kind = \"tcp\""],
+        ),
+    ];
+    for (rule, expected) in cases {
+        let imported = with_pool(&format!("monitor {rule} members {{ iad:one {{ }} }}"), MONITORS);
+        assert_has(&imported.files[0].text, expected);
+        assert!(!imported.files[0].text.contains("secret"));
+    }
+}
+
+/// Version 11, on one line each and with all properties, as a terminal's log has it.
+const LISTING: &str = "[admin@gtm1:Active] ~ # tmsh list gtm one-line all-properties\r
+Display all 5 items? (y/n) y\r
+gtm server \"lb one\" { datacenter east description disabled enabled monitor none virtual-servers { web { destination 192.0.2.1:http enabled } six { destination 2001:db8::1.http } } }\r
+gtm server lb2 { datacenter west virtual-servers { web { depends-on none destination 192.0.2.2:http } } }\r
+gtm pool web { fallback-ipv4 any load-balancing-mode global-availability max-address-returned 1 members { lb2:web { order 1 } \"lb one:web\" { monitor default } \"lb one:six\" { order 2 } } monitor http and tcp ttl 20 }\r
+gtm pool sorry { canonical-name sorry.example.net }\r
+gtm wideip www.example.com { aliases none last-resort-pool \"\" pools { web { } } rules none }\r
+gtm wideip old.example.com { pools { sorry { } } }\r
+";
+
+#[test]
+fn a_listing_of_version_11_on_single_lines() {
+    let imported = import("f5", &[("putty.log", LISTING)]);
+    assert_eq!(imported.preference(WWW, "DE", 2), [FRA, FRA_2]);
+    assert_eq!(imported.answer_v6(WWW, "DE", &[]), "2001:db8::1");
+    assert_eq!(imported.answer("old.example.com", "DE", &[]), "sorry.example.net");
+    assert_has(&imported.files[0].text, &["port = 80", "ttl = 20"]);
+    assert_eq!(imported.noted(LeftOut), "");
+}
+
+#[test]
+fn a_broken_file_is_refused_with_its_line() {
+    let fault = |text: &str| try_import("f5", &["f"], &[("f", text)]).unwrap_err().to_string();
+    assert_has(&fault("\ngtm pool a web {\n members {\n }\n"), &["f:2", "never closed"]);
+    assert_has(&fault("gtm pool a web {\n description \"x\n}\n"), &["f:2", "quote"]);
+    assert_has(&fault(&format!("gtm pool a web {}", "{".repeat(33))), &["more than 32"]);
+    assert_has(&fault("ltm pool web { }"), &["no wide IP", "tmsh list gtm"]);
+}
+
+#[test]
+fn regions_in_a_circle_are_reported() {
+    let imported = with_pool(
+        "members { fra:one { } }",
+        "gtm region a { region-members { region b { } not region a { } } }
+         gtm region b { region-members { region a { } } }
+         gtm topology ldns: region a server: pool fra { }",
+    );
+    assert_has(&imported.noted(LeftOut), &["in a circle"]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 60, ..seeded() })]
+
+    #[test]
+    fn damaged_files_cause_no_panic(listing in damaged(LISTING), topology in damaged(TOPOLOGY), monitors in damaged(MONITORS)) {
+        let _ = try_import("f5", &["f"], &[("f", &listing)]);
+        let name = "gtm pool a web { load-balancing-mode topology monitor status and body members { fra:one { } iad:one { } } }
+                    gtm wideip a www.example.com { pools { web { } } }";
+        let files = [("a", SERVERS), ("b", &topology), ("c", &monitors), ("d", name)];
+        let _ = try_import("f5", &["a", "b", "c", "d"], &files);
+    }
+}

@@ -1,0 +1,270 @@
+//! The syntax of tmsh: objects such as `gtm pool a NAME { key value ... }`, on one line or on many.
+
+use std::iter::Peekable;
+use std::str::Chars;
+
+/// Braces within braces; the deepest object of BIG-IP DNS has six.
+const DEPTH_MAX: usize = 32;
+
+/// Objects whose body is a Tcl program, in which quotes need not be in pairs.
+const PROGRAMS: [&str; 3] = ["rule", "script", "template"];
+
+const TYPES: [&str; 8] = ["a", "aaaa", "cname", "mx", "srv", "naptr", "svcb", "https"];
+
+/// What follows `last-resort-pool` in a listing, where the fields are sorted.
+const AFTER_LAST_RESORT: [&str; 5] =
+    ["load-balancing-decision-log-verbosity", "metadata", "minimal-response", "partition", "pools"];
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Object {
+    /// The words before the brace.
+    pub(super) head: Vec<String>,
+    pub(super) line: usize,
+    pub(super) body: Block,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Block(Vec<Item>);
+
+#[derive(Debug, PartialEq, Eq)]
+enum Item {
+    Word { text: String, line: usize },
+    Block(Block),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct SyntaxError {
+    pub(super) line: usize,
+    pub(super) what: &'static str,
+}
+
+/// Lines without a brace between objects are skipped: a terminal's log has prompts and questions there.
+pub(super) fn parse(text: &str) -> Result<Vec<Object>, SyntaxError> {
+    let mut reader = Reader { rest: text.chars().peekable(), line: 1 };
+    let mut objects = Vec::new();
+    while reader.skip_space() {
+        let line = reader.line;
+        let mut ahead = reader.rest.clone().take_while(|c| *c != '\n');
+        if !ahead.next().is_some_and(|c| c.is_ascii_lowercase()) || !ahead.any(|c| c == '{') {
+            reader.skip_line();
+            continue;
+        }
+        let mut head = Vec::new();
+        while reader.skip_space() && reader.rest.next_if_eq(&'{').is_none() {
+            head.push(reader.word()?);
+        }
+        let is_program = head.iter().rev().nth(1).is_some_and(|kind| PROGRAMS.contains(&&**kind));
+        let body = if is_program && head.len() <= 4 && head.get(1).is_none_or(|of| of != "pool") {
+            reader.skip_program()?
+        } else {
+            reader.block(1)?
+        };
+        objects.push(Object { head, line, body });
+    }
+    Ok(objects)
+}
+
+struct Reader<'t> {
+    rest: Peekable<Chars<'t>>,
+    line: usize,
+}
+
+impl Reader<'_> {
+    fn next(&mut self) -> Option<char> {
+        let next = self.rest.next();
+        self.line += usize::from(next == Some('\n'));
+        next
+    }
+
+    /// False at the end of the text.
+    fn skip_space(&mut self) -> bool {
+        while self.rest.peek().is_some_and(|c| c.is_whitespace()) {
+            self.next();
+        }
+        self.rest.peek().is_some()
+    }
+
+    fn skip_line(&mut self) {
+        while self.next().is_some_and(|c| c != '\n') {}
+    }
+
+    fn unclosed(line: usize) -> SyntaxError {
+        SyntaxError { line, what: "this { is never closed: is the file cut off?" }
+    }
+
+    fn skip_program(&mut self) -> Result<Block, SyntaxError> {
+        let (line, mut depth) = (self.line, 1_usize);
+        while depth > 0 {
+            match self.next().ok_or(Self::unclosed(line))? {
+                '\\' => drop(self.next()),
+                '{' => depth += 1,
+                '}' => depth -= 1,
+                _ => {}
+            }
+        }
+        Ok(Block::default())
+    }
+
+    fn block(&mut self, depth: usize) -> Result<Block, SyntaxError> {
+        let (opened, mut items) = (self.line, Vec::new());
+        if depth > DEPTH_MAX {
+            return Err(SyntaxError { line: opened, what: "more than 32 braces are open here" });
+        }
+        while self.skip_space() {
+            if self.rest.next_if_eq(&'}').is_some() {
+                return Ok(Block(items));
+            } else if self.rest.next_if_eq(&'{').is_some() {
+                items.push(Item::Block(self.block(depth + 1)?));
+            } else if self.rest.peek() == Some(&'#') {
+                self.skip_line();
+            } else {
+                items.push(Item::Word { line: self.line, text: self.word()? });
+            }
+        }
+        Err(Self::unclosed(opened))
+    }
+
+    /// A backslash stays where it may mean something later: `\r` in a request, `\.` in an expression.
+    fn word(&mut self) -> Result<String, SyntaxError> {
+        let (line, mut word, mut is_quoted) = (self.line, String::new(), false);
+        if self.rest.next_if_eq(&'}').is_some() {
+            return Err(SyntaxError { line, what: "this } closes nothing" });
+        }
+        while self
+            .rest
+            .peek()
+            .is_some_and(|c| is_quoted || !(c.is_whitespace() || "{}".contains(*c)))
+        {
+            match self.next() {
+                Some('"') => is_quoted = !is_quoted,
+                Some('\\') => {
+                    word.push(self.rest.next_if(|c| "\\\"?*#{} ".contains(*c)).unwrap_or('\\'));
+                }
+                other => word.extend(other),
+            }
+        }
+        if is_quoted {
+            return Err(SyntaxError { line, what: "this quote is never closed" });
+        }
+        Ok(word)
+    }
+}
+
+impl Item {
+    fn word(&self) -> Option<&str> {
+        match self {
+            Self::Word { text, .. } => Some(text),
+            Self::Block(_) => None,
+        }
+    }
+
+    fn block(&self) -> Option<&Block> {
+        match self {
+            Self::Word { .. } => None,
+            Self::Block(block) => Some(block),
+        }
+    }
+}
+
+static EMPTY: Block = Block(Vec::new());
+
+impl Block {
+    /// Each key with what belongs to it.
+    fn fields(&self) -> impl Iterator<Item = (&str, &[Item])> {
+        let mut rest = self.0.as_slice();
+        std::iter::from_fn(move || {
+            loop {
+                let (first, after) = rest.split_first()?;
+                rest = after;
+                if let Item::Word { text, line } = first {
+                    let (value, after) = rest.split_at_checked(value_length(text, *line, rest))?;
+                    rest = after;
+                    return Some((text.as_str(), value));
+                }
+            }
+        })
+    }
+
+    fn field(&self, key: &str) -> Option<&[Item]> {
+        self.fields().find(|(of, _)| *of == key).map(|(_, value)| value)
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.fields().map(|(key, _)| key)
+    }
+
+    pub(super) fn has(&self, key: &str) -> bool {
+        self.field(key).is_some()
+    }
+
+    /// As it is written, also if that is `none`.
+    pub(super) fn word(&self, key: &str) -> Option<&str> {
+        self.field(key)?.first()?.word()
+    }
+
+    pub(super) fn text(&self, key: &str) -> Option<&str> {
+        self.word(key).filter(|text| !text.is_empty() && *text != "none")
+    }
+
+    pub(super) fn number(&self, key: &str) -> Option<u32> {
+        self.word(key)?.parse().ok()
+    }
+
+    pub(super) fn is_on(&self, key: &str) -> bool {
+        matches!(self.word(key), Some("enabled" | "yes" | "true"))
+    }
+
+    /// The words of a value, also those in braces.
+    pub(super) fn words(&self, key: &str) -> Vec<&str> {
+        let mut words = Vec::new();
+        for item in self.field(key).unwrap_or_default() {
+            words.extend(item.word());
+            words.extend(item.block().iter().flat_map(|block| &block.0).filter_map(Item::word));
+        }
+        words.retain(|word| !word.is_empty() && *word != "none");
+        words
+    }
+
+    pub(super) fn block(&self, key: &str) -> &Self {
+        self.field(key).and_then(|value| value.first()?.block()).unwrap_or(&EMPTY)
+    }
+
+    /// A list such as `one { ... } two { ... } three`.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &Self)> {
+        self.0.iter().enumerate().filter_map(|(at, item)| {
+            Some((item.word()?, self.0.get(at + 1).and_then(Item::block).unwrap_or(&EMPTY)))
+        })
+    }
+
+    /// A list whose entries have several words, such as `not country DE { }`.
+    pub(super) fn phrases(&self) -> impl Iterator<Item = Vec<&str>> {
+        let phrases = self.0.split(|item| item.block().is_some()).filter(|words| !words.is_empty());
+        phrases.map(|words| words.iter().filter_map(Item::word).collect())
+    }
+}
+
+/// How many items are the value of a key. On one line nothing but the key tells.
+fn value_length(key: &str, line: usize, rest: &[Item]) -> usize {
+    let word = |at: usize| match rest.get(at) {
+        Some(Item::Word { text, line: own }) if *own == line => Some(text.as_str()),
+        _ => None,
+    };
+    let length = match (key, word(0)) {
+        ("enabled" | "disabled", _) => 0,
+        (_, None) => usize::from(rest.first().is_some_and(|item| item.block().is_some())),
+        // `min 1 of { a b }`, `require 1 from 2 { a }`
+        ("monitor", Some("min" | "require")) => {
+            rest.iter().take(5).position(|item| item.block().is_some()).map_or(1, |at| at + 1)
+        }
+        ("monitor", _) => 1 + 2 * (0..).take_while(|at| word(1 + 2 * at) == Some("and")).count(),
+        ("last-resort-pool", Some(first)) if TYPES.contains(&first) => {
+            1 + usize::from(word(1).is_some_and(|next| !AFTER_LAST_RESORT.contains(&next)))
+        }
+        _ => 1,
+    };
+    length.min(rest.len())
+}
+
+pub(super) fn is_type(word: &str) -> bool {
+    TYPES.contains(&word)
+}

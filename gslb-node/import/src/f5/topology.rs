@@ -1,0 +1,238 @@
+//! Topology records. For a client, each pool or member gets the score of the first record that matches both; the
+//! highest score wins.
+
+use super::gtm::{Declared, Gtm, short};
+use super::states::state;
+use crate::Draft;
+use crate::ranks::{Clients, Ranks};
+use geo::{Country, Selector};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
+use std::rc::Rc;
+
+/// Regions within regions; more are taken for a loop.
+const NESTING_MAX: usize = 8;
+/// Regions with exceptions that one region is made of, each as often as it is looked into.
+const PARTS_MAX: usize = 100;
+
+/// What a record can prefer.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Candidate<'g> {
+    pub(super) pool: Option<&'g str>,
+    pub(super) datacenter: Option<&'g str>,
+    pub(super) address: Option<IpAddr>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Term<'g> {
+    Clients(Clients),
+    Pool(&'g str),
+    Datacenter(&'g str),
+}
+
+/// One side of a record, with its regions resolved.
+#[derive(Default)]
+struct Set<'g> {
+    terms: HashSet<Term<'g>>,
+    /// Regions in it that have exceptions themselves.
+    nested: Vec<Rc<Self>>,
+    /// What is listed with `not`. A set of nothing else holds all the rest.
+    except: Vec<Rc<Self>>,
+}
+
+impl<'g> Set<'g> {
+    /// `terms` are all that is true of a client or candidate.
+    fn holds(&self, terms: &[Term<'g>]) -> bool {
+        let is_rest = self.terms.is_empty() && self.nested.is_empty() && !self.except.is_empty();
+        let is_listed = terms.iter().any(|term| self.terms.contains(term))
+            || self.nested.iter().any(|set| set.holds(terms));
+        (is_listed || is_rest) && !self.except.iter().any(|set| set.holds(terms))
+    }
+
+    fn is_plain(&self) -> bool {
+        self.nested.is_empty() && self.except.is_empty()
+    }
+
+    fn parts(&self) -> usize {
+        1 + self.nested.iter().chain(&self.except).map(|set| set.parts()).sum::<usize>()
+    }
+
+    fn add_clients(&self, all: &mut BTreeSet<Clients>) {
+        for term in &self.terms {
+            if let Term::Clients(clients) = term {
+                all.insert(clients.clone());
+            }
+        }
+        self.nested.iter().chain(&self.except).for_each(|set| set.add_clients(all));
+    }
+}
+
+/// The number of a set of clients, and their score.
+type Score = (usize, u32);
+
+#[derive(Default)]
+pub(super) struct Topology<'g> {
+    clients: Vec<Rc<Set<'g>>>,
+    scores: Vec<Score>,
+    /// Records by what their server side lists; those with exceptions there are in `others`.
+    by_term: HashMap<Term<'g>, Vec<usize>>,
+    others: Vec<(usize, Rc<Set<'g>>)>,
+    /// Most wide IPs choose among the same data centres.
+    known: HashMap<Vec<Vec<Score>>, Rc<Ranks>>,
+}
+
+impl<'g> Topology<'g> {
+    pub(super) fn new(gtm: &'g Gtm<'g>, draft: &mut Draft) -> Self {
+        let mut records: Vec<&Declared<'g>> = gtm.records.iter().collect();
+        // BIG-IP keeps `order` sorted by longest match, if that is on.
+        records.sort_by_cached_key(|record| record.body.number("order").unwrap_or(u32::MAX));
+        let mut sets = Sets { gtm, draft, regions: HashMap::new() };
+        let (mut topology, mut numbers) = (Self::default(), HashMap::new());
+        for record in records {
+            let words: Vec<&str> = record.object.head.iter().skip(3).map(String::as_str).collect();
+            let mut sides = words.split(|word| *word == "server:");
+            let (ldns, server) =
+                (sides.next().unwrap_or_default(), sides.next().unwrap_or_default());
+            let both = sets.of(ldns, 0).and_then(|clients| Ok((clients, sets.of(server, 0)?)));
+            let (clients, server) = match both {
+                Ok(both) => both,
+                Err(why) => {
+                    let origin =
+                        record.origin(format!("topology record ldns: {}", words.join(" ")));
+                    sets.draft.left_out(&origin, why);
+                    continue;
+                }
+            };
+            let number = *numbers.entry(ldns.to_vec()).or_insert_with(|| {
+                topology.clients.push(clients);
+                topology.clients.len() - 1
+            });
+            let at = topology.scores.len();
+            topology.scores.push((number, record.body.number("score").unwrap_or(1)));
+            if server.is_plain() {
+                for term in &server.terms {
+                    topology.by_term.entry(term.clone()).or_default().push(at);
+                }
+            } else {
+                topology.others.push((at, server));
+            }
+        }
+        topology
+    }
+
+    /// Those without a score have the rank `u32::MAX`.
+    pub(super) fn ranks(&mut self, candidates: &[Candidate<'g>]) -> Rc<Ranks> {
+        let scores: Vec<Vec<Score>> = candidates.iter().map(|of| self.scores_of(of)).collect();
+        let sets = &self.clients;
+        let ranks = self.known.entry(scores).or_insert_with_key(|scores| {
+            let numbers: BTreeSet<usize> = scores.iter().flatten().map(|(set, _)| *set).collect();
+            let mut all = BTreeSet::from([Clients::ALL]);
+            numbers.iter().filter_map(|at| sets.get(*at)).for_each(|set| set.add_clients(&mut all));
+            let row = |clients: Clients| {
+                let terms: Vec<Term<'_>> = clients.and_wider().map(Term::Clients).collect();
+                let holds = |(set, _): &&Score| sets.get(*set).is_some_and(|set| set.holds(&terms));
+                let score =
+                    |own: &Vec<Score>| own.iter().find(holds).map_or(0, |(_, score)| *score);
+                (clients, scores.iter().map(|own| u64::from(u32::MAX - score(own))).collect())
+            };
+            Rc::new(Ranks(all.into_iter().map(row).collect()))
+        });
+        Rc::clone(ranks)
+    }
+
+    fn scores_of(&self, candidate: &Candidate<'g>) -> Vec<Score> {
+        let host = candidate.address.map(|address| Clients::Subnet(geo::Prefix::host(address)));
+        let mut terms: Vec<Term<'g>> =
+            host.iter().flat_map(Clients::and_wider).map(Term::Clients).collect();
+        terms.extend(candidate.pool.map(Term::Pool));
+        terms.extend(candidate.datacenter.map(Term::Datacenter));
+        let listed = terms.iter().filter_map(|term| self.by_term.get(term)).flatten();
+        let others = self.others.iter().filter(|(_, set)| set.holds(&terms)).map(|(at, _)| at);
+        let records: BTreeSet<&usize> = listed.chain(others).collect();
+        records.into_iter().filter_map(|at| self.scores.get(*at).copied()).collect()
+    }
+
+    /// Whether some client may match both a record for its subnet and one for its place.
+    pub(super) fn mixes_kinds(ranks: &Ranks) -> bool {
+        let is_place = |of: &Clients| matches!(of, Clients::Place(_)) && *of != Clients::ALL;
+        ranks.0.keys().any(is_place) && ranks.0.keys().any(|of| matches!(of, Clients::Subnet(_)))
+    }
+}
+
+struct Sets<'g, 'd> {
+    gtm: &'g Gtm<'g>,
+    draft: &'d mut Draft,
+    regions: HashMap<&'g str, Rc<Set<'g>>>,
+}
+
+impl<'g> Sets<'g, '_> {
+    /// `words` are such as `not country DE`.
+    fn of(&mut self, words: &[&'g str], depth: usize) -> Result<Rc<Set<'g>>, String> {
+        let place = |place: Option<Selector>| {
+            let why = || format!("{} is not a place that is known here", words.join(" "));
+            place.map(|place| Term::Clients(Clients::Place(place))).ok_or_else(why)
+        };
+        let term = match words {
+            ["not", rest @ ..] if rest.first() != Some(&"not") => {
+                return Ok(Rc::new(Set { except: vec![self.of(rest, depth)?], ..Set::default() }));
+            }
+            ["region", name] => return self.region(short(name), depth),
+            ["pool", .., name] => Term::Pool(short(name)),
+            ["datacenter", name] => Term::Datacenter(short(name)),
+            ["subnet", prefix] => Term::Clients(Clients::subnet(&without_route_domain(prefix))?),
+            ["continent", code] => place(code.parse().ok().map(Selector::Continent))?,
+            ["country", code] => place(Country::named(code).map(Selector::Country))?,
+            ["state", name @ ..] => place(state(&name.join(" ")))?,
+            ["isp" | "geoip-isp", ..] => {
+                return Err(
+                    "providers are not known by name: add an `asn` filter with their numbers"
+                        .into(),
+                );
+            }
+            _ => return Err(format!("`{}` is not understood", words.join(" "))),
+        };
+        Ok(Rc::new(Set { terms: HashSet::from([term]), ..Set::default() }))
+    }
+
+    fn region(&mut self, name: &'g str, depth: usize) -> Result<Rc<Set<'g>>, String> {
+        if let Some(known) = self.regions.get(name) {
+            return Ok(Rc::clone(known));
+        }
+        let region = self.gtm.regions.get(name).ok_or(format!("region {name} is not declared"))?;
+        if depth >= NESTING_MAX {
+            return Err(format!("regions are nested more than {NESTING_MAX} deep, or in a circle"));
+        }
+        let (origin, mut set) = (region.origin(format!("region {name}")), Set::default());
+        let mut except = Set::default();
+        for words in region.body.block("region-members").phrases() {
+            let (own, into) = match words.as_slice() {
+                ["not", rest @ ..] => (rest, &mut except),
+                all => (all, &mut set),
+            };
+            let why = match self.of(own, depth + 1) {
+                Ok(member) if member.is_plain() => {
+                    into.terms.extend(member.terms.iter().cloned());
+                    continue;
+                }
+                Ok(member) if into.parts() + member.parts() <= PARTS_MAX => {
+                    into.nested.push(member);
+                    continue;
+                }
+                Ok(_) => "too many regions with exceptions are nested here".to_owned(),
+                Err(why) => why,
+            };
+            self.draft.left_out(&origin, format!("{}: {why}", words.join(" ")));
+        }
+        if !except.terms.is_empty() || !except.is_plain() {
+            set.except.push(Rc::new(except));
+            self.draft
+                .guess(&origin, "its members with `not` are taken as exceptions from the others");
+        }
+        Ok(Rc::clone(self.regions.entry(name).or_insert(Rc::new(set))))
+    }
+}
+
+fn without_route_domain(prefix: &str) -> String {
+    let Some((address, rest)) = prefix.split_once('%') else { return prefix.to_owned() };
+    format!("{address}{}", rest.trim_start_matches(|c: char| c.is_ascii_digit()))
+}

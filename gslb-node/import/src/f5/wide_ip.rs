@@ -1,0 +1,265 @@
+//! A wide IP: first a pool is chosen, then a member of it. Here both choices become one order of all members.
+
+use super::Reader;
+use super::gtm::{Declared, base, short};
+use super::pool::{Pool, fallback_ips, in_order, max_answers, modes};
+use super::tmsh::Block;
+use super::topology::{Candidate, Topology};
+use crate::draft::{AllDown, Endpoint, Filter, Steered};
+use crate::ranks::{Clients, Ranks};
+use gslb_model::DnsName;
+use gslb_model::limits::TTL_DEFAULT;
+use std::collections::{BTreeSet, HashMap};
+
+/// Shares are parts of this, which every number up to 16 divides.
+const WHOLE: u64 = 720_720;
+
+/// A pool as a wide IP lists it.
+struct Choice<'g> {
+    pool: Pool<'g>,
+    ratio: u64,
+    is_last_resort: bool,
+}
+
+impl<'r> Reader<'r> {
+    pub(super) fn wide_ips(&mut self) {
+        let enabled = self.gtm.wide_ips.iter().filter(|of| !of.body.has("disabled"));
+        let by_type: HashMap<_, _> =
+            enabled.map(|of| ((of.kind, base(of.name)), of.body)).collect();
+        let mut aliases = Vec::new();
+        for wide_ip in &self.gtm.wide_ips {
+            let (name, kind) = (base(wide_ip.name), wide_ip.kind);
+            let label = format!("wide IP {name} {}", kind.to_uppercase());
+            self.origin = wide_ip.origin(label.trim_end());
+            let twin = |kind| by_type.get(&(kind, name));
+            for rule in wide_ip.body.words("rules") {
+                self.left_out(format!("iRule {}: answers are those without it", short(rule)));
+            }
+            // A host name stands for both address families, so one of the two wide IPs brings it in.
+            let has_hosts =
+                kind != "aaaa" || twin("a").is_none_or(|of| of.words("pools-cname").is_empty());
+            let steered = match kind {
+                _ if wide_ip.body.has("disabled") => Err("it is disabled"),
+                "cname" if twin("a").or(twin("aaaa")).is_some() => {
+                    Err("the name has addresses too, and a CNAME cannot stand beside them")
+                }
+                "" | "a" | "aaaa" | "cname" => Ok(self.steered(wide_ip, has_hosts)),
+                _ => Err(
+                    "only addresses and CNAMEs are imported: add it to the zone, or to `records` of a name",
+                ),
+            };
+            let Ok(Some(steered)) = steered.map_err(|why| self.left_out(why)) else { continue };
+            for alias in wide_ip.body.words("aliases") {
+                aliases.extend(self.owner(alias).map(|name| Steered { name, ..steered.clone() }));
+            }
+            if let Some(name) = self.owner(name) {
+                self.draft.name(Steered { name, ..steered });
+            }
+        }
+        // The name of a wide IP goes before the alias of another.
+        aliases.into_iter().for_each(|alias| self.draft.name(alias));
+    }
+
+    fn owner(&mut self, name: &str) -> Option<DnsName> {
+        let owner = match name.strip_prefix("*.").unwrap_or(name).contains(['*', '?']) {
+            true => {
+                Err("a wildcard of the DNS is a whole first label, as in *.example.com".to_owned())
+            }
+            false => name.parse::<DnsName>().map_err(|error| error.to_string()),
+        };
+        owner.map_err(|why| self.left_out(format!("the name {name}: {why}"))).ok()
+    }
+
+    /// Without its name yet.
+    fn steered(&mut self, wide_ip: &Declared<'r>, has_hosts: bool) -> Option<Steered> {
+        let choices = self.choices(wide_ip, has_hosts);
+        let Some(first) = choices.first().map(|choice| choice.pool.declared) else {
+            if has_hosts || wide_ip.body.words("pools-cname").is_empty() {
+                self.left_out("it has no pool with a member to answer with");
+            }
+            return None;
+        };
+        let mode = wide_ip.body.word("pool-lb-mode").unwrap_or("round-robin");
+        let of_pools = self.pool_ranks(mode, &choices);
+        let ranks = member_ranks(&of_pools, &choices);
+        if Topology::mixes_kinds(&ranks) {
+            self.guess(
+                "topology records for subnets go before those for places, whatever their scores",
+            );
+        }
+        let has_order =
+            |pool: &Pool<'_>| pool.ranks.0.values().any(|row| row.iter().min() != row.iter().max());
+        let has_ties = |row: &Vec<u64>| row.iter().collect::<BTreeSet<_>>().len() < row.len();
+        if of_pools.0.values().any(has_ties) && choices.iter().any(|of| has_order(&of.pool)) {
+            self.guess("pools that share clients use their second choices only when the first ones of all of them are down");
+        }
+        let mut steered = Steered::new(DnsName::root(), self.origin.clone());
+        for guess in ranks.steer(&mut steered, weighted(&choices, mode)) {
+            self.guess(guess);
+        }
+        let ttls =
+            choices.iter().map(|of| of.pool.declared.body.number("ttl").unwrap_or(TTL_DEFAULT));
+        let ttls: BTreeSet<u32> = ttls.collect();
+        if ttls.len() > 1 {
+            self.guess("its pools have different TTLs: the lowest is used");
+        }
+        steered.ttl = ttls.first().copied().unwrap_or(TTL_DEFAULT);
+        steered.pool_name = (choices.len() == 1).then(|| base(first.name).to_owned());
+        steered.all_down = self.all_down(wide_ip.body, &choices);
+        let most = max_answers(first.body);
+        steered.max_answers = Some(most);
+        if wide_ip.body.is_on("persistence") || choices.iter().any(|of| of.pool.is_sticky) {
+            steered.filters.push(Filter::Sticky);
+        } else if most > 1 {
+            steered.filters.push(Filter::All);
+        }
+        let is_plain = !choices.iter().any(|of| has_order(&of.pool))
+            && !of_pools.0.values().any(has_ties)
+            && !steered.filters.contains(&Filter::Sticky);
+        if choices.iter().any(|of| max_answers(of.pool.declared.body) != most)
+            || most > 1 && !is_plain
+        {
+            self.guess(format!(
+                "max-answers-returned: an answer has up to {most} members that are equally preferred, or one with persistence"
+            ));
+        }
+        Some(steered)
+    }
+
+    fn choices(&mut self, wide_ip: &Declared<'r>, has_hosts: bool) -> Vec<Choice<'r>> {
+        let body = wide_ip.body;
+        let mut listed = Vec::new();
+        for (key, kind) in [("pools", wide_ip.kind), ("pools-cname", "cname")] {
+            listed.extend(
+                in_order(body.block(key), "order")
+                    .into_iter()
+                    .map(|(name, of)| (kind, name, Some(of))),
+            );
+        }
+        listed.sort_by_key(|(.., of)| of.and_then(|of| of.number("order")).unwrap_or(0));
+        match *body.words("last-resort-pool").as_slice() {
+            [kind, name] => listed.push((kind, name, None)),
+            [name] if name != wide_ip.kind => listed.push((wide_ip.kind, name, None)),
+            _ => {}
+        }
+        let mut choices: Vec<Choice<'r>> = Vec::new();
+        for (kind, name, settings) in listed {
+            let name = short(name);
+            let is_known =
+                |of: &Choice<'_>| (of.pool.declared.kind, of.pool.declared.name) == (kind, name);
+            match self.gtm.pools.get(&(kind, name)) {
+                _ if choices.iter().any(is_known) || kind == "cname" && !has_hosts => {}
+                None => self.left_out(format!("pool {name}: it is not in these files")),
+                Some(pool) if pool.body.has("disabled") => {
+                    self.left_out(format!("pool {name}: it is disabled"))
+                }
+                Some(pool) => choices.extend(self.pool(*pool).map(|pool| Choice {
+                    pool,
+                    ratio: settings.and_then(|of| of.number("ratio")).map_or(1, u64::from),
+                    is_last_resort: settings.is_none(),
+                })),
+            }
+        }
+        choices
+    }
+
+    fn pool_ranks(&mut self, mode: &str, choices: &[Choice<'r>]) -> Ranks {
+        let rank = |(at, choice): (usize, &Choice<'_>)| match mode {
+            "global-availability" => at as u64,
+            "ratio" => u64::from(choice.ratio == 0),
+            _ => 0,
+        };
+        let mut ranks = Ranks::for_all(choices.iter().enumerate().map(rank).collect());
+        if mode == "topology" && choices.len() > 1 {
+            let candidate = |of: &Choice<'r>| Candidate {
+                pool: Some(of.pool.declared.name),
+                ..Candidate::default()
+            };
+            ranks = Ranks::clone(
+                &self.topology.ranks(&choices.iter().map(candidate).collect::<Vec<_>>()),
+            );
+            if ranks.0.values().all(|row| row.iter().min() == row.iter().max()) {
+                self.guess("no topology record prefers one of its pools: they share all clients");
+            }
+        }
+        for row in ranks.0.values_mut() {
+            let last = row.iter_mut().zip(choices).filter(|(_, choice)| choice.is_last_resort);
+            last.for_each(|(rank, _)| *rank = u64::MAX);
+        }
+        ranks
+    }
+
+    /// `return-to-dns` asks the BIND of the BIG-IP, which has the addresses of all members.
+    fn all_down(&mut self, wide_ip: &Block, choices: &[Choice<'r>]) -> AllDown {
+        let last_resort = choices.iter().filter(|of| of.is_last_resort);
+        for pool in last_resort.chain(choices).map(|of| of.pool.declared.body) {
+            let addresses = fallback_ips(pool);
+            if choices.iter().flat_map(|of| &of.pool.endpoints).all(|of| of.monitor.is_none()) {
+                return AllDown::All;
+            } else if !addresses.is_empty() {
+                return AllDown::Fallback(addresses);
+            } else if modes(pool).contains(&"drop-packet") {
+                self.guess("while all is down the answer is SERVFAIL, where drop-packet gave none");
+                return AllDown::Servfail;
+            }
+        }
+        match wide_ip.word("failure-rcode").unwrap_or("noerror") {
+            _ if !wide_ip.is_on("failure-rcode-response") => AllDown::All,
+            "noerror" => AllDown::Nodata,
+            "servfail" => AllDown::Servfail,
+            other => {
+                self.guess(format!(
+                    "while all is down the answer is SERVFAIL, not {}",
+                    other.to_uppercase()
+                ));
+                AllDown::Servfail
+            }
+        }
+    }
+}
+
+/// By the rank of the pool, then by the position of the member in it.
+fn member_ranks(of_pools: &Ranks, choices: &[Choice<'_>]) -> Ranks {
+    let all = choices.iter().map(|choice| &choice.pool.ranks).chain([of_pools]);
+    let all: BTreeSet<&Clients> = all.flat_map(|ranks| ranks.0.keys()).collect();
+    let row = |clients: &Clients| {
+        let mut pairs = Vec::new();
+        for (choice, rank) in choices.iter().zip(of_pools.of(clients)) {
+            pairs.extend(
+                positions(choice.pool.ranks.of(clients)).into_iter().map(|own| (*rank, own)),
+            );
+        }
+        (clients.clone(), positions(&pairs))
+    };
+    Ranks(all.into_iter().map(row).collect())
+}
+
+/// The same order as 0, 1, 2.
+fn positions<T: Ord>(ranks: &[T]) -> Vec<u64> {
+    let sorted: Vec<&T> = ranks.iter().collect::<BTreeSet<_>>().into_iter().collect();
+    ranks.iter().map(|rank| sorted.partition_point(|of| *of < rank) as u64).collect()
+}
+
+/// The members of all pools. Those of equal rank in a pool share the ratio of that pool.
+fn weighted(choices: &[Choice<'_>], mode: &str) -> Vec<Endpoint> {
+    let mut all = Vec::new();
+    for Choice { pool, ratio, .. } in choices {
+        let ratio = if mode == "ratio" { (*ratio).clamp(1, 65_535) } else { 1 };
+        let members = || pool.endpoints.iter().zip(pool.ranks.of(&Clients::ALL));
+        let weight = |of: &Endpoint| of.weight.unwrap_or(1).min(65_535);
+        let mut sums: HashMap<u64, u64> = HashMap::new();
+        members().for_each(|(of, rank)| *sums.entry(*rank).or_default() += weight(of));
+        for (endpoint, rank) in members() {
+            let sum = sums.get(rank).copied().filter(|_| choices.len() > 1).unwrap_or(1);
+            let share = (WHOLE * ratio * weight(endpoint) / sum).max(1);
+            all.push(Endpoint { weight: Some(share), ..endpoint.clone() });
+        }
+    }
+    let divisor = all.iter().filter_map(|of| of.weight).fold(0, common_divisor).max(1);
+    all.iter_mut().for_each(|of| of.weight = of.weight.map(|weight| weight / divisor));
+    all
+}
+
+fn common_divisor(a: u64, b: u64) -> u64 {
+    if b == 0 { a } else { common_divisor(b, a % b) }
+}

@@ -1,0 +1,224 @@
+//! What the objects of all clusters say of each host. Versions of k8gb keep addresses in different places.
+
+use super::objects::Object;
+use crate::yaml::Node;
+use crate::{Draft, Origin};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+#[derive(Default, PartialEq, Eq)]
+pub(super) struct Strategy<'o> {
+    /// In lower case; empty if it is not known.
+    pub(super) kind: &'static str,
+    pub(super) primary: Option<&'o str>,
+    pub(super) weights: BTreeMap<&'o str, u64>,
+    pub(super) ttl: Option<u32>,
+}
+
+#[derive(Default)]
+pub(super) struct Host<'o> {
+    pub(super) origin: Origin,
+    pub(super) strategy: Strategy<'o>,
+    /// Addresses or host names by geo tag.
+    pub(super) clusters: BTreeMap<&'o str, BTreeSet<&'o str>>,
+    /// All that are known to belong to one of these clusters, also those behind host names.
+    pub(super) own_addresses: BTreeSet<&'o str>,
+    /// What k8gb answered with when the objects were exported.
+    pub(super) answered: BTreeSet<&'o str>,
+    pub(super) has_tls: bool,
+    pub(super) path: Option<&'o str>,
+    /// That of a service which does not speak HTTP.
+    pub(super) port: Option<u16>,
+}
+
+/// Objects by cluster, namespace, kind, and a label with its value; the name counts as the label without a name.
+type Index<'o> = HashMap<[&'o str; 5], Vec<&'o Object>>;
+
+pub(super) fn find<'o>(objects: &'o [Object], draft: &mut Draft) -> BTreeMap<&'o str, Host<'o>> {
+    let mut index = Index::new();
+    for object in objects {
+        for (label, value) in labels(&object.node, "metadata.labels").chain([("", object.name())]) {
+            let key = [&*object.cluster, object.namespace(), object.kind(), label, value];
+            index.entry(key).or_default().push(object);
+        }
+    }
+    let mut hosts = BTreeMap::new();
+    let gslbs = objects.iter().filter(|of| of.kind() == "Gslb");
+    let annotated =
+        objects.iter().filter(|of| of.kind() != "Gslb" && of.annotation("strategy").is_some());
+    for object in gslbs.chain(annotated) {
+        add(object, target(object, &index), &mut hosts, draft);
+    }
+    for object in objects {
+        let zone = object.node.text("spec.loadBalancedZone");
+        zone.iter().filter_map(|zone| zone.parse().ok()).for_each(|zone| draft.zone(&zone));
+        if object.kind() == "DNSEndpoint" {
+            object
+                .node
+                .items("spec.endpoints")
+                .iter()
+                .for_each(|of| add_record(object, of, &mut hosts, draft));
+        }
+    }
+    hosts
+}
+
+fn labels<'o>(node: &'o Node, path: &str) -> impl Iterator<Item = (&'o str, &'o str)> + use<'o> {
+    node.entries_of(path).filter_map(|(label, value)| Some((label, value.as_text()?)))
+}
+
+/// The Ingress, Service or route that a Gslb is about.
+fn target<'o>(object: &'o Object, index: &Index<'o>) -> Option<&'o Object> {
+    if object.kind() != "Gslb" {
+        return Some(object);
+    }
+    let node = &object.node;
+    let wanted: Vec<_> = labels(node, "spec.resourceRef.matchLabels").collect();
+    let name = node.text("spec.resourceRef.name").unwrap_or(object.name());
+    let (label, value) = wanted.first().copied().unwrap_or(("", name));
+    let namespace = node.text("spec.resourceRef.namespace").unwrap_or(object.namespace());
+    let kind = node.text("spec.resourceRef.kind").unwrap_or("Ingress");
+    let has_all = |of: &&Object| {
+        wanted.iter().all(|one| labels(&of.node, "metadata.labels").any(|own| own == *one))
+    };
+    index.get(&[&*object.cluster, namespace, kind, label, value])?.iter().copied().find(has_all)
+}
+
+fn add<'o>(
+    object: &'o Object,
+    target: Option<&'o Object>,
+    hosts: &mut BTreeMap<&'o str, Host<'o>>,
+    draft: &mut Draft,
+) {
+    let both = || [object].into_iter().chain(target);
+    let specs = || {
+        object.node.get("spec.ingress").into_iter().chain(target.and_then(|of| of.node.get("spec")))
+    };
+    let rules = || specs().flat_map(|spec| spec.items("rules"));
+    let names: BTreeSet<&str> = (rules().chain(object.node.items("status.servers")))
+        .filter_map(|of| of.text("host"))
+        .chain(object.node.entries_of("status.serviceHealth").map(|(name, _)| name))
+        .chain(specs().flat_map(|spec| spec.texts("hostnames").chain(spec.texts("hosts"))))
+        .chain(both().filter_map(|of| of.annotation("hostname")))
+        .collect();
+    if names.is_empty() {
+        draft.left_out(
+            &object.origin(),
+            "it names no host: export it with its status, or with the object that it refers to",
+        );
+    }
+    let [hostnames, annotated] = ["exposed-hostnames", "exposed-ip-addresses"].map(|name| {
+        both()
+            .filter_map(|of| of.annotation(name))
+            .flat_map(|list| list.split(',').map(str::trim))
+            .collect()
+    });
+    let balancers =
+        || target.into_iter().flat_map(|of| of.node.items("status.loadBalancer.ingress"));
+    let [balancer_names, balancer_addresses] =
+        ["hostname", "ip"].map(|key| balancers().filter_map(|of| of.text(key)).collect());
+    let exposed = object.node.texts("status.loadBalancer.exposedIps").collect();
+    // The name of a cloud's load balancer outlasts the addresses that k8gb found behind it.
+    let sources: [BTreeSet<&str>; 5] =
+        [hostnames, annotated, balancer_names, exposed, balancer_addresses];
+    for name in names {
+        let origin =
+            Origin { object: format!("{name} of {}", object.origin().object), ..object.origin() };
+        let host = hosts.entry(name).or_insert_with(|| Host {
+            origin,
+            strategy: strategy(object),
+            ..Host::default()
+        });
+        if host.clusters.contains_key(&*object.cluster) && object.kind() != "Gslb" {
+            continue;
+        }
+        if host.strategy != strategy(object) {
+            draft.guess(
+                &host.origin,
+                "its objects have different strategies: the first one is taken",
+            );
+        }
+        let targets = sources.iter().find(|of| !of.is_empty()).into_iter().flatten();
+        host.clusters.entry(&object.cluster).or_default().extend(targets);
+        host.own_addresses.extend(sources.iter().flatten());
+        if object.is_cluster_guessed && !host.own_addresses.is_empty() {
+            draft.guess(
+                &host.origin,
+                "a cluster is called after its file, as no Gslb there has status.geoTag",
+            );
+        }
+        let records = object.node.get("status.healthyRecords").and_then(|all| all.entry(name));
+        host.answered.extend(records.into_iter().flat_map(Node::list).filter_map(Node::as_text));
+        host.has_tls |= specs().any(|spec| spec.get("tls").is_some());
+        let paths = rules()
+            .filter(|of| of.text("host") == Some(name))
+            .flat_map(|of| of.items("http.paths"));
+        let is_plain = |path: &&str| path.starts_with('/') && !path.contains(['*', '(', '[']);
+        host.path = host.path.or(paths.filter_map(|of| of.text("path")).find(is_plain));
+        host.port = host.port.or(port(object, target));
+    }
+}
+
+/// Of a Service, and a guess for routes that are not for HTTP.
+fn port(object: &Object, target: Option<&Object>) -> Option<u16> {
+    let ports = target.into_iter().flat_map(|of| of.node.items("spec.ports"));
+    let kind = object.node.text("spec.resourceRef.kind");
+    let usual =
+        matches!(kind, Some("Service" | "TCPRoute" | "TLSRoute" | "UDPRoute")).then_some(443);
+    ports.filter_map(|of| of.text("port")?.parse().ok()).next().or(usual)
+}
+
+fn strategy(object: &Object) -> Strategy<'_> {
+    let text = |field: &str, annotation| object.node.text(field).or(object.annotation(annotation));
+    let kind = text("spec.strategy.type", "strategy").unwrap_or_default();
+    let listed = object.annotation("weights").unwrap_or_default().split(',');
+    let weights = labels(&object.node, "spec.strategy.weight")
+        .chain(listed.filter_map(|of| of.split_once(':')));
+    // Early versions had percentages.
+    let number = |text: &str| text.trim_matches([' ', '%']).parse::<u32>().ok();
+    Strategy {
+        kind: ["roundrobin", "failover", "geoip"]
+            .into_iter()
+            .find(|of| of.eq_ignore_ascii_case(kind))
+            .unwrap_or_default(),
+        primary: text("spec.strategy.primaryGeoTag", "primary-geotag")
+            .filter(|tag| !tag.is_empty()),
+        weights: weights
+            .filter_map(|(tag, weight)| Some((tag.trim(), number(weight)?.into())))
+            .collect(),
+        ttl: text("spec.strategy.dnsTtlSeconds", "dns-ttl-seconds").and_then(number),
+    }
+}
+
+/// `localtargets-HOST` has the addresses of the cluster itself, and labels `weight-TAG-NUMBER-WEIGHT` those of all.
+fn add_record<'o>(
+    object: &'o Object,
+    record: &'o Node,
+    hosts: &mut BTreeMap<&'o str, Host<'o>>,
+    draft: &mut Draft,
+) {
+    let name = record.text("dnsName").unwrap_or_default();
+    if record.text("recordType") == Some("NS") && object.name().starts_with("k8gb-ns") {
+        name.parse().iter().for_each(|zone| draft.zone(zone));
+    }
+    let local = name.strip_prefix("localtargets-");
+    let Some(host) = hosts.get_mut(local.unwrap_or(name)) else { return };
+    let mut found: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    match local {
+        Some(_) => found.entry(&object.cluster).or_default().extend(record.texts("targets")),
+        None => host.answered.extend(record.texts("targets")),
+    }
+    for (label, address) in labels(record, "labels") {
+        if let Some(tag) =
+            label.strip_prefix("weight-").and_then(|rest| rest.rsplitn(3, '-').nth(2))
+        {
+            found.entry(tag).or_default().insert(address);
+        }
+    }
+    for (tag, addresses) in found {
+        host.own_addresses.extend(&addresses);
+        let known = host.clusters.entry(tag).or_default();
+        if known.is_empty() {
+            *known = addresses;
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! k8gb: Kubernetes objects of several clusters. Each cluster is a region, called by its geo tag.
+//!
+//! ```text
+//! files -> objects: each with its cluster -> hosts: strategy, and addresses by cluster -> steered names
+//! ```
+
+mod hosts;
+mod objects;
+
+use crate::draft::{Endpoint, Filter, Monitor, Steered};
+use crate::input::fault_in;
+use crate::{Draft, Input};
+use gslb_model::limits::TTL_DEFAULT;
+use gslb_model::{DnsName, Fault};
+use hosts::Host;
+use std::collections::BTreeSet;
+
+/// The region of addresses whose cluster is in none of the files.
+const ELSEWHERE: &str = "other-clusters";
+
+pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
+    let objects = objects::read(input)?;
+    let hosts = hosts::find(&objects, draft);
+    if hosts.is_empty() {
+        let what = "no host of k8gb found: give the output of \
+                    `kubectl get gslb,ingress,dnsendpoint -A -o yaml` of each cluster";
+        return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
+    }
+    for (name, host) in hosts {
+        match name.parse() {
+            Ok(name) => add(name, &host, draft),
+            Err(error) => draft.left_out(&host.origin, format!("{name}: {error}")),
+        }
+    }
+    Ok(())
+}
+
+fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
+    let (origin, strategy) = (&host.origin, &host.strategy);
+    let monitor = monitor(&name, host);
+    let mut steered = Steered::new(name, origin.clone());
+    let mut clusters = host.clusters.clone();
+    let is_known = |address: &&str| host.own_addresses.contains(address);
+    let others: BTreeSet<&str> = host.answered.iter().copied().filter(|of| !is_known(of)).collect();
+    if !others.is_empty() {
+        // A standby cluster answers with the addresses of the primary one.
+        let primary = strategy
+            .primary
+            .filter(|tag| strategy.kind == "failover" && !clusters.contains_key(tag));
+        draft.guess(
+            origin,
+            "some addresses are of clusters that are in none of the files: export those too",
+        );
+        clusters.insert(primary.unwrap_or(ELSEWHERE), others);
+    }
+    for (tag, targets) in &clusters {
+        for target in targets {
+            match Endpoint::target_of(target) {
+                Ok(target) => steered.endpoints.push(Endpoint {
+                    monitor: Some(monitor.clone()),
+                    ..Endpoint::new(*tag, target)
+                }),
+                Err(why) => draft.left_out(origin, why),
+            }
+        }
+    }
+    if steered.endpoints.is_empty() {
+        let why = "no cluster has an address for it: manifests lack the status, so export the objects with kubectl";
+        return draft.left_out(origin, why);
+    }
+    let named = strategy.weights.keys().copied().chain(strategy.primary);
+    for tag in named.chain(host.clusters.keys().copied()) {
+        if clusters.get(tag).is_none_or(BTreeSet::is_empty) {
+            draft.left_out(origin, format!("cluster {tag}: no file has its addresses"));
+        }
+    }
+    let tags = || clusters.keys().map(|tag| (*tag).to_owned());
+    match strategy.kind {
+        "roundrobin" if !strategy.weights.is_empty() => {
+            let weight =
+                |tag: String| (tag.clone(), strategy.weights.get(&*tag).copied().unwrap_or(0));
+            steered.weights = tags().map(weight).collect();
+        }
+        "roundrobin" => steered.filters = vec![Filter::All],
+        "failover" => {
+            let (first, rest) = tags().partition(|tag| Some(&**tag) == strategy.primary);
+            steered.filters = vec![Filter::tiers([first, rest]), Filter::All];
+        }
+        "geoip" => {
+            let why = "the GeoIP file of k8gb is not read: clients get the nearest cluster; for networks of your own add a `subnet` filter";
+            draft.guess(origin, why);
+            steered.filters = vec![Filter::Proximity, Filter::All];
+        }
+        _ => return draft.left_out(origin, "its strategy is not roundRobin, failover or geoip"),
+    }
+    draft.guess(origin, "k8gb goes by the readiness of pods, which nodes cannot see: check port and path of the monitor");
+    steered.ttl = strategy.ttl.filter(|ttl| *ttl > 0).unwrap_or(TTL_DEFAULT);
+    draft.name(steered);
+}
+
+/// An ingress controller answers 502 or 503 for a service without a ready pod; anything below 500 comes from one.
+fn monitor(name: &DnsName, host: &Host<'_>) -> Monitor {
+    if let Some(port) = host.port {
+        return Monitor::new("tcp").with("port", i64::from(port));
+    }
+    let name = name.to_string().replace('*', "any");
+    let monitor = if host.has_tls {
+        Monitor::new("https").with("verify", false)
+    } else {
+        Monitor::new("http")
+    };
+    (monitor.with("host", name.trim_end_matches('.')).with_some("path", host.path))
+        .with("status", vec!["200-499"])
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,72 @@
+//! The objects of all files, each with the cluster that it is from.
+
+use crate::yaml::{self, Node};
+use crate::{Input, Origin};
+use gslb_model::Fault;
+use std::collections::BTreeSet;
+
+pub(super) struct Object {
+    pub(super) node: Node,
+    /// The geo tag.
+    pub(super) cluster: String,
+    /// Whether that is only the name of the file.
+    pub(super) is_cluster_guessed: bool,
+    file: String,
+}
+
+impl Object {
+    pub(super) fn kind(&self) -> &str {
+        self.node.text("kind").unwrap_or_default()
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.node.text("metadata.name").unwrap_or_default()
+    }
+
+    pub(super) fn namespace(&self) -> &str {
+        self.node.text("metadata.namespace").unwrap_or("default")
+    }
+
+    /// One of `k8gb.io/`.
+    pub(super) fn annotation(&self, name: &str) -> Option<&str> {
+        let mut all = self.node.entries_of("metadata.annotations");
+        all.find(|(key, _)| key.strip_prefix("k8gb.io/") == Some(name))?.1.as_text()
+    }
+
+    pub(super) fn origin(&self) -> Origin {
+        let object = format!("{} {}/{}", self.kind(), self.namespace(), self.name());
+        Origin::new(&self.file, Some(self.node.line), object)
+    }
+}
+
+/// Only a Gslb says which cluster it is in; other objects are in that of the Gslbs of their list, or else of their file.
+pub(super) fn read(input: &Input<'_>) -> Result<Vec<Object>, Fault> {
+    let mut objects = Vec::new();
+    for file in input.texts(&[".yaml", ".yml", ".json"])? {
+        let parsed = yaml::parse(&file.text, &mut |_| Err("Kubernetes has no !include".to_owned()));
+        let documents = parsed.map_err(|error| file.fault(Some(error.line), error.what))?;
+        let lists: Vec<&[Node]> =
+            documents.iter().map(|of| of.get("items").unwrap_or(of).list()).collect();
+        let of_file = only_tag(lists.iter().copied().flatten());
+        let name = file.path.rsplit('/').next().unwrap_or_default();
+        let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
+        for list in &lists {
+            let of_list = only_tag(list.iter());
+            for node in *list {
+                let tag = node.text("status.geoTag").or(of_list).or(of_file);
+                objects.push(Object {
+                    node: node.clone(),
+                    cluster: tag.unwrap_or(stem).to_owned(),
+                    is_cluster_guessed: tag.is_none(),
+                    file: file.path.clone(),
+                });
+            }
+        }
+    }
+    Ok(objects)
+}
+
+fn only_tag<'n>(nodes: impl Iterator<Item = &'n Node>) -> Option<&'n str> {
+    let tags: BTreeSet<&str> = nodes.filter_map(|node| node.text("status.geoTag")).collect();
+    tags.first().copied().filter(|_| tags.len() == 1)
+}

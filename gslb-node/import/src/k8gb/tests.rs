@@ -1,0 +1,150 @@
+use crate::Imported;
+use crate::NoteKind::{Guess, LeftOut};
+use crate::testing::{assert_has, damaged, import, seeded, try_import};
+use proptest::prelude::*;
+
+const APP: &str = "app.cloud.example.com";
+
+/// What kubectl prints of a cluster.
+fn export(tag: &str, addresses: &str, strategy: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: List\nitems:
+- kind: Gslb
+  metadata: {{name: app, namespace: shop}}
+  spec:
+    resourceRef: {{kind: Ingress, matchLabels: {{app: web}}}}
+    strategy: {strategy}
+  status:
+    geoTag: {tag}
+    loadBalancer: {{exposedIps: [{addresses}]}}
+    servers: [{{host: {APP}}}]
+- kind: Ingress
+  metadata: {{name: web, namespace: shop, labels: {{app: web}}}}
+  spec:
+    tls: [{{hosts: [{APP}]}}]
+    rules: [{{host: {APP}, http: {{paths: [{{path: /shop}}]}}}}]
+"
+    )
+}
+
+fn three_clusters(strategy: &str) -> Imported {
+    let eu = export("eu-central-1", "192.0.2.1, 192.0.2.2", strategy);
+    let us = export("us-east-1", "198.51.100.1", strategy);
+    let ap = export("ap-northeast-1", "203.0.113.1", strategy);
+    import("k8gb", &[("a.yaml", &eu), ("both.yaml", &format!("{us}---\n{ap}"))])
+}
+
+#[test]
+fn round_robin_answers_with_all_clusters_that_are_up() {
+    let imported = three_clusters("{type: roundRobin, dnsTtlSeconds: 15}");
+    assert_eq!(imported.answer(APP, "DE", &["198.51.100.1"]), "192.0.2.1 192.0.2.2 203.0.113.1");
+    assert_has(
+        &imported.files[0].text,
+        &["ttl = 15", "kind = \"https\"", "path = \"/shop\"", "GUESS"],
+    );
+    assert_eq!(imported.noted(LeftOut), "");
+}
+
+#[test]
+fn weights_are_shares_of_clusters() {
+    let imported = three_clusters(
+        "{type: roundRobin, weight: {eu-central-1: 1, us-east-1: 3, ap-northeast-1: 0, za: 5}}",
+    );
+    assert_eq!(imported.answer(APP, "DE", &[]), "192.0.2.1 192.0.2.2 25%, 198.51.100.1 75%");
+    assert_has(&imported.noted(LeftOut), &["cluster za"]);
+}
+
+#[test]
+fn failover_gives_all_other_clusters_while_the_primary_is_down() {
+    let imported = three_clusters("{type: failover, primaryGeoTag: us-east-1}");
+    assert_eq!(
+        imported.preference(APP, "DE", 2),
+        ["198.51.100.1", "192.0.2.1 192.0.2.2 203.0.113.1"]
+    );
+}
+
+#[test]
+fn geoip_becomes_the_nearest_cluster() {
+    let imported = three_clusters("{type: geoip}");
+    assert_eq!(imported.preference(APP, "48.9,2.4", 2), ["192.0.2.1 192.0.2.2", "198.51.100.1"]);
+    assert_eq!(imported.answer(APP, "37.6,127.0", &[]), "203.0.113.1");
+    assert_has(&imported.noted(Guess), &["GeoIP file"]);
+}
+
+/// An early version: no addresses in the status, percentages as weights.
+const ONE_CLUSTER: &str = "
+kind: Gslb
+metadata: {name: app}
+spec:
+  ingress: {rules: [{host: app.cloud.example.com}]}
+  strategy: {type: roundRobin, weight: {eu: 20%, us-east: 80%}}
+status: {geoTag: eu}
+---
+kind: Gslb
+metadata: {name: standby}
+spec: {strategy: {type: failover, primaryGeoTag: us-east}}
+status:
+  geoTag: eu
+  serviceHealth: {db.cloud.example.com: Healthy}
+  healthyRecords: {db.cloud.example.com: [198.51.100.1]}
+---
+kind: DNSEndpoint
+metadata: {name: app}
+spec:
+  endpoints:
+  - {dnsName: localtargets-db.cloud.example.com, recordType: A, targets: [192.0.2.1]}
+  - dnsName: app.cloud.example.com
+    labels: {strategy: roundRobin, weight-eu-0-20: 192.0.2.1, weight-us-east-0-80: 198.51.100.1}
+    targets: [192.0.2.1, 198.51.100.1]
+---
+kind: DNSEndpoint
+metadata: {name: k8gb-ns-extdns}
+spec: {endpoints: [{dnsName: cloud.example.com, recordType: NS, targets: [gslb-ns-eu.example.com]}]}
+---
+kind: Gslb
+metadata: {name: fresh}
+spec: {ingress: {rules: [{host: new.cloud.example.com}]}, strategy: {type: roundRobin}}
+";
+
+#[test]
+fn one_cluster_knows_the_addresses_of_the_others() {
+    let imported = import("k8gb", &[("export.yaml", ONE_CLUSTER)]);
+    assert_eq!(imported.answer(APP, "DE", &[]), "192.0.2.1 20%, 198.51.100.1 80%");
+    assert_eq!(imported.preference("db.cloud.example.com", "DE", 2), ["198.51.100.1", "192.0.2.1"]);
+    assert_has(
+        &imported.noted(LeftOut),
+        &["new.cloud.example.com of Gslb default/fresh (export.yaml:30)", "kubectl"],
+    );
+    assert!(!imported.noted(Guess).contains("does not name the zone"));
+}
+
+#[test]
+fn annotated_ingresses_as_json_take_their_cluster_from_the_file_name() {
+    let ingress = |balancer: &str| {
+        format!(
+            r#"{{"kind": "List", "items": [{{"kind": "Ingress",
+            "metadata": {{"name": "app", "annotations": {{"k8gb.io/strategy": "failover", "k8gb.io/primary-geotag": "us"}}}},
+            "spec": {{"rules": [{{"host": "{APP}"}}]}},
+            "status": {{"loadBalancer": {{"ingress": [{{"hostname": "{balancer}"}}]}}}}}}]}}"#
+        )
+    };
+    let (eu, us) = (ingress("eu.elb.example.net"), ingress("us.elb.example.net"));
+    let imported = import("k8gb", &[("dump/eu.json", &eu), ("dump/us.json", &us)]);
+    assert_eq!(imported.preference(APP, "DE", 2), ["us.elb.example.net", "eu.elb.example.net"]);
+    assert_has(&imported.noted(Guess), &["called after its file"]);
+}
+
+#[test]
+fn files_without_a_host_are_refused_with_the_command_to_run() {
+    let fault = try_import("k8gb", &["a.yaml"], &[("a.yaml", "kind: Deployment")]).unwrap_err();
+    assert_has(&fault.to_string(), &["kubectl get gslb"]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 100, ..seeded() })]
+
+    #[test]
+    fn damaged_files_cause_no_panic(text in damaged(ONE_CLUSTER)) {
+        let _ = try_import("k8gb", &["a.yaml"], &[("a.yaml", &text)]);
+    }
+}

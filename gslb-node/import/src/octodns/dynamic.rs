@@ -1,0 +1,165 @@
+//! Dynamic records, and the older ones with `geo`. Each pool becomes a region.
+//!
+//! The first rule that matches names a pool; after it come its fallbacks, then the record's own values.
+
+use super::Record;
+use crate::Draft;
+use crate::draft::{AllDown, Endpoint, Monitor, Steered};
+use crate::ranks::{Clients, Ranks};
+use crate::yaml::Node;
+use geo::{Country, Selector};
+use std::collections::{BTreeMap, HashMap};
+
+/// The region of the record's own values.
+const DEFAULT: &str = "default-values";
+
+/// The pools that some clients get, best first.
+type Chains<'r> = BTreeMap<Clients, Vec<&'r str>>;
+
+pub(super) fn add(record: &Record, draft: &mut Draft) {
+    let monitor = monitor(record, draft);
+    let endpoint = |region: &str, value: &Node, draft: &mut Draft| {
+        let text = value.text("value").or(value.as_text()).unwrap_or_default();
+        let status = value.text("status").unwrap_or("obey");
+        let target = match status {
+            "down" => Err(format!("{text}: its status is down")),
+            _ => Endpoint::target_of(text),
+        };
+        let target = target.map_err(|why| draft.left_out(&record.origin, why)).ok()?;
+        let weight = value.text("weight").and_then(|text| text.parse::<u16>().ok()).map(u64::from);
+        let monitor = Some(monitor.clone()).filter(|_| status != "up");
+        Some(Endpoint { weight, monitor, ..Endpoint::new(region, target) })
+    };
+    let is_dynamic = record.data.get("dynamic").is_some();
+    let (mut endpoints, mut pools) = (Vec::new(), Vec::new());
+    for (id, pool) in record.data.entries_of(if is_dynamic { "dynamic.pools" } else { "geo" }) {
+        let values = pool.get("values").unwrap_or(pool).list();
+        endpoints.extend(values.iter().filter_map(|value| endpoint(id, value, draft)));
+        pools.push(id);
+    }
+    let mut chains = if is_dynamic { by_rules(record, draft) } else { by_places(record, draft) };
+    chains.entry(Clients::ALL).or_default();
+    let defaults: Vec<Endpoint> =
+        record.values().filter_map(|of| endpoint(DEFAULT, of, draft)).collect();
+    let mut steered = Steered::new(record.owner.clone(), record.origin.clone());
+    if !defaults.is_empty() && endpoints.iter().any(|of| of.monitor.is_some()) {
+        let unchecked = defaults.iter().map(|of| Endpoint { monitor: None, ..of.clone() });
+        steered.all_down = AllDown::Fallback(unchecked.collect());
+    }
+    // The fallback of a policy comes after all pools; some clients get these values before that.
+    if endpoints.is_empty() || chains.values().any(|chain| chain.len() < pools.len()) {
+        let is_checked = endpoints.iter().any(|of| of.monitor.is_some());
+        let own = |of: Endpoint| Endpoint { monitor: of.monitor.filter(|_| is_checked), ..of };
+        endpoints.extend(defaults.into_iter().map(own));
+        chains.values_mut().for_each(|chain| chain.push(DEFAULT));
+    }
+    let others = chains.get(&Clients::ALL).cloned().unwrap_or_default();
+    let row = |(clients, chain): (Clients, Vec<&str>)| {
+        let mut ranks = HashMap::new();
+        for (pool, rank) in chain.iter().chain(&others).chain(&pools).zip(0..) {
+            ranks.entry(*pool).or_insert(rank);
+        }
+        (clients, endpoints.iter().map(|of| ranks.get(&*of.region).copied().unwrap_or(0)).collect())
+    };
+    let ranks = Ranks(chains.into_iter().map(row).collect());
+    for guess in ranks.steer(&mut steered, endpoints) {
+        draft.guess(&record.origin, guess);
+    }
+    (steered.ttl, steered.max_answers) = (record.ttl, is_dynamic.then_some(1));
+    draft.name(steered);
+}
+
+fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
+    let pools: HashMap<&str, &Node> = record.data.entries_of("dynamic.pools").collect();
+    let mut chains = Chains::new();
+    for rule in record.data.items("dynamic.rules") {
+        let (mut chain, mut next) = (Vec::new(), rule.text("pool"));
+        while let Some(id) = next.filter(|id| !chain.contains(id)) {
+            let Some(pool) = pools.get(id) else {
+                if id != "default" {
+                    draft.left_out(&record.origin, format!("pool {id}: it is not declared"));
+                }
+                break;
+            };
+            chain.push(id);
+            next = pool.text("fallback");
+        }
+        let mut all: Vec<_> = rule
+            .texts("subnets")
+            .map(Clients::subnet)
+            .chain(rule.texts("geos").map(place))
+            .collect();
+        if all.is_empty() {
+            all.push(Ok(Clients::ALL));
+        }
+        for clients in all {
+            match clients {
+                // An earlier rule has these clients already.
+                Ok(clients) if clients.and_wider().any(|of| chains.contains_key(&of)) => {}
+                Ok(clients) => drop(chains.insert(clients, chain.clone())),
+                Err(why) => draft.left_out(&record.origin, why),
+            }
+        }
+    }
+    chains
+}
+
+/// A place falls back to the wider ones.
+fn by_places<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
+    let mut codes = BTreeMap::new();
+    for (code, _) in record.data.entries_of("geo") {
+        match place(code) {
+            Ok(clients) => drop(codes.insert(clients, code)),
+            Err(why) => draft.left_out(&record.origin, why),
+        }
+    }
+    let chain =
+        |clients: &Clients| clients.and_wider().filter_map(|of| codes.get(&of).copied()).collect();
+    codes.keys().map(|clients| (clients.clone(), chain(clients))).collect()
+}
+
+/// `NA`, `NA-US` or `NA-US-CA`.
+fn place(code: &str) -> Result<Clients, String> {
+    let place = match code.split('-').collect::<Vec<_>>().as_slice() {
+        [continent] => continent.parse().ok().map(Selector::Continent),
+        [_, country] => Country::named(country).map(Selector::Country),
+        [_, country, part] => Country::named(country)
+            .zip(part.parse().ok())
+            .map(|(of, part)| Selector::Subdivision(of, part)),
+        _ => None,
+    };
+    place
+        .map(Clients::Place)
+        .ok_or_else(|| format!("{code}: expected a place such as EU, NA-US or NA-US-CA"))
+}
+
+/// With the defaults of octoDNS. As Route 53 does, it takes redirects and any certificate.
+fn monitor(record: &Record, draft: &mut Draft) -> Monitor {
+    let settings = record.data.get("octodns.healthcheck").cloned().unwrap_or(Node::NULL);
+    let port = settings.text("port").and_then(|text| text.parse::<i64>().ok()).unwrap_or(443);
+    let monitor = match settings.text("protocol").unwrap_or("HTTPS").to_uppercase().as_str() {
+        "HTTPS" => Monitor::new("https").with("verify", false),
+        "HTTP" => Monitor::new("http"),
+        "TCP" => return Monitor::new("tcp").with("port", port),
+        "ICMP" => return Monitor::new("icmp"),
+        other => {
+            draft.guess(
+                &record.origin,
+                format!("there is no health check over {other}: a ping is used"),
+            );
+            return Monitor::new("icmp");
+        }
+    };
+    let own = record.owner.to_string();
+    // `host: null` asks for the address instead of the record's name.
+    let host = match settings.entries().find(|(key, _)| *key == "host") {
+        Some((_, host)) => host.as_text(),
+        None => Some(own.trim_end_matches('.').trim_start_matches("*.")),
+    };
+    let path = settings.text("path").unwrap_or("/_dns");
+    monitor
+        .with("port", port)
+        .with("path", path)
+        .with_some("host", host)
+        .with("status", vec!["200-399"])
+}

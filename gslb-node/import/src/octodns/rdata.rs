@@ -1,0 +1,111 @@
+//! The value of an octoDNS record as it stands in a zone file.
+
+use crate::yaml::Node;
+use std::fmt::Write as _;
+
+/// The fields of each type in the order of the zone file. `a|b`: an older name; `=x`: a default; `"`: in quotes;
+/// `.`: a host name.
+const FIELDS: [(&str, &[&str]); 10] = [
+    ("MX", &["preference|priority", ".exchange|value"]),
+    ("SRV", &["priority", "weight", "port", ".target"]),
+    ("CAA", &["flags=0", "tag", "\"value"]),
+    ("NAPTR", &["order", "preference", "\"flags=", "\"service=", "\"regexp=", ".replacement=."]),
+    ("SSHFP", &["algorithm", "fingerprint_type", "fingerprint"]),
+    ("TLSA", &["certificate_usage", "selector", "matching_type", "certificate_association_data"]),
+    ("URI", &["priority", "weight", "\"target"]),
+    ("DS", &["key_tag", "algorithm", "digest_type", "digest"]),
+    ("SVCB", &["svcpriority", ".targetname"]),
+    (
+        "LOC",
+        &[
+            "lat_degrees",
+            "lat_minutes",
+            "lat_seconds",
+            "lat_direction",
+            "long_degrees",
+            "long_minutes",
+            "long_seconds",
+            "long_direction",
+            "altitude",
+            "size",
+            "precision_horz",
+            "precision_vert",
+        ],
+    ),
+];
+
+/// Early versions gave DS records the field names of DNSKEY.
+const OLD_DS: &[&str] = &["flags", "protocol", "algorithm", "public_key"];
+
+/// The error says why it cannot be carried over.
+pub(super) fn rdata(kind: &str, value: &Node) -> Result<String, String> {
+    let text = || value.as_text().ok_or("expected a text as its value");
+    let fields = match kind {
+        "A" | "AAAA" | "OPENPGPKEY" => return Ok(word(text()?)),
+        "CNAME" | "DNAME" | "NS" | "PTR" | "ALIAS" => return Ok(host(text()?)),
+        "TXT" | "SPF" => return Ok(strings(text()?)),
+        "DS" if value.get("public_key").is_some() => OLD_DS,
+        _ => {
+            let kind = if kind == "HTTPS" { "SVCB" } else { kind };
+            let known = FIELDS.iter().find(|(of, _)| *of == kind);
+            known.ok_or("this type is a feature of a DNS provider, not a DNS record")?.1
+        }
+    };
+    let mut parts = fields.iter().map(|of| field(of, value)).collect::<Result<Vec<_>, _>>()?;
+    for (key, values) in value.entries_of("svcparams") {
+        let values: Vec<&str> = values.list().iter().filter_map(Node::as_text).collect();
+        parts.push(match values.is_empty() {
+            true => word(key),
+            false => format!("{}={}", word(key), quoted(values.join(",").as_bytes())),
+        });
+    }
+    Ok(parts.join(" "))
+}
+
+fn field(described: &str, value: &Node) -> Result<String, String> {
+    let (names, default) = described.split_once('=').unzip();
+    let names = names.unwrap_or(described).trim_start_matches(['"', '.']);
+    let text = names.split('|').find_map(|name| value.text(name)).or(default);
+    let text =
+        text.ok_or_else(|| format!("`{}` is missing", names.split('|').next().unwrap_or(names)))?;
+    Ok(match described.chars().next() {
+        Some('"') => quoted(text.replace("\\;", ";").as_bytes()),
+        Some('.') => host(text),
+        _ => word(text),
+    })
+}
+
+/// Whatever it holds, it stays one word of a zone file.
+fn word(text: &str) -> String {
+    let mut word = String::new();
+    for c in text.chars().filter(|c| !c.is_whitespace() && !c.is_control()) {
+        word.extend("\\\";()".contains(c).then_some('\\').into_iter().chain([c]));
+    }
+    word
+}
+
+/// octoDNS knows no relative names: a missing final dot is only tolerated.
+pub(super) fn host(text: &str) -> String {
+    format!("{}.", word(text).trim_end_matches('.'))
+}
+
+/// A text in strings of 255 bytes (RFC 1035 3.3). octoDNS drops the quotes of one that is split already.
+fn strings(text: &str) -> String {
+    let text = text.replace("\\;", ";");
+    let bare = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(&text);
+    let whole = bare.replace("\" \"", "");
+    let strings: Vec<String> = whole.as_bytes().chunks(255).map(quoted).collect();
+    if strings.is_empty() { quoted(b"") } else { strings.join(" ") }
+}
+
+fn quoted(bytes: &[u8]) -> String {
+    let mut text = String::from('"');
+    for byte in bytes {
+        let _ = match byte {
+            b'"' | b'\\' => write!(text, "\\{}", char::from(*byte)),
+            b' '..=b'~' => write!(text, "{}", char::from(*byte)),
+            _ => write!(text, "\\{byte:03}"),
+        };
+    }
+    text + "\""
+}

@@ -1,0 +1,219 @@
+//! Which files hold which zone. A file does not say: its name does, or that of its folder.
+
+use crate::input::{beside, fault_in};
+use crate::yaml::{self, Node};
+use crate::{Draft, Input, Origin};
+use gslb_model::limits::INCLUDES_MAX;
+use gslb_model::{DnsName, Fault};
+use std::collections::{BTreeSet, HashMap};
+
+/// That of octoDNS.
+const DEFAULT_TTL: u32 = 3600;
+
+pub(super) struct Source {
+    pub(super) path: String,
+    pub(super) zone: DnsName,
+    pub(super) default_ttl: u32,
+}
+
+/// A file with what it includes.
+pub(super) fn load(input: &Input<'_>, path: &str) -> Result<Node, Fault> {
+    load_at(input, path, 0, &mut HashMap::new())
+}
+
+fn load_at(
+    input: &Input<'_>,
+    path: &str,
+    depth: usize,
+    loaded: &mut HashMap<String, Node>,
+) -> Result<Node, Fault> {
+    let file = input.text(path)?;
+    let mut inner = None;
+    let documents = yaml::parse(&file.text, &mut |named| {
+        let path = beside(path, named);
+        if depth >= INCLUDES_MAX {
+            return Err(format!(
+                "includes are nested more than {INCLUDES_MAX} deep, or in a circle"
+            ));
+        }
+        if let Some(node) = loaded.get(&path) {
+            return Ok(node.clone());
+        }
+        let node = load_at(input, &path, depth + 1, loaded).map_err(|fault| {
+            let what = format!("{path}: {}", fault.message);
+            inner = fault.line.map(|_| fault);
+            what
+        })?;
+        Ok(loaded.entry(path).or_insert(node).clone())
+    });
+    let documents = documents
+        .map_err(|error| inner.unwrap_or_else(|| file.fault(Some(error.line), error.what)))?;
+    let mut documents = documents.into_iter().filter(|document| !document.is_null());
+    match (documents.next(), documents.next()) {
+        (_, Some(second)) => {
+            Err(file.fault(Some(second.line), "a second document: a file holds one zone"))
+        }
+        (first, None) => Ok(first.unwrap_or(Node::NULL)),
+    }
+}
+
+pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, Fault> {
+    let files = input.texts(&[".yaml", ".yml"])?;
+    // The file for the apex of a split zone is called `$ZONE.yaml`.
+    let split: HashMap<&str, &str> = (files.iter())
+        .filter_map(|file| Some((parts(&file.path).0, parts(&file.path).1.strip_prefix('$')?)))
+        .collect();
+    let mut sources = Vec::new();
+    for file in &files {
+        let (path, (folder, stem, _)) = (&file.path, parts(&file.path));
+        let (folder_name, is_named) = (parts(folder).2, input.paths.contains(path));
+        if file.text.lines().any(|line| line.trim_end() == "providers:") {
+            let main = load(input, path)?;
+            if main.entries_of("providers").any(|(_, provider)| provider.get("class").is_some()) {
+                match is_named {
+                    true => sources.extend(configured(input, path, &main, draft)),
+                    false => draft.left_out(
+                        &Origin::new(path, None, "the main configuration"),
+                        "`default_ttl`, shared files and zone aliases: name this file instead of its folder",
+                    ),
+                }
+                continue;
+            }
+        }
+        let given = &input.options.zones;
+        let zone = (split.get(folder).and_then(|name| zone_named(name)))
+            .or_else(|| folder_name.parse().ok().filter(|zone| given.contains(zone)))
+            .or_else(|| zone_named(folder_name).filter(|_| folder_name.ends_with('.')))
+            .or_else(|| zone_named(stem))
+            .or_else(|| given.first().filter(|_| is_named && given.len() == 1).cloned());
+        let why = "the name of the file is not that of a zone: call it ZONE.yaml, or give --zone";
+        match zone {
+            Some(zone) => {
+                sources.push(Source { path: path.clone(), zone, default_ttl: DEFAULT_TTL })
+            }
+            None if is_named => return Err(file.fault(None, why)),
+            None => draft.left_out(
+                &Origin::new(path, None, "file"),
+                "its name is not that of a zone; it counts only where it is included",
+            ),
+        }
+    }
+    if sources.is_empty() {
+        let what = "no zone found: expected files such as example.com.yaml, or folders such as example.com./";
+        return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
+    }
+    Ok(sources)
+}
+
+/// Folder, name without its ending, and name.
+fn parts(path: &str) -> (&str, &str, &str) {
+    let path = path.trim_end_matches('/');
+    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+    (folder, name.strip_suffix(".yaml").or(name.strip_suffix(".yml")).unwrap_or(name), name)
+}
+
+fn zone_named(name: &str) -> Option<DnsName> {
+    name.parse().ok().filter(|zone: &DnsName| zone.depth() >= 2)
+}
+
+/// The files of the zones of a main configuration.
+fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> Vec<Source> {
+    let zones: HashMap<&str, &Node> = main.entries_of("zones").collect();
+    let mut sources = Vec::new();
+    for (name, settings) in main.entries_of("zones") {
+        let origin = Origin::new(path, Some(settings.line), format!("zone {name}"));
+        let original = settings.text("alias").unwrap_or(name);
+        let settings = zones.get(original).copied().unwrap_or(settings);
+        if settings.get("processors").or(main.get("manager.processors")).is_some() {
+            draft.left_out(
+                &origin,
+                "what its processors change: import the result of octodns-dump to have it",
+            );
+        }
+        let before = sources.len();
+        for id in settings.texts("sources") {
+            let provider = main.get("providers").and_then(|all| all.entry(id));
+            let Some(provider) = provider.and_then(|of| Provider::of(input, path, of)) else {
+                draft.left_out(
+                    &origin,
+                    format!("source {id}: it is not a folder of YAML files here; use octodns-dump"),
+                );
+                continue;
+            };
+            // `*` stands for the zones that the sources have and that are not listed by name.
+            let is_own = |zone: &String| !zones.contains_key(zone.as_str());
+            let found: Vec<String> = match name.starts_with('*') {
+                true => provider.zones().into_iter().filter(is_own).collect(),
+                false => vec![name.to_owned()],
+            };
+            if name.starts_with('*') && settings.get("glob").or(settings.get("regex")).is_some() {
+                draft.guess(
+                    &origin,
+                    "all zones of its sources are imported, whatever `glob` or `regex` say",
+                );
+            }
+            for own in &found {
+                let Ok(zone) = own.parse::<DnsName>() else { continue };
+                let default_ttl =
+                    provider.settings.text("default_ttl").and_then(|of| of.parse().ok());
+                let default_ttl = default_ttl.unwrap_or(DEFAULT_TTL);
+                let files = provider.files(input, if original == name { own } else { original });
+                sources.extend(files.into_iter().map(|path| Source {
+                    path,
+                    zone: zone.clone(),
+                    default_ttl,
+                }));
+            }
+        }
+        if sources.len() == before {
+            draft.left_out(&origin, "no file of it was found");
+        }
+    }
+    sources
+}
+
+/// A `YamlProvider`.
+struct Provider<'p> {
+    settings: &'p Node,
+    folder: String,
+    paths: BTreeSet<String>,
+    /// What the folders of split zones end in.
+    split: Option<&'p str>,
+}
+
+impl<'p> Provider<'p> {
+    /// octoDNS goes by the working directory, which is most often that of the configuration or the one above.
+    fn of(input: &Input<'_>, main: &str, settings: &'p Node) -> Option<Self> {
+        let class = settings.text("class").filter(|class| class.ends_with("YamlProvider"))?;
+        let named = settings.text("directory")?.trim_start_matches("./").trim_end_matches('/');
+        let folders = [named.to_owned(), beside(main, named), beside(parts(main).0, named)];
+        let (paths, folder) =
+            folders.into_iter().find_map(|of| Some((input.files.list(&of)?, of)))?;
+        let old =
+            class.ends_with("SplitYamlProvider").then(|| settings.text("extension").unwrap_or("."));
+        let split = settings.text("split_extension").filter(|of| *of != "false").or(old);
+        Some(Self { settings, folder, paths: paths.into_iter().collect(), split })
+    }
+
+    fn zones(&self) -> BTreeSet<String> {
+        let zone = |path: &String| {
+            let (_, stem, name) = parts(path);
+            let zone = if stem == name { name.strip_suffix(self.split?)? } else { stem };
+            zone_named(zone).map(|_| format!("{zone}."))
+        };
+        self.paths.iter().filter_map(zone).collect()
+    }
+
+    fn files(&self, input: &Input<'_>, zone: &str) -> Vec<String> {
+        let (folder, zone) = (&self.folder, zone.trim_end_matches('.'));
+        let split =
+            self.split.and_then(|ending| input.files.list(&format!("{folder}/{zone}{ending}")));
+        let mut files: Vec<String> =
+            split.into_iter().flatten().filter(|of| of.ends_with(".yaml")).collect();
+        let whole = Some(format!("{folder}/{zone}.yaml")).filter(|path| self.paths.contains(path));
+        files.extend(whole.filter(|_| !self.settings.is_true("disable_zonefile")));
+        files.extend(self.settings.text("shared_filename").map(|name| format!("{folder}/{name}")));
+        files.sort();
+        files
+    }
+}

@@ -1,0 +1,204 @@
+use crate::NoteKind::{Guess, LeftOut};
+use crate::testing::{assert_has, damaged, import, seeded, try_import};
+use proptest::prelude::*;
+
+const STATIC: &str = r#"---
+'':
+  - {type: MX, values: [{preference: 10, exchange: mx.example.com.}, {priority: 20, value: mx.example.net}]}
+  - {type: CAA, ttl: 60, value: {tag: issue, value: 'ca.example.net; account=1'}}
+  - {type: TXT, values: ['v=DKIM1\; k="rsa"', "two\nlines"]}
+'010': &host {type: A, value: 192.0.2.10}
+no:
+  <<: *host
+  ttl: 5
+bücher: {type: CNAME, value: www.example.com.}
+_sip._tcp: {type: SRV, value: {priority: 1, weight: 2, port: 5060, target: sip.example.com.}}
+ssh: {type: SSHFP, value: {algorithm: 1, fingerprint_type: 1, fingerprint: 0123456789012345678901234567890123456e12}}
+enum: {type: NAPTR, value: {order: 1, preference: 2, flags: U, service: E2U+sip, regexp: '!^(.*)$!sip:\1@example.com!', replacement: .}}
+svc: {type: HTTPS, value: {svcpriority: 1, targetname: ., svcparams: {alpn: [h2, h3], no-default-alpn: null, port: 8443}}}
+here:
+  type: LOC
+  value: {lat_degrees: 50, lat_minutes: 6, lat_seconds: 36.5, lat_direction: N, long_degrees: 8, long_minutes: 40,
+    long_seconds: 48, long_direction: E, altitude: 112, size: 1, precision_horz: 10, precision_vert: 2}
+go: {type: URLFWD, value: {path: /, target: 'https://example.net', code: 301}}
+skip: {type: A, value: 192.0.2.11, octodns: {ignored: true}}
+cdn: {type: A, value: 192.0.2.12, octodns: {cloudflare: {proxied: true}}}
+bad: {type: A, value: 192.0.2.300}
+"#;
+
+#[test]
+fn ordinary_records_keep_their_data() {
+    let long = format!("{STATIC}long: {{type: TXT, value: {}}}\n", "x".repeat(256));
+    let imported = import("octodns", &[("zones/example.com.yaml", &long)]);
+    let cases: [(&str, &[&str]); 11] = [
+        (
+            "",
+            &[
+                "3600 MX 10 mx.example.com.",
+                "MX 20 mx.example.net.",
+                "60 CAA 0 issue \"ca.example.net; account=1\"",
+            ],
+        ),
+        ("", &[r#"TXT "v=DKIM1; k=\"rsa\"""#, r#"TXT "two\010lines""#]),
+        ("010.", &["3600 A 192.0.2.10"]),
+        ("no.", &["5 A 192.0.2.10"]),
+        ("xn--bcher-kva.", &["CNAME www.example.com."]),
+        ("_sip._tcp.", &["SRV 1 2 5060 sip.example.com."]),
+        ("ssh.", &["SSHFP 1 1 01234567890123456789"]),
+        ("enum.", &[r#""!^(.*)$!sip:\\1@example.com!" ."#]),
+        ("svc.", &["h2,h3", "no-default-alpn", "8443"]),
+        ("here.", &["LOC 50 6 36.5"]),
+        ("long.", &["x\" \"x\""]),
+    ];
+    for (label, expected) in cases {
+        assert_has(&imported.records(&format!("{label}example.com")).join("\n"), expected);
+    }
+    let left_out = imported.noted(LeftOut);
+    assert_has(
+        &left_out,
+        &["go.example.com URLFWD (zones/example.com.yaml:19)", "skip.", "cloudflare", "bad."],
+    );
+    assert_eq!(left_out.lines().count(), 4, "{left_out}");
+}
+
+const DYNAMIC: &str = "
+'': {type: ALIAS, value: www.example.com.}
+www:
+  type: A
+  ttl: 60
+  values: [203.0.113.99]
+  octodns:
+    healthcheck: {path: /ready, port: 8443}
+  dynamic:
+    pools:
+      ams:
+        fallback: iad
+        values:
+          - {value: 192.0.2.1, weight: 3}
+          - {value: 192.0.2.2}
+          - {value: 192.0.2.3, status: down}
+      iad: {values: [{value: 198.51.100.1}]}
+      sfo: {fallback: ams, values: [{value: 203.0.113.1}]}
+      office: {fallback: sfo, values: [{value: 10.0.0.1}]}
+    rules:
+      - {subnets: [10.0.0.0/8], pool: office}
+      - {geos: [NA-US-CA, AS-JP], pool: sfo}
+      - {geos: [EU], pool: ams}
+      - {geos: [EU-GB], pool: sfo}
+      - {pool: iad}
+";
+
+#[test]
+fn rules_choose_a_pool_then_come_its_fallbacks_and_the_default_values() {
+    let imported = import("octodns", &[("example.com.yaml", DYNAMIC)]);
+    let (ams, iad, sfo, default) =
+        ("192.0.2.1 192.0.2.2", "198.51.100.1", "203.0.113.1", "203.0.113.99");
+    let cases: [(&str, &[&str]); 6] = [
+        ("10.1.1.1", &["10.0.0.1", sfo, ams, iad, default]),
+        ("US-CA", &[sfo, ams, iad, default]),
+        ("JP", &[sfo, ams, iad, default]),
+        ("DE", &[ams, iad, default]),
+        ("GB", &[ams, iad, default]),
+        ("US-NY", &[iad, default]),
+    ];
+    for (client, order) in cases {
+        assert_eq!(imported.preference("www.example.com", client, order.len()), order, "{client}");
+    }
+    assert_eq!(imported.answer("example.com", "JP", &[]), sfo);
+    let all = ["10.0.0.1", "192.0.2.1", "192.0.2.2", iad, sfo, default];
+    assert_eq!(imported.answer("www.example.com", "DE", &all), default);
+    let weights =
+        ["\"192.0.2.1\", weight = 3", "\"192.0.2.2\", weight = 1", "max_answers = 1", "ttl = 60"];
+    assert_has(&imported.files[0].text, &weights);
+    assert_has(
+        &imported.files[0].text,
+        &["host = \"www.example.com\"", "path = \"/ready\"", "port = 8443"],
+    );
+    assert_has(&imported.noted(LeftOut), &["192.0.2.3: its status is down"]);
+}
+
+#[test]
+fn geo_records_fall_back_to_wider_places_and_status_up_is_not_checked() {
+    let text = "
+old:
+  type: A
+  values: [192.0.2.1, 192.0.2.2]
+  geo: {NA: [198.51.100.1], NA-US-TX: [198.51.100.2], EU-FR: [203.0.113.1]}
+cdn:
+  type: CNAME
+  value: c.example.net.
+  dynamic:
+    pools:
+      one: {fallback: two, values: [{value: a.example.net., status: up}]}
+      two: {values: [{value: b.example.net., status: up}]}
+    rules: [{geos: [OC], pool: two}, {pool: one}]
+";
+    let imported = import("octodns", &[("example.com.yaml", text)]);
+    let order = imported.preference("old.example.com", "US-TX", 3);
+    assert_eq!(order, ["198.51.100.2", "198.51.100.1", "192.0.2.1 192.0.2.2"]);
+    assert_eq!(imported.answer("old.example.com", "DE", &[]), "192.0.2.1 192.0.2.2");
+    assert_eq!(imported.answer("cdn.example.com", "DE", &["a.example.net"]), "a.example.net");
+    assert_eq!(imported.answer("cdn.example.com", "NZ", &[]), "b.example.net");
+}
+
+const FOLDER: [(&str, &str); 7] = [
+    ("dns/config/main.yaml", "providers:
+  files: {class: octodns.provider.yaml.YamlProvider, directory: ./zones, default_ttl: 300, split_extension: ., shared_filename: all.yaml}
+  cloud: {class: octodns_route53.Route53Provider}
+zones:
+  '*': {sources: [files]}
+  example.info.: {alias: example.org.}
+  example.org.: {sources: [files, cloud]}
+"),
+    ("dns/zones/all.yaml", "shared: {type: TXT, value: everywhere}"),
+    ("dns/zones/parts/web.yaml", "type: A\nvalue: 192.0.2.1"),
+    ("dns/zones/example.org.yaml", "www: !include parts/web.yaml\nftp:\n  <<: !include parts/web.yaml\n  ttl: 9"),
+    ("dns/zones/example.com./www.sub.yaml", "www.sub: {type: A, value: 192.0.2.2}"),
+    ("dns/zones/example.net/$example.net.yaml", "'*': {type: A, value: 192.0.2.3}"),
+    ("dns/zones/example.net/a.b.yaml", "a.b: {type: A, value: 192.0.2.4}"),
+];
+
+#[test]
+fn zones_are_found_by_the_names_of_files_and_folders() {
+    let imported = try_import("octodns", &["dns"], &FOLDER).unwrap();
+    assert_eq!(imported.config.zones.len(), 3);
+    assert_eq!(imported.records("www.example.org"), ["3600 A 192.0.2.1"]);
+    assert_eq!(imported.records("ftp.example.org"), ["9 A 192.0.2.1"]);
+    assert_eq!(imported.records("www.sub.example.com"), ["3600 A 192.0.2.2"]);
+    assert_eq!(imported.records("a.b.example.net"), ["3600 A 192.0.2.4"]);
+    assert_has(&imported.noted(LeftOut), &["the main configuration", "all.yaml"]);
+}
+
+#[test]
+fn the_main_configuration_gives_ttl_shared_files_and_aliases() {
+    let imported = try_import("octodns", &["dns/config/main.yaml"], &FOLDER).unwrap();
+    assert_eq!(imported.records("www.example.info"), ["300 A 192.0.2.1"]);
+    assert_eq!(imported.records("www.sub.example.com"), ["300 A 192.0.2.2"]);
+    assert_eq!(imported.records("shared.example.org"), ["300 TXT \"everywhere\""]);
+    assert_has(&imported.noted(LeftOut), &["source cloud"]);
+    assert_eq!(imported.noted(Guess), "");
+}
+
+#[test]
+fn a_broken_file_is_refused_with_its_line() {
+    let fault = |text: &str| {
+        try_import("octodns", &["a.test.yaml"], &[("a.test.yaml", text)]).unwrap_err().to_string()
+    };
+    assert_has(&fault("a: 1\nb: [\n"), &["a.test.yaml:", "not YAML"]);
+    assert_has(&fault("a: 1\nb: 2\na: 3\n"), &["a.test.yaml:3", "twice"]);
+    assert_has(&fault("a: !include a.test.yaml"), &["in a circle"]);
+    assert_has(&fault("a: 1\nb: !include gone.yaml"), &["a.test.yaml:2", "gone.yaml"]);
+    assert_has(&fault(&format!("a: {}{}", "[".repeat(64), "]".repeat(64))), &["more than 64 deep"]);
+    let doubling: String =
+        (1..30).map(|n| format!("k{n}: &k{n} [*k{0}, *k{0}]\n", n - 1)).collect();
+    assert_has(&fault(&format!("k0: &k0 x\n{doubling}")), &["repeat more than"]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 100, ..seeded() })]
+
+    #[test]
+    fn damaged_files_cause_no_panic(text in prop_oneof![damaged(STATIC), damaged(DYNAMIC)]) {
+        let _ = try_import("octodns", &["example.com.yaml"], &[("example.com.yaml", &text)]);
+    }
+}

@@ -1,0 +1,274 @@
+//! For sources that order single endpoints for each client, where filters order regions.
+//!
+//! Endpoints of a site that every client ranks alike become one region. The filters then say no more than they must:
+//! what a rule leaves open is decided by the wider rules.
+
+use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
+use geo::{Continent, Country, OverlayError, Prefix, Selector};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::LazyLock;
+
+/// Each choice of a subnet takes a filter, and a policy has 16 for both address families.
+const SUBNET_CHOICES_MAX: usize = 6;
+
+const SPLIT: &str = "endpoints of one site are preferred differently, so they are in regions of their own \
+                     (SITE-part-2 and so on): drain these together with the site";
+const SUBNET_TIES: &str =
+    "where a subnet has several equal choices, it prefers the one that other clients prefer";
+const SUBNET_DEPTH: &str = "after their sixth choice, subnets follow the order of other clients";
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(crate) enum Clients {
+    Place(Selector),
+    Subnet(Prefix),
+}
+
+impl Clients {
+    pub(crate) const ALL: Self = Self::Place(Selector::Anywhere);
+
+    /// A prefix or an address; bits past the length are ignored.
+    pub(crate) fn subnet(text: &str) -> Result<Self, String> {
+        let prefix = match (text.parse::<Prefix>(), text.parse()) {
+            (Ok(prefix) | Err(geo::prefix::PrefixError::HostBits(prefix)), _) => prefix,
+            (_, Ok(address)) => Prefix::host(address),
+            (Err(error), _) => return Err(format!("{text}: {error}")),
+        };
+        match OverlayError::of(prefix) {
+            _ if prefix.length() == 0 => Ok(Self::ALL),
+            Some(error) => Err(error.to_string()),
+            None => Ok(Self::Subnet(prefix)),
+        }
+    }
+
+    /// These clients and every group that they are a part of, the narrowest first.
+    pub(crate) fn and_wider(&self) -> impl Iterator<Item = Self> {
+        std::iter::successors(Some(self.clone()), |clients| match clients {
+            Self::Subnet(prefix) if prefix.length() > 1 => {
+                Prefix::containing(prefix.address(), prefix.length() - 1).map(Self::Subnet)
+            }
+            Self::Place(Selector::Subdivision(country, _) | Selector::City(country, _)) => {
+                Some(Self::Place(Selector::Country(*country)))
+            }
+            Self::Place(Selector::Country(country)) => {
+                let continent = CONTINENTS.get(country).copied();
+                Some(Self::Place(continent.map_or(Selector::Anywhere, Selector::Continent)))
+            }
+            Self::Place(Selector::Anywhere) => None,
+            Self::Place(Selector::Continent(_)) | Self::Subnet(_) => Some(Self::ALL),
+        })
+    }
+}
+
+static CONTINENTS: LazyLock<HashMap<Country, Continent>> = LazyLock::new(|| {
+    geo::country::all().iter().filter_map(|of| of.country.zip(of.continent)).collect()
+});
+
+/// The rank of each candidate, lowest first, by clients.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Ranks(pub(crate) BTreeMap<Clients, Vec<u64>>);
+
+impl Ranks {
+    pub(crate) fn for_all(ranks: Vec<u64>) -> Self {
+        Self(BTreeMap::from([(Clients::ALL, ranks)]))
+    }
+
+    /// By the narrowest rule that holds them.
+    pub(crate) fn of(&self, clients: &Clients) -> &[u64] {
+        clients.and_wider().find_map(|of| self.0.get(&of)).map_or(&[], Vec::as_slice)
+    }
+
+    fn wider_than(&self, clients: &Clients) -> Option<(&Clients, &Vec<u64>)> {
+        clients.and_wider().skip(1).find_map(|of| self.0.get_key_value(&of))
+    }
+
+    /// Gives a name these endpoints, with weights and filters; returns what is a guess.
+    pub(crate) fn steer(
+        &self,
+        steered: &mut Steered,
+        endpoints: Vec<Endpoint>,
+    ) -> Vec<&'static str> {
+        let column = |at: usize| -> Vec<u64> {
+            self.0.values().map(|ranks| ranks.get(at).copied().unwrap_or(0)).collect()
+        };
+        // The key begins with the rank for all clients, so the best endpoints keep the name of the site.
+        let mut groups: BTreeMap<(Vec<u64>, String), Vec<Endpoint>> = BTreeMap::new();
+        for (at, endpoint) in endpoints.into_iter().enumerate() {
+            groups.entry((column(at), endpoint.region.clone())).or_default().push(endpoint);
+        }
+        let (mut parts, mut regions) = (HashMap::new(), Vec::new());
+        let mut rows = vec![Vec::new(); self.0.len()];
+        let mut guesses = Vec::new();
+        for ((column, site), endpoints) in groups {
+            let part = *parts.entry(site.clone()).and_modify(|part| *part += 1).or_insert(1);
+            let region = if part == 1 { site } else { format!("{site}-part-{part}") };
+            guesses.extend((part == 2).then_some(SPLIT));
+            add_region(steered, &region, endpoints);
+            rows.iter_mut().zip(column).for_each(|(row, rank)| row.push(rank));
+            regions.push(region);
+        }
+        let has_ties = rows.iter().any(|row| tiers(row, 0..row.len()).len() < row.len());
+        if !has_ties || steered.weights.values().min() == steered.weights.values().max() {
+            steered.weights.clear();
+        }
+        steered.partial_weight = has_ties && steered.endpoints.len() > regions.len();
+        let by_region = Self(self.0.keys().cloned().zip(rows).collect());
+        steered.filters = by_region.subnet_filters(&regions, &mut guesses);
+        steered.filters.extend(by_region.place_filter(&regions));
+        guesses
+    }
+
+    fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
+        let others = self.of(&Clients::ALL);
+        let mut choices = Vec::new();
+        for (clients, ranks) in &self.0 {
+            let Clients::Subnet(prefix) = clients else { continue };
+            let tiers = leading_tiers(ranks, others);
+            let is_split = |tier: &Vec<usize>| self::tiers(others, tier.iter().copied()).len() > 1;
+            guesses.extend(tiers.iter().any(is_split).then_some(SUBNET_TIES));
+            guesses.extend((tiers.len() > SUBNET_CHOICES_MAX).then_some(SUBNET_DEPTH));
+            let is_nested = self.wider_than(clients).is_some_and(|(of, _)| *of != Clients::ALL);
+            choices.push((*prefix, tiers, is_nested));
+        }
+        let depth = choices.iter().map(|(_, tiers, _)| tiers.len()).max().unwrap_or(0);
+        let filter = |choice: usize| {
+            let mut rules: BTreeMap<Vec<usize>, Vec<Prefix>> = BTreeMap::new();
+            for (prefix, tiers, is_nested) in &choices {
+                // Naming all regions keeps the rule of a wider prefix away.
+                let all = || is_nested.then(|| (0..regions.len()).collect());
+                if let Some(tier) = tiers.get(choice).cloned().or_else(all) {
+                    rules.entry(tier).or_default().push(*prefix);
+                }
+            }
+            let rule =
+                |(tier, clients): (Vec<_>, _)| Rule { clients, regions: named(&tier, regions) };
+            Filter::Subnet(rules.into_iter().map(rule).collect())
+        };
+        (0..depth.min(SUBNET_CHOICES_MAX)).map(filter).collect()
+    }
+
+    fn place_filter(&self, regions: &[String]) -> Option<Filter> {
+        let mut rules = Vec::new();
+        for (clients, ranks) in &self.0 {
+            let Clients::Place(places) = clients else { continue };
+            let tiers = leading_tiers(ranks, self.wider_than(clients).map_or(&[], |(_, of)| of));
+            let rule = |chosen: &[usize], is_order| GeoRule {
+                places: places.clone(),
+                regions: named(chosen, regions),
+                is_order,
+            };
+            if let [only] = tiers.as_slice() {
+                rules.push(rule(only, false));
+                continue;
+            }
+            // An `order` has no ties, but regions at the same position in two rules for a place are tied.
+            for column in 0..tiers.iter().map(Vec::len).max().unwrap_or(0) {
+                let order = tiers.iter().filter_map(|tier| tier.get(column).or(tier.last()));
+                rules.push(rule(&order.copied().collect::<Vec<_>>(), true));
+            }
+        }
+        if rules.iter().any(|rule| rule.places != Selector::Anywhere) {
+            return Some(Filter::Geo(rules));
+        }
+        let tiers = tiers(self.of(&Clients::ALL), 0..regions.len());
+        (tiers.len() > 1).then(|| Filter::tiers(tiers.iter().map(|tier| named(tier, regions))))
+    }
+}
+
+/// An address that is listed twice is one endpoint with both weights.
+fn add_region(steered: &mut Steered, region: &str, endpoints: Vec<Endpoint>) {
+    let mut merged: Vec<Endpoint> = Vec::new();
+    for endpoint in endpoints {
+        let weight = endpoint.weight.unwrap_or(1);
+        *steered.weights.entry(region.to_owned()).or_default() += weight;
+        match merged.iter_mut().find(|known| known.target == endpoint.target) {
+            Some(known) => known.weight = known.weight.map(|own| own + weight),
+            None => {
+                merged.push(Endpoint { region: region.into(), weight: Some(weight), ..endpoint })
+            }
+        }
+    }
+    if merged.iter().map(|of| of.weight).collect::<BTreeSet<_>>().len() == 1 {
+        merged.iter_mut().for_each(|endpoint| endpoint.weight = None);
+    }
+    steered.endpoints.extend(merged);
+}
+
+/// These candidates in groups of equal rank, best first.
+fn tiers(ranks: &[u64], candidates: impl Iterator<Item = usize>) -> Vec<Vec<usize>> {
+    let mut tiers: BTreeMap<Option<&u64>, Vec<usize>> = BTreeMap::new();
+    candidates.for_each(|at| tiers.entry(ranks.get(at)).or_default().push(at));
+    tiers.into_values().collect()
+}
+
+/// The first tiers of `ranks`, up to where `wider` orders the rest in the same way.
+fn leading_tiers(ranks: &[u64], wider: &[u64]) -> Vec<Vec<usize>> {
+    let mut own = tiers(ranks, 0..ranks.len());
+    let is_same_from = |first: &usize| {
+        let rest = own.get(*first..).unwrap_or_default();
+        tiers(wider, rest.iter().flatten().copied()) == rest
+    };
+    let length = (0..own.len()).find(is_same_from).unwrap_or(own.len());
+    own.truncate(length);
+    own
+}
+
+fn named(chosen: &[usize], regions: &[String]) -> Vec<String> {
+    chosen.iter().filter_map(|at| regions.get(*at).cloned()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::seeded;
+    use crate::{Draft, Origin};
+    use gslb_model::Target;
+    use proptest::prelude::*;
+
+    const RULES: [&str; 6] = ["*", "NA", "US", "US-CA", "10.0.0.0/8", "10.1.0.0/16"];
+    /// One client for each rule, and for no narrower one.
+    const ASKERS: [&str; 6] = ["JP", "MX", "US-NY", "US-CA", "10.2.0.1", "10.1.0.1"];
+
+    fn clients(rule: &str) -> Clients {
+        let us = "US".parse().unwrap();
+        Clients::Place(match rule {
+            "*" => Selector::Anywhere,
+            "NA" => Selector::Continent(Continent::NorthAmerica),
+            "US" => Selector::Country(us),
+            "US-CA" => Selector::Subdivision(us, "CA".parse().unwrap()),
+            prefix => return Clients::subnet(prefix).unwrap(),
+        })
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 40, ..seeded() })]
+
+        #[test]
+        fn every_client_gets_its_best_endpoints_that_are_up(
+            rows in prop::collection::vec(prop::collection::vec(0..3_u64, 4), RULES.len()),
+            is_down in prop::collection::vec(any::<bool>(), 3),
+        ) {
+            let address = |at: usize| format!("192.0.2.{at}");
+            let endpoint = |at: usize| Endpoint {
+                monitor: Some(crate::draft::Monitor::new("icmp")),
+                ..Endpoint::new(format!("site{}", at % 3), Target::Address(address(at).parse().unwrap()))
+            };
+            let mut steered = Steered::new("www.example.com".parse().unwrap(), Origin::default());
+            let ranks = Ranks(RULES.into_iter().map(clients).zip(rows.clone()).collect());
+            let guesses = ranks.steer(&mut steered, (0..4).map(endpoint).collect());
+            steered.filters.push(Filter::All);
+            let mut draft = Draft::default();
+            draft.name(steered);
+            let imported = draft.finish("").unwrap();
+            let (down, up): (Vec<usize>, Vec<usize>) = (0..4).partition(|at| is_down.get(*at) == Some(&true));
+            let down: Vec<String> = down.into_iter().map(address).collect();
+            let down: Vec<&str> = down.iter().map(String::as_str).collect();
+            for (asker, row) in ASKERS.into_iter().zip(&rows) {
+                let best: BTreeSet<String> = tiers(row, up.iter().copied())[0].iter().copied().map(address).collect();
+                let answer = imported.answer("www.example.com", asker, &down);
+                let given: BTreeSet<String> = answer.split(' ').map(str::to_owned).collect();
+                let may_be_fewer = asker.starts_with("10.") && guesses.contains(&SUBNET_TIES);
+                prop_assert!(given == best || may_be_fewer && given.is_subset(&best), "{asker}: {answer}");
+            }
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! YAML and JSON as a tree with lines. Values stay as they are written: `no`, `010` and `12e3` are host names and
+//! fingerprints here, not a flag and numbers.
+
+use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError};
+use std::collections::{HashMap, HashSet};
+use std::rc::Rc;
+
+const DEPTH_MAX: usize = 64;
+/// Values that aliases and includes repeat. A few lines can otherwise stand for billions.
+const REPEATED_MAX: usize = 10_000_000;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Node {
+    pub(crate) line: usize,
+    /// Values in it, with what aliases stand for.
+    size: usize,
+    depth: usize,
+    value: Value,
+}
+
+#[derive(Clone, Debug)]
+enum Value {
+    Null,
+    Text(Rc<str>),
+    List(Rc<[Node]>),
+    Map(Rc<[(Rc<str>, Node)]>),
+}
+
+#[derive(Debug)]
+pub(crate) struct YamlError {
+    pub(crate) line: usize,
+    pub(crate) what: String,
+}
+
+/// Gives what `!include PATH` stands for, or why it cannot.
+pub(crate) type Include<'i> = &'i mut dyn FnMut(&str) -> Result<Node, String>;
+
+/// The documents of a text.
+pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlError> {
+    let (mut documents, mut anchors, mut repeated) = (Vec::new(), HashMap::new(), 0_usize);
+    let mut open: Vec<Open> = Vec::new();
+    for event in Parser::new_from_str(text) {
+        let (event, span) = event.map_err(syntax)?;
+        let line = span.start.line();
+        let error = |what: String| YamlError { line, what };
+        let is_included = event.tag().is_some_and(|tag| tag.suffix() == "include");
+        let is_repeated = is_included || event.is_alias();
+        let (node, anchor) = match event {
+            Event::SequenceStart { anchor_id, .. } | Event::MappingStart { anchor_id, .. } => {
+                let is_map = matches!(event, Event::MappingStart { .. });
+                open.push(Open { line, anchor: anchor_id, is_map, nodes: Vec::new() });
+                continue;
+            }
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
+                let Some(last) = open.pop() else { continue };
+                let anchor = last.anchor;
+                (last.close()?, anchor)
+            }
+            Event::Scalar { value, anchor_id, .. } if is_included => {
+                (Node { line, ..include(&value).map_err(error)? }, anchor_id)
+            }
+            Event::Scalar { value, style, anchor_id, .. } => {
+                let is_null = matches!(style, ScalarStyle::Plain { .. })
+                    && matches!(&*value, "" | "~" | "null");
+                let value = if is_null { Value::Null } else { Value::Text(value.into()) };
+                (Node { line, size: 1, depth: 0, value }, anchor_id)
+            }
+            Event::Alias { anchor_id, .. } => {
+                let node: &Node = (anchors.get(&anchor_id))
+                    .ok_or_else(|| error("this alias is a part of what it stands for".into()))?;
+                (Node { line, ..node.clone() }, 0)
+            }
+            _ => continue,
+        };
+        repeated += if is_repeated { node.size } else { 0 };
+        if repeated > REPEATED_MAX {
+            return Err(error(format!(
+                "aliases and includes repeat more than {REPEATED_MAX} values"
+            )));
+        }
+        if anchor != 0 {
+            anchors.insert(anchor, node.clone());
+        }
+        open.last_mut().map_or(&mut documents, |last| &mut last.nodes).push(node);
+    }
+    Ok(documents)
+}
+
+fn syntax(error: ScanError) -> YamlError {
+    YamlError { line: error.marker().line(), what: format!("not YAML: {}", error.info()) }
+}
+
+/// A list or map that is being read.
+struct Open {
+    line: usize,
+    anchor: usize,
+    is_map: bool,
+    nodes: Vec<Node>,
+}
+
+impl Open {
+    fn close(self) -> Result<Node, YamlError> {
+        let line = self.line;
+        let size = 1 + self.nodes.iter().map(|node| node.size).sum::<usize>();
+        let depth = 1 + self.nodes.iter().map(|node| node.depth).max().unwrap_or(0);
+        if depth > DEPTH_MAX {
+            return Err(YamlError { line, what: format!("nested more than {DEPTH_MAX} deep") });
+        }
+        if !self.is_map {
+            return Ok(Node { line, size, depth, value: Value::List(self.nodes.into()) });
+        }
+        let (mut entries, mut merged, mut keys) = (Vec::new(), Vec::new(), HashSet::new());
+        let mut nodes = self.nodes.into_iter();
+        while let (Some(key), Some(value)) = (nodes.next(), nodes.next()) {
+            let error = |what: String| Err(YamlError { line: key.line, what });
+            match &key.value {
+                Value::Text(text) if &**text == "<<" => merged.push(value),
+                Value::Text(text) if !keys.insert(Rc::clone(text)) => {
+                    return error(format!("{text:?} is there twice: remove or merge one of them"));
+                }
+                Value::Text(text) => {
+                    entries.push((Rc::clone(text), Node { line: key.line, ..value }))
+                }
+                Value::Null => entries.push(("null".into(), value)),
+                _ => {
+                    return error(
+                        "a key must be a text: is this a template, not yet filled in?".into(),
+                    );
+                }
+            }
+        }
+        for other in merged.iter().flat_map(Node::list) {
+            if let Value::Map(others) = &other.value {
+                entries
+                    .extend(others.iter().filter(|(key, _)| keys.insert(Rc::clone(key))).cloned());
+            }
+        }
+        Ok(Node { line, size, depth, value: Value::Map(entries.into()) })
+    }
+}
+
+impl Node {
+    pub(crate) const NULL: Self = Self { line: 0, size: 1, depth: 0, value: Value::Null };
+
+    pub(crate) fn is_map(&self) -> bool {
+        matches!(self.value, Value::Map(_))
+    }
+
+    pub(crate) fn is_null(&self) -> bool {
+        matches!(self.value, Value::Null)
+    }
+
+    pub(crate) fn as_text(&self) -> Option<&str> {
+        match &self.value {
+            Value::Text(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// A single value is a list of one.
+    pub(crate) fn list(&self) -> &[Self] {
+        match &self.value {
+            Value::Null => &[],
+            Value::List(nodes) => nodes,
+            _ => std::slice::from_ref(self),
+        }
+    }
+
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (&str, &Self)> {
+        let entries = match &self.value {
+            Value::Map(entries) => &**entries,
+            _ => &[],
+        };
+        entries.iter().map(|(key, value)| (&**key, value))
+    }
+
+    /// What is at a path such as `spec.strategy.type`, unless that is null.
+    pub(crate) fn get(&self, path: &str) -> Option<&Self> {
+        path.split('.').try_fold(self, Self::entry)
+    }
+
+    /// The same for one key, which may have dots.
+    pub(crate) fn entry(&self, key: &str) -> Option<&Self> {
+        self.entries().find(|(of, value)| *of == key && !value.is_null()).map(|(_, value)| value)
+    }
+
+    pub(crate) fn text(&self, path: &str) -> Option<&str> {
+        self.get(path)?.as_text()
+    }
+
+    pub(crate) fn is_true(&self, path: &str) -> bool {
+        let is = |text: &str| ["true", "yes", "on"].iter().any(|of| text.eq_ignore_ascii_case(of));
+        self.text(path).is_some_and(is)
+    }
+
+    pub(crate) fn items(&self, path: &str) -> &[Self] {
+        self.get(path).map_or(&[], Self::list)
+    }
+
+    pub(crate) fn texts(&self, path: &str) -> impl Iterator<Item = &str> + use<'_> {
+        self.items(path).iter().filter_map(Self::as_text)
+    }
+
+    pub(crate) fn entries_of(&self, path: &str) -> impl Iterator<Item = (&str, &Self)> + use<'_> {
+        self.get(path).into_iter().flat_map(Self::entries)
+    }
+}
