@@ -25,9 +25,9 @@ fn roles_tokens_and_the_audit_trail_hold_on_every_node() {
     a_record_that_was_altered_is_named(&cluster);
     let removed = cluster.operator.run("user remove bo --reason left", &[]);
     assert!(removed.out.contains("user remove bo"), "{removed:?}");
-    let unknown = cluster.operator.run("user remove amn --reason left", &[]);
+    let unknown = cluster.operator.attempt("user remove amn --reason left", &[]);
     assert!(
-        unknown.out.contains("amn was not listed") && unknown.out.contains("mean ann?"),
+        unknown.code == 1 && unknown.err.contains("no user amn. Did you mean ann?"),
         "{unknown:?}"
     );
     let again = cluster.operator.run("user add bo --role viewer", &[]);
@@ -50,7 +50,8 @@ fn a_user_may_do_what_its_role_says(cluster: &Cluster) -> Operator {
     assert_eq!(refused.code, 1, "{refused:?}");
     let error: serde_json::Value = serde_json::from_str(&refused.err).unwrap();
     assert_eq!(error["code"], "forbidden", "{error}");
-    assert!(error["message"].as_str().unwrap().contains("region iad is outside"), "{error}");
+    let needed = "region iad is outside";
+    assert!(error["message"].as_str().unwrap().contains(needed), "{error}");
     assert_eq!(bo.attempt("node remove n2", &[]).code, 1);
     bo.run("status", &[]);
     let twice = cluster.operator.attempt("user add bo --role admin", &[]);

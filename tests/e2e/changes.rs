@@ -154,8 +154,7 @@ fn overrides_move_traffic_and_end_when_they_are_cleared(cluster: &Cluster) {
     overrides_of_one_pool_leave_the_others(cluster);
     let refused = operator.attempt("force fra down --for 73h --reason test", &[]);
     assert_ne!(refused.code, 0, "{refused:?}");
-    let nothing = operator.attempt("clear fra", &[]);
-    assert_eq!(nothing.code, 1, "{nothing:?}");
+    assert_eq!(operator.json("clear fra")["change"], "no changes");
 }
 
 fn overrides_of_one_pool_leave_the_others(cluster: &Cluster) {

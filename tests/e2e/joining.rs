@@ -193,8 +193,8 @@ fn an_invite_ends_by_time(cluster: &Cluster) {
     let said = attempt(cluster, &token, &node.folder);
     assert!(said.code == 1 && said.err.contains("not known here"), "{said:?}");
     assert!(cluster.operator.run("audit", &[]).out.contains("invite of node n7 has expired"));
-    let gone = cluster.operator.attempt("node uninvite n7", &[]);
-    assert!(gone.code == 1 && gone.err.contains("there is no invite"), "{gone:?}");
+    let gone = cluster.operator.run("node uninvite n7", &[]);
+    assert!(gone.out.contains("invite of node n7 has expired"), "{gone:?}");
 }
 
 /// No secret is in a backup, an export, a log or anything that a node keeps of what was agreed.

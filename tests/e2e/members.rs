@@ -45,8 +45,8 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
     cluster.nodes.remove(gone);
     let left: Vec<(&str, &str)> = cluster.nodes.iter().map(|node| (&*node.name, "voter")).collect();
     wait_for(&cluster.operator, &left);
-    let again = cluster.operator.attempt(&format!("node remove {name}"), &[]);
-    assert_eq!(again.code, 1, "{again:?}");
+    let again = cluster.operator.retry(&format!("node remove {name}"), &[]);
+    assert!(again.out.starts_with("no changes"), "{again:?}");
 
     // The newcomer gets a number that was never given before, and all that was agreed so far.
     cluster.add("n4", &setup);

@@ -65,9 +65,7 @@ fn what_is_not_ended_is_told_with_the_command_that_does(operator: &Operator) {
         assert!(text.contains(command), "{command}: {said:?}");
     };
     operator.run("set-weight fra 5 --pool web", &[]);
-    let refused = operator.attempt("clear fra", &[]);
-    assert_eq!(refused.code, 1, "{refused:?}");
-    told(&refused, "`gslbctl set-weight fra --clear --pool web` ends it");
+    told(&operator.run("clear fra", &[]), "gslbctl set-weight fra --clear --pool web ends it");
     operator.run("set-weight fra 5", &[]);
     operator.run("drain fra --for 1h --reason x", &[]);
     for line in ["resume fra --reason x", "drill stop fra"] {

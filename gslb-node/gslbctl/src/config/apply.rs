@@ -23,7 +23,7 @@ Examples:
   gslbctl apply --from-revision 0.42 --plan    preview going back to 0.42
 
 On a terminal, asks before it removes zones or names that receive queries, or more than 30 % of all \
-names and more than 10 of them.")]
+names and more than 10 of them. Scripts confirm that with --confirm-removal.")]
 pub struct Apply {
     /// The file; `-` reads standard input.
     #[arg(short, long, required_unless_present = "from_revision")]

@@ -47,6 +47,9 @@ pub(super) struct Sending {
     /// Do not ask before removing names or zones; the safety rule `max-removal` still applies.
     #[arg(long, short)]
     yes: bool,
+    /// Confirm that exactly this many names are removed, as the preview says; satisfies `max-removal`.
+    #[arg(long, value_name = "NAMES", default_value_t = 0, hide_default_value = true)]
+    confirm_removal: usize,
     /// Ignore safety rules and capacity limits (admins only; needs --reason).
     #[arg(long, requires = "reason")]
     override_safety: bool,
@@ -67,7 +70,7 @@ impl Sending {
         one_zone: bool,
     ) -> Result<()> {
         let (client, output) = (session.client()?, session.output);
-        let Self { dry_run, plan, yes, override_safety, reason, wait } = self;
+        let Self { dry_run, plan, yes, confirm_removal, override_safety, reason, wait } = self;
         let dry_run = dry_run || plan;
         let mut params = ConfigParams {
             expect,
@@ -80,17 +83,22 @@ impl Sending {
         };
         // Whoever previews at a terminal would be asked there.
         params.confirmed = dry_run && confirm::somebody_is_there();
-        if !(dry_run || yes || override_safety) && confirm::somebody_is_there() {
-            let trial = ConfigParams { dry_run: true, ..params.clone() };
+        let asks = !(dry_run || yes || override_safety) && confirm::somebody_is_there();
+        if asks || confirm_removal > 0 {
+            let trial = ConfigParams { dry_run: true, plan: false, ..params.clone() };
             let tried = source.send(&client, &trial).await?;
             let removal = tried.removal.filter(Removal::is_grave);
-            params.confirmed = removal.is_some();
+            let is_confirmed = removal.as_ref().is_some_and(|of| of.names == confirm_removal);
+            params.confirmed |= is_confirmed || asks && removal.is_some();
             let losses: Vec<String> = taken_back(&tried.takes_back)
                 .into_iter()
-                .chain(removal.map(|removal| removal.to_string()))
+                .chain(removal.filter(|_| !is_confirmed).map(|removal| removal.to_string()))
                 .collect();
-            if !losses.is_empty() {
+            let is_asked = asks && !losses.is_empty();
+            if is_asked {
                 confirm::confirm(&losses.join("\n"))?;
+            }
+            if is_asked || is_confirmed {
                 // What is lost must be what was told.
                 params.expect = params.expect.or(tried.compared);
             }

@@ -1,6 +1,6 @@
 //! `gslbctl dnssec disable`.
 
-use super::signed_zone::signed_zone;
+use super::signed_zone::key_of;
 use crate::change::Wait;
 use crate::confirm;
 use crate::delegation::{ds_at_parent, server_address};
@@ -43,7 +43,9 @@ pub struct Disable {
 impl Disable {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { zone, parent, force, reason, wait } = self;
-        let (key, _) = signed_zone(session, &zone).await?;
+        let (key, _) = key_of(session, &zone).await?;
+        // Of a zone that is not signed, the node says that nothing is left to do.
+        let force = force && key.is_some();
         if force {
             if confirm::somebody_is_there() {
                 confirm::confirm(&format!(
@@ -54,7 +56,7 @@ impl Disable {
             let change = ChangeRequest::UnsignZone(UnsignZoneRequest { zone, reason });
             return session.make(&change, &wait).await;
         }
-        let ds_removed = match key.disabling {
+        let ds_removed = match key.and_then(|key| key.disabling) {
             None => false,
             Some(DisablingLine { until_ms: Some(until_ms), .. }) => {
                 return Err(CtlError::Usage(format!(

@@ -5,6 +5,17 @@ use gslb_api::{DnssecReply, ReadParams, RolloverLine, SignedZoneLine, ZoneKeyLin
 
 /// The key of a signed zone, and the time of the cluster.
 pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKeyLine, u64)> {
+    let (key, now_ms) = key_of(session, zone).await?;
+    let key = key.ok_or_else(|| {
+        let zone = zone.trim().trim_end_matches('.');
+        let enable = format!("gslbctl dnssec enable {zone} --reason \"...\"");
+        CtlError::Usage(format!("{zone} is not signed: {enable}"))
+    })?;
+    Ok((key, now_ms))
+}
+
+/// The same of a zone that may not be signed.
+pub(super) async fn key_of(session: &Session, zone: &str) -> Result<(Option<ZoneKeyLine>, u64)> {
     let reply: DnssecReply = session.client()?.get("/v1/dnssec", &ReadParams::default()).await?;
     let wanted = zone.trim().trim_end_matches('.');
     let is_it =
@@ -13,11 +24,7 @@ pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKe
     let line = reply.zones.iter().find(is_it).ok_or_else(|| {
         CtlError::Usage(format!("there is no zone {wanted}, only {}", names.join(", ")))
     })?;
-    let key = line.key.clone().ok_or_else(|| {
-        let enable = format!("gslbctl dnssec enable {wanted} --reason \"...\"");
-        CtlError::Usage(format!("{wanted} is not signed: {enable}"))
-    })?;
-    Ok((key, reply.now_ms))
+    Ok((line.key.clone(), reply.now_ms))
 }
 
 /// Whether the other key will take the place of the one that the parent knows.

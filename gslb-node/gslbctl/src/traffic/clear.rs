@@ -12,12 +12,13 @@ use gslb_api::{ChangeRequest, ClearRequest};
 #[derive(Debug, Args)]
 #[command(aliases = ["undrain", "unforce"], after_help = "\
 If the region has a runtime weight but no override, clears that weight (as set-weight --clear does).
-If there is nothing to clear, lists what else is set there, with the command that removes it.
+If there is nothing to clear, succeeds and lists what else is set there.
 
 Examples:
   gslbctl clear fra --wait
   gslbctl clear fra --pool web
-  gslbctl clear web-fra-1 --reason \"done\"")]
+  gslbctl clear web-fra-1 --reason \"done\"
+  gslbctl clear fra --expect 1.57   in scripts: only the drain of that revision")]
 pub struct Clear {
     #[command(flatten)]
     pub(super) target: Target,

@@ -166,9 +166,11 @@ pub(crate) async fn replace(
     } else if !reply.changes.is_empty() {
         foresee_refusal(api, &before, &proposal, &mut reply).await;
     }
-    if let Some(((name, _), _)) = barred {
-        let why =
-            format!("safety rule {name} refuses this in scripts, where nobody can confirm it");
+    if let Some(((name, _), removal)) = barred {
+        let why = format!(
+            "safety rule {name} refuses this in scripts, unless they confirm it: --confirm-removal {}",
+            removal.names
+        );
         reply.notes.push(why.clone());
         reply.refused.get_or_insert(why);
     }

@@ -7,6 +7,7 @@
 //! ```
 
 use super::access::grant_notes;
+use super::already_removed::{NO_CHANGES, already_removed};
 use super::shared_addresses::shared_notes;
 use super::weights_and_overrides::{override_notes, weight_notes};
 use crate::control::cluster::dnssec_disable::disable_notes;
@@ -27,6 +28,21 @@ pub(crate) async fn make(
 
 /// Has the cluster agree on a change, and says what it did to the answers.
 pub(crate) async fn change(
+    api: &Api,
+    operator: Operator,
+    ask: &ChangeRequest,
+) -> Result<Json<Applied>> {
+    let who = operator.who.clone();
+    let removed = match agreed_change(api, operator, ask).await {
+        Err(refusal) => already_removed(api, ask, refusal).await?,
+        done => return done,
+    };
+    api.parts.cluster.state().may(&who.name, &who.grant, &removed.proposal)?;
+    let unchanged = Applied::new(removed.revision, NO_CHANGES.to_owned());
+    Ok(Json(Applied { notes: removed.notes, ..unchanged }))
+}
+
+async fn agreed_change(
     api: &Api,
     operator: Operator,
     ask: &ChangeRequest,

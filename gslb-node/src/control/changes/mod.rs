@@ -1,6 +1,7 @@
 //! What operators change: each request becomes one command, and the reply says what it did.
 
 pub(crate) mod access;
+mod already_removed;
 pub(crate) mod config;
 pub(crate) mod config_diff;
 pub(crate) mod drill;

@@ -1,5 +1,6 @@
 //! What a change would do, by the code that decides and what the nodes are asked for.
 
+use super::already_removed::{NO_CHANGES, already_removed};
 use super::effect::{failing_after, region_of};
 use super::make;
 use super::safety_rule::freeze_warnings;
@@ -21,7 +22,21 @@ pub(crate) async fn plan(
     Body(ask): Body<ChangeRequest>,
 ) -> Result<Json<PlanReply>> {
     let _turn = api.queues.turn(who.key()).await;
-    let proposal = make::proposal(&api, &ask)?;
+    let removed = match preview(&api, &who, &ask).await {
+        Err(refusal) => already_removed(&api, &ask, refusal).await?,
+        done => return done,
+    };
+    Ok(Json(PlanReply {
+        change: NO_CHANGES.to_owned(),
+        revision: removed.revision,
+        settings: Some(Settings { now: "none".to_owned(), after: "none".to_owned() }),
+        notes: removed.notes,
+        ..PlanReply::default()
+    }))
+}
+
+async fn preview(api: &Api, who: &Who, ask: &ChangeRequest) -> Result<Json<PlanReply>> {
+    let proposal = make::proposal(api, ask)?;
     let command = &proposal.command;
     if !has_forecast(command) {
         let state = api.parts.cluster.state();
@@ -35,9 +50,9 @@ pub(crate) async fn plan(
         notes.extend(clients);
         notes.extend(freeze_warnings(&state, now_ms(&state)));
         let plan = settings(&state.without_freezes(), &who.name, &proposal)?;
-        return Ok(Json(PlanReply { notes, refused: without_quorum(&api), ..plan }));
+        return Ok(Json(PlanReply { notes, refused: without_quorum(api), ..plan }));
     }
-    forecast(&api, proposal).await.map(Json)
+    forecast(api, proposal).await.map(Json)
 }
 
 /// Whether clients may be led elsewhere by it at once, so that there is something to forecast.

@@ -41,9 +41,9 @@ pub(crate) fn max_removal(state: &State) -> Option<(&String, &SafetyRule)> {
 /// judges it, and no state does.
 pub(crate) fn refused_removal((name, of): (&String, &SafetyRule), removal: &Removal) -> ApiError {
     let what = format!(
-        "safety rule {name} (by {}: {}): {removal}\nIf this is intended, run gslbctl on a terminal \
-         and confirm, or use --override-safety with --reason (admins only)",
-        of.owner, of.reason
+        "safety rule {name} (by {}: {}): {removal}\nIf this is intended, add --confirm-removal {}, \
+         or run gslbctl on a terminal and confirm",
+        of.owner, of.reason, removal.names
     );
     ApiError::refused(RefusalCode::SafetyRule, what)
 }

@@ -65,7 +65,7 @@ pub(crate) fn override_notes(state: &Agreed, command: &Command) -> Vec<String> {
             let out = "they stay out because their health checks fail";
             notes.extend(still_down(state, target, out));
             notes.extend(narrower_overrides(state, target));
-            notes.extend(weight_by_hand(state, target));
+            notes.extend(weights_by_hand(state, target));
         }
     }
     notes
@@ -98,22 +98,27 @@ fn narrower_overrides(state: &Agreed, target: &OverrideTarget) -> Vec<String> {
     told.collect()
 }
 
-/// The weight that still stands on a region whose override ends.
-fn weight_by_hand(state: &Agreed, target: &OverrideTarget) -> Option<String> {
-    let (weight, region, pool) = match target {
-        OverrideTarget::Region(region) => {
-            (state.weights.regions.get(region)?, region, String::new())
-        }
-        OverrideTarget::Pool(pool, region) => {
-            let own = state.weights.pools.get(&(pool.clone(), region.clone()))?;
-            (own, region, format!(" --pool {pool}"))
-        }
-        OverrideTarget::Endpoint(_) => return None,
+/// The weights that still stand on a region whose override ends.
+fn weights_by_hand(state: &Agreed, target: &OverrideTarget) -> Vec<String> {
+    let (region, only) = match target {
+        OverrideTarget::Region(region) => (region, None),
+        OverrideTarget::Pool(pool, region) => (region, Some(pool)),
+        OverrideTarget::Endpoint(_) => return Vec::new(),
     };
-    Some(format!(
-        "{target} still has the weight {} set by {}: gslbctl set-weight {region} --clear{pool} ends it",
-        weight.weight, weight.actor
-    ))
+    let own = state.weights.regions.get(region).filter(|_| only.is_none());
+    let own = own.map(|weight| (target.clone(), String::new(), weight));
+    let pools = state.weights.pools.iter();
+    let pools = pools.filter(|((pool, of), _)| of == region && only.is_none_or(|one| one == pool));
+    let pools = pools.map(|((pool, _), weight)| {
+        (OverrideTarget::Pool(pool.clone(), region.clone()), format!(" --pool {pool}"), weight)
+    });
+    let told = own.into_iter().chain(pools).map(|(target, pool, weight)| {
+        format!(
+            "{target} still has the weight {} set by {}: gslbctl set-weight {region} --clear{pool} ends it",
+            weight.weight, weight.actor
+        )
+    });
+    told.collect()
 }
 
 /// That what is let go of, or forced up, is down by its probes, and what comes of that.

@@ -95,14 +95,12 @@ pub(crate) async fn remove(
     Path(node): Path<String>,
 ) -> Result<Json<Applied>> {
     let state = api.parts.cluster.state();
-    let id = state.node_named(&node);
-    let id = id.ok_or_else(|| {
-        ApiError::not_found(format!("there is no node {node}: see gslbctl node list"))
-    })?;
-    let observer = || state.observers.get(&id).map_or(node.as_str(), |record| &record.name);
-    let name = state.nodes.get(&id).map_or_else(observer, |record| &record.name);
-    let told = format!("node remove {id} ({name})");
+    let told = state.node_named(&node).map(|id| {
+        let observer = || state.observers.get(&id).map_or(node.as_str(), |record| &record.name);
+        let name = state.nodes.get(&id).map_or_else(observer, |record| &record.name);
+        format!("node remove {id} ({name})")
+    });
     let ask = ChangeRequest::RemoveNode(RemoveNodeRequest { node });
     let Json(applied) = change(&api, operator, &ask).await?;
-    Ok(Json(Applied { change: told, ..applied }))
+    Ok(Json(Applied { change: told.unwrap_or(applied.change), ..applied }))
 }

@@ -85,7 +85,10 @@ pub(crate) async fn identify(api: Api, mut request: Request, next: Next) -> Resu
     let who = found?;
     let may_all = |path| [REPORTS_PATH, "/v1/whoami"].contains(&path);
     if who.grant.role == Role::Reporter && !may_all(request.uri().path()) {
-        let what = format!("{} is reporter: it may only report round trips", who.name);
+        let what = format!(
+            "{} is reporter: it may only report round trips. Reading needs the role viewer, changing the role operator",
+            who.name
+        );
         return Err(ApiError::forbidden(what));
     }
     take(&api, &who.key(), KNOWN, cost(request.method(), request.uri().path()))?;

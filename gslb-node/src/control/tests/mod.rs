@@ -308,7 +308,7 @@ async fn an_override_has_an_end_or_says_that_it_has_none() {
     let (_, status) = lab.ask("GET", "/v1/status", "").await;
     assert_eq!(status["regions"][0]["state"], "forced down", "it has no other endpoint");
     assert_eq!(lab.ask("DELETE", "/v1/overrides/web-fra-1?reason=done", "").await.0, 200);
-    assert_eq!(lab.ask("DELETE", "/v1/overrides/web-fra-1", "").await.0, 404);
+    assert_eq!(lab.ask("DELETE", "/v1/overrides/web-fra-1", "").await.1["change"], "no changes");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

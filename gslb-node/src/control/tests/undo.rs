@@ -21,7 +21,7 @@ async fn what_clients_ask_for_is_removed_only_by_who_was_told_or_overrules_safet
     assert_eq!((&dry["removal"]["names"], &dry["removal"]["queried"]), (&json!(3), &json!([lost])));
     assert!(dry["notes"].to_string().contains("safety rule max-removal refuses this"), "{dry}");
     let message = lab.refused("PUT", "/v1/config", OTHER, (409, "safety_rule")).await;
-    for part in ["3 of 3 names", "30 queries a second", "zone g.example.", "--override-safety"] {
+    for part in ["3 of 3 names", "30 queries a second", "zone g.example.", "--confirm-removal 3"] {
         assert!(message.contains(part), "{part}: {message}");
     }
     for path in ["/v1/config?confirmed=true", "/v1/config?override_safety=true&reason=x"] {
