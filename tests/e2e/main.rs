@@ -23,6 +23,7 @@ mod dials;
 mod disk;
 mod dnssec;
 mod dnssec_validators;
+mod doctor;
 mod drills;
 mod first_hour;
 mod floods;

@@ -147,6 +147,11 @@ impl Hosts {
         self.nft(place, &format!("{verb} element ip blind ports {{ {} }}", to.port()));
     }
 
+    /// Adds a rule to the firewall of a host: `in` or `out`, then what nft matches and does.
+    pub fn filter(&self, place: usize, rule: &str) {
+        self.nft(place, &format!("add rule ip lab {rule}"));
+    }
+
     pub fn mend(&self) {
         for place in 0..self.names.len() {
             self.nft(place, "flush table ip lab");

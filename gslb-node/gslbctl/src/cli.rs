@@ -7,6 +7,7 @@ use crate::compare::Compare;
 use crate::config::{TrafficCommand, apply, export, history, undo};
 use crate::console::OpenConsole;
 use crate::dnssec::DnssecCommand;
+use crate::doctor::Doctor;
 use crate::drill::DrillCommand;
 use crate::geo::GeoCommand;
 use crate::import::Import;
@@ -20,6 +21,7 @@ use crate::replay::Replay;
 use crate::rule::RuleCommand;
 use crate::secondary::SecondaryCommand;
 use crate::shell::{Api, Completions, Man};
+use crate::show::status_check::Verdict;
 use crate::show::{audit, events, explain, health, queries, status};
 use crate::snapshot::{Restore, SnapshotCommand};
 use crate::top::Top;
@@ -92,6 +94,7 @@ commands! {
         Overrides(overrides::Overrides),
         Weights(weights::Weights),
         Status(status::Status),
+        Doctor(Doctor),
         Health(health::Health),
         Events(events::Events),
         Top(Top),
@@ -164,8 +167,14 @@ pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
 
 /// Prints help, the version, or what is wrong with what was typed.
 fn refuse(args: &[OsString], error: &clap::Error) -> ExitCode {
-    if error.use_stderr() && args.iter().any(|arg| arg == "--json") {
-        let usage = CtlError::Usage(error.to_string().trim_end().to_owned());
+    let has = |word: &str| error.use_stderr() && args.iter().any(|arg| arg == word);
+    let usage = CtlError::Usage(error.to_string().trim_end().to_owned());
+    // To monitoring tools, the exit code of wrong usage means "critical".
+    if has("status") && has("--check") {
+        let told = Verdict::unknown(&usage).tell(Output::new(has("--json"), false));
+        return told.map_or_else(|error| error.exit_code().into(), |()| ExitCode::SUCCESS);
+    }
+    if has("--json") {
         Output::new(true, false).error(&usage);
         return ExitCode::from(usage.exit_code());
     }

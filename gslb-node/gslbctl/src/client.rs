@@ -8,6 +8,7 @@ use crate::{CtlError, Result};
 use gslb_api::{ChangeRequest, ErrorBody, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply};
 use gslb_identity::crypto::random;
 use gslb_identity::tls_trouble;
+use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::{Method, RequestBuilder, Response, Url};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -92,6 +93,14 @@ impl Client {
     /// How the cluster is now; a node that takes long to say so is passed over.
     pub(super) async fn status(&self) -> Result<StatusReply> {
         self.get_within("/v1/status", &ReadParams::default(), STATUS_WITHIN).await
+    }
+
+    /// The time by the clock of a node, cut to whole seconds since 1970; none: its answer has no date.
+    pub(super) async fn clock_s(&self) -> Result<Option<i64>> {
+        let answer = self.send(Method::GET, "/v1/whoami", &(), &None, WITHIN).await?;
+        let date = answer.headers().get("date").and_then(|date| date.to_str().ok());
+        let time = date.and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+        Ok(time.map(|time| time.as_second()))
     }
 
     pub async fn get<T: DeserializeOwned>(&self, path: &str, params: &impl Serialize) -> Result<T> {

@@ -1,7 +1,7 @@
 //! The context file: which cluster, and by which certificate or token.
 
 use crate::{CtlError, Result};
-use gslb_identity::{create_new, create_private_folder};
+use gslb_identity::{Validity, create_new, create_private_folder};
 use gslb_model::document::input::text_of;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
@@ -17,7 +17,7 @@ pub const FILE_NAME: &str = "ctl.toml";
 /// Stands above the fields of a file that `gslbctl` writes.
 const HEAD: &str = "\
 # Context file of gslbctl. `servers` are tried in order. Log in with `certificate` and `key`, or with
-# the bearer token in the file `token`.
+# the bearer token in the file `token`, for which GSLBCTL_TOKEN can stand in.
 # Paths are relative to this file. gslbctl --context FILE, or GSLBCTL_CONTEXT, or ~/.config/gslb/ctl.toml
 ";
 
@@ -136,9 +136,13 @@ impl Context {
         Self { path: self.path.clone(), fields }
     }
 
-    /// The bearer token that is sent along, if the context names one.
+    /// The bearer token that is sent along, if the context names one. Pipelines have it in a variable instead of the file.
     pub(super) fn token(&self) -> Result<Option<String>> {
         let Some(path) = &self.fields.token else { return Ok(None) };
+        let given = std::env::var("GSLBCTL_TOKEN").unwrap_or_default();
+        if !given.trim().is_empty() {
+            return Ok(Some(given.trim().to_owned()));
+        }
         let path = self.resolve(path);
         let text = fs::read(&path).map(text_of).map_err(|e| self.fault("token", &path, e))?;
         Ok(Some(text.trim().to_owned()))
@@ -210,6 +214,13 @@ impl Context {
         config.with_client_auth_cert(chain, key).map_err(|e| {
             self.fault("key", &key_path, format!("it does not match the certificate: {e}"))
         })
+    }
+
+    /// When the operator's certificate and the authorities are valid; with a token, only these.
+    pub(super) fn validity(&self) -> Result<Validity> {
+        let own = self.fields.certificate.as_ref();
+        let own = own.map(|path| self.certificates("certificate", path)).transpose()?;
+        Ok(Validity::of(&own.unwrap_or_default(), &self.certificates("ca", &self.fields.ca)?)?)
     }
 
     /// All certificates of a file; there must be one.

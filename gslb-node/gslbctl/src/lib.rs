@@ -32,6 +32,7 @@ mod console;
 pub mod context;
 mod delegation;
 mod dnssec;
+mod doctor;
 mod drill;
 pub mod error;
 mod geo;

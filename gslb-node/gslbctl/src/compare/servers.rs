@@ -167,7 +167,7 @@ impl Side {
             let is_tcp = is_cut || tried == TRIES;
             let answer =
                 if is_tcp { over_tcp(server, query).await } else { over_udp(server, query).await };
-            match answer {
+            match answer.map_err(|error| error.to_string()) {
                 Ok(answer) if !is_tcp && is_truncated(&answer) => is_cut = true,
                 Ok(answer) => {
                     self.unanswered.set(0);

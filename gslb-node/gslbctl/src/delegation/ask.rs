@@ -13,13 +13,13 @@ use tokio::time::timeout;
 
 /// A try that takes longer has failed.
 const WITHIN: Duration = Duration::from_secs(2);
-/// Tries over UDP: one packet may get lost.
+/// One packet may get lost.
 const TRIES: usize = 2;
 /// Largest answer over UDP that fits nearly every path (as the nodes').
 pub(crate) const PAYLOAD: u16 = 1232;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(crate) enum Wanted {
     /// What the server itself has.
     Own,
     Signed,
@@ -33,24 +33,48 @@ pub(super) async fn ask(
     rtype: RecordType,
     wanted: Wanted,
 ) -> Result<Message, String> {
-    let mut query = Message::new(random_id()?, MessageType::Query, OpCode::Query);
+    let query = query(name, rtype, wanted);
+    let answer = match ask_over_udp(server, &query).await {
+        Ok(answer) if answer.metadata.truncation => ask_over_tcp(server, &query).await,
+        answer => answer,
+    };
+    answer.map_err(|error| error.to_string())
+}
+
+/// It gets its id when it is sent.
+pub(crate) fn query(name: &Name, rtype: RecordType, wanted: Wanted) -> Message {
+    let mut query = Message::new(0, MessageType::Query, OpCode::Query);
     query.metadata.recursion_desired = wanted == Wanted::Resolved;
     query.add_query(Query::query(name.clone(), rtype));
     let mut edns = Edns::new();
     edns.set_max_payload(PAYLOAD);
     edns.set_dnssec_ok(wanted == Wanted::Signed);
     query.edns = Some(edns);
-    let bytes = query.to_vec().map_err(|error| error.to_string())?;
-    let mut answer = Err(String::new());
-    for _ in 0..TRIES {
-        answer = over_udp(server, &bytes).await;
-        if answer.is_ok() {
-            break;
+    query
+}
+
+pub(crate) async fn ask_over_udp(server: SocketAddr, query: &Message) -> io::Result<Message> {
+    with_retry(query, |bytes| async move { over_udp(server, &bytes).await }).await
+}
+
+pub(crate) async fn ask_over_tcp(server: SocketAddr, query: &Message) -> io::Result<Message> {
+    with_retry(query, |bytes| async move { over_tcp(server, &bytes).await }).await
+}
+
+async fn with_retry<F: Future<Output = io::Result<Vec<u8>>>>(
+    query: &Message,
+    send: impl Fn(Vec<u8>) -> F,
+) -> io::Result<Message> {
+    let mut query = query.clone();
+    query.metadata.id = random_id().map_err(io::Error::other)?;
+    let bytes = query.to_vec().map_err(io::Error::other)?;
+    let mut answer = send(bytes.clone()).await;
+    for _ in 1..TRIES {
+        if answer.is_err() {
+            answer = send(bytes.clone()).await;
         }
     }
-    let answer = answer?;
-    let answer = if is_truncated(&answer) { over_tcp(server, &bytes).await? } else { answer };
-    Message::from_vec(&answer).map_err(|error| error.to_string())
+    Message::from_vec(&answer?).map_err(io::Error::other)
 }
 
 pub(crate) fn random_id() -> Result<u16, String> {
@@ -64,7 +88,7 @@ pub(crate) fn is_truncated(answer: &[u8]) -> bool {
 }
 
 /// One try.
-pub(crate) async fn over_udp(server: SocketAddr, query: &[u8]) -> Result<Vec<u8>, String> {
+pub(crate) async fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     let exchange = async {
         let any = if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
         let socket = UdpSocket::bind(any).await?;
@@ -79,11 +103,11 @@ pub(crate) async fn over_udp(server: SocketAddr, query: &[u8]) -> Result<Vec<u8>
             }
         }
     };
-    timeout(WITHIN, exchange).await.map_err(|_| "no answer")?.map_err(|error| error.to_string())
+    timeout(WITHIN, exchange).await.map_err(|_| silence("no answer"))?
 }
 
 /// One try.
-pub(crate) async fn over_tcp(server: SocketAddr, query: &[u8]) -> Result<Vec<u8>, String> {
+pub(crate) async fn over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     let exchange = async {
         let mut stream = TcpStream::connect(server).await?;
         let length = u16::try_from(query.len()).map_err(io::Error::other)?;
@@ -93,8 +117,11 @@ pub(crate) async fn over_tcp(server: SocketAddr, query: &[u8]) -> Result<Vec<u8>
         let stray = || io::Error::other("the answer does not match the question");
         if fits(&answer, query) { Ok(answer) } else { Err(stray()) }
     };
-    let answer = timeout(WITHIN, exchange).await.map_err(|_| "no answer over TCP")?;
-    answer.map_err(|error| error.to_string())
+    timeout(WITHIN, exchange).await.map_err(|_| silence("no answer over TCP"))?
+}
+
+fn silence(what: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::TimedOut, what)
 }
 
 fn fits(answer: &[u8], query: &[u8]) -> bool {

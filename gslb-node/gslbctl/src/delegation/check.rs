@@ -2,24 +2,22 @@
 
 use super::ask::{Wanted, ask, refusal};
 use super::evidence::{ChildView, Evidence};
-use super::findings::{Finding, Level};
+use super::findings::{Finding, Level, table};
 use super::judge::judge;
 use super::parent::{self, ns_host};
+use super::served::Served;
 use super::signatures::Signature;
-use crate::client::Client;
-use crate::print::{Cell, Output, Table, Tone, now_ms};
+use crate::print::{Output, Tone, now_ms};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::future::join_all;
-use gslb_api::{DnssecReply, NodeStatus, ReadParams, StatusReply, ZonesReply};
+use gslb_api::{NodeStatus, StatusReply};
+use gslb_model::DnsName;
 use gslb_model::document::input::Address;
-use gslb_model::{DnsName, document};
 use hickory_proto::rr::{Name, RData, RecordType};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
-
-type Servers = BTreeMap<Name, BTreeSet<IpAddr>>;
 
 #[derive(Serialize)]
 struct Report {
@@ -59,23 +57,41 @@ pub(crate) fn server_address(text: &str) -> Result<SocketAddr, String> {
 impl CheckDelegation {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let client = session.client()?;
-        let usage =
-            |error: &dyn std::fmt::Display| CtlError::Usage(format!("{}: {error}", self.zone));
-        let apex: DnsName = self.zone.parse().map_err(|error| usage(&error))?;
-        let zone = Name::from_ascii(apex.to_string()).map_err(|error| usage(&error))?;
-        let declared = declared_servers(&client, &apex).await?;
-        let status: StatusReply = client.get("/v1/status", &()).await?;
-        let signed: DnssecReply = client.get("/v1/dnssec", &ReadParams::default()).await?;
-        let key =
-            signed.zones.into_iter().find(|of| of.zone == apex.to_string()).and_then(|of| of.key);
-        let now_s = now_ms() / 1_000;
-        let evidence = Evidence { key, now_s, ..gather(&zone, declared, &status, &self).await };
-        let findings = judge(&zone, &evidence);
+        let usage = |error| CtlError::Usage(format!("{}: {error}", self.zone));
+        let zone: DnsName = self.zone.parse().map_err(usage)?;
+        let served = Served::read(&client).await?;
+        let findings = examine(&zone, Some(&served), &self.parent, self.port).await?;
         let verdict = findings.iter().map(|finding| finding.level).max().unwrap_or(Level::Ok);
         let report = Report { zone: zone.to_string(), verdict, findings };
         session.output.show(&report, |o| tell(&report, o))?;
         if verdict == Level::Fault { Err(CtlError::Told) } else { Ok(()) }
     }
+}
+
+/// Asks the `parents` of a zone, or those that the system's resolver finds, its name servers at `port`, and the nodes.
+///
+/// If the cluster cannot be asked what it serves, the name servers are compared with the parent alone.
+pub(crate) async fn examine(
+    apex: &DnsName,
+    served: Option<&Served>,
+    parents: &[SocketAddr],
+    port: u16,
+) -> Result<Vec<Finding>> {
+    let zone = Name::from_ascii(apex.to_string());
+    let zone = zone.map_err(|error| CtlError::Usage(format!("{apex}: {error}")))?;
+    let declared = served.map(|served| served.name_servers(apex)).transpose()?.unwrap_or_default();
+    let key = served.and_then(|served| served.key(apex));
+    let mut evidence = Evidence { key, now_s: now_ms() / 1_000, declared, ..Evidence::default() };
+    gather(&zone, parents, port, &mut evidence).await;
+    let Some(served) = served else {
+        let hosts = evidence.servers.values().map(|view| &view.ns).find(|ns| !ns.is_empty());
+        let hosts = hosts.or(evidence.parents.values().flatten().next().map(|view| &view.ns));
+        let without_addresses = |host: &Name| (host.clone(), BTreeSet::new());
+        evidence.declared = hosts.into_iter().flatten().map(without_addresses).collect();
+        return Ok(judge(&zone, &evidence).into_iter().filter(|of| of.what != "ds").collect());
+    };
+    ask_nodes(&zone, &served.status, &mut evidence).await;
+    Ok(judge(&zone, &evidence))
 }
 
 /// The tags of the keys for which the parent of a zone has DS records, and their TTL in seconds; `parents` are its
@@ -100,14 +116,8 @@ pub async fn ds_at_parent(
     Ok((tags, ttl))
 }
 
-async fn gather(
-    zone: &Name,
-    declared: Servers,
-    status: &StatusReply,
-    args: &CheckDelegation,
-) -> Evidence {
-    let mut evidence = Evidence { declared, ..Evidence::default() };
-    let mut parents = args.parent.clone();
+async fn gather(zone: &Name, named: &[SocketAddr], port: u16, evidence: &mut Evidence) {
+    let mut parents = named.to_vec();
     if parents.is_empty() {
         match parent::find(zone).await {
             Ok((_, found)) => parents = found,
@@ -128,18 +138,20 @@ async fn gather(
         .flat_map(|view| view.glue.values().flatten().copied())
         .collect();
     servers.extend(evidence.declared.values().flatten().copied());
-    for host in hosts_elsewhere(&evidence) {
+    for host in hosts_elsewhere(evidence) {
         // Whoever names the parent's servers has no use for the system's resolver, or none.
-        let found =
-            if args.parent.is_empty() { parent::addresses_of(&host).await } else { Vec::new() };
+        let found = if named.is_empty() { parent::addresses_of(&host).await } else { Vec::new() };
         if found.is_empty() {
             evidence.unasked.insert(host);
         }
         servers.extend(found);
     }
-    let servers = servers.into_iter().map(|ip| SocketAddr::new(ip, args.port));
+    let servers = servers.into_iter().map(|ip| SocketAddr::new(ip, port));
     let views = join_all(servers.map(async |server| (server, child(server, zone).await)));
     evidence.servers = views.await.into_iter().collect();
+}
+
+async fn ask_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {
     for node in status.nodes.iter().filter(|node| node.heard) {
         let reachable = dns_addresses(node);
         let views = join_all(reachable.into_iter().map(async |a| (a, child(a, zone).await))).await;
@@ -147,7 +159,6 @@ async fn gather(
             .nodes
             .insert(node.node.name.clone(), views.into_iter().collect::<BTreeMap<_, _>>());
     }
-    evidence
 }
 
 /// The name servers of which neither the parent nor the zone tells an address.
@@ -179,29 +190,6 @@ fn reachable(listens: SocketAddr, api: Option<IpAddr>) -> Option<SocketAddr> {
     Some(SocketAddr::new(same_family, listens.port()))
 }
 
-/// The hosts of the apex NS records, with the addresses that the zone itself has for them.
-async fn declared_servers(client: &Client, apex: &DnsName) -> Result<Servers> {
-    let text = client.get_text("/v1/config", &ReadParams::default()).await?;
-    let config = document::read(&text, None, &|_| Err("no files".to_owned()))
-        .map_err(|faults| CtlError::Answer(format!("cannot read the configuration: {faults}")))?;
-    // Earlier versions have no such zones, and do not list theirs.
-    let servers = if config.zones.values().any(|zone| zone.is_secondary()) {
-        let listed: ZonesReply = client.get("/v1/zones", &ReadParams::default()).await?;
-        listed.zones.into_iter().find(|of| of.zone == apex.to_string()).map(|of| of.name_servers)
-    } else {
-        let servers = config.zones.get(apex).map(|zone| zone.name_servers().into_iter());
-        servers.map(|all| all.map(|(host, at)| (host.to_string(), at)).collect())
-    };
-    let Some(servers) = servers else {
-        let zones = config.zones.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        return Err(CtlError::Usage(format!("the cluster has no zone {apex}; its zones: {zones}")));
-    };
-    let server = |(host, at): (String, Vec<IpAddr>)| {
-        Some((Name::from_ascii(host).ok()?, at.into_iter().collect()))
-    };
-    Ok(servers.into_iter().filter_map(server).collect())
-}
-
 async fn child(server: SocketAddr, zone: &Name) -> ChildView {
     let mut view = ChildView { serial: None, ns: BTreeSet::new(), signature: None, error: None };
     match ask(server, zone, RecordType::SOA, Wanted::Signed).await {
@@ -227,23 +215,10 @@ async fn child(server: SocketAddr, zone: &Name) -> ChildView {
 }
 
 fn tell(report: &Report, output: Output) {
-    let mut table = Table::new(&["", "CHECK", "FINDING"]);
-    for finding in &report.findings {
-        let level = match finding.level {
-            Level::Ok => Cell::new(Tone::Good, "ok"),
-            Level::Warn => Cell::new(Tone::Warn, "warn"),
-            Level::Fault => Cell::new(Tone::Bad, "fault"),
-        };
-        table.row(&[&level, &finding.what, &finding.found]);
-        if !finding.advice.is_empty() {
-            let advice = Cell::new(Tone::Faint, format!("-> {}", finding.advice));
-            table.row(&[&"", &"", &advice]);
-        }
-    }
-    output.table(&table);
+    output.table(&table(&report.findings));
     let (tone, verdict) = match report.verdict {
         Level::Ok => (Tone::Good, "the delegation is correct"),
-        Level::Warn => (Tone::Warn, "the delegation works; see the warnings"),
+        Level::Warn | Level::Unknown => (Tone::Warn, "the delegation works; see the warnings"),
         Level::Fault => (Tone::Bad, "the delegation is broken; see the faults"),
     };
     output.line_in(tone, &format!("{}: {verdict}", report.zone));

@@ -1,57 +1,87 @@
-//! What was found wrong with a delegation, and how grave it is.
+//! What was found wrong with a delegation or a cluster, and how grave it is.
 
+use crate::print::{Cell, Table, Tone};
 use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Level {
+pub(crate) enum Level {
     Ok,
     /// It works, but not as well as it could.
     Warn,
+    /// It could not be checked.
+    Unknown,
     /// Some clients get no answer, or a wrong one.
     Fault,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Finding {
-    pub(super) level: Level,
-    pub(super) what: &'static str,
-    pub(super) found: String,
+pub(crate) struct Finding {
+    pub(crate) level: Level,
+    pub(crate) what: &'static str,
+    pub(crate) found: String,
     /// What to do about it; empty if nothing.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub(super) advice: String,
+    pub(crate) advice: String,
 }
 
 #[derive(Default)]
-pub(super) struct Findings(pub(super) Vec<Finding>);
+pub(crate) struct Findings(pub(crate) Vec<Finding>);
 
 impl Findings {
     /// Takes the findings of one check.
-    pub(super) fn of(&mut self, what: &'static str) -> Check<'_> {
+    pub(crate) fn of(&mut self, what: &'static str) -> Check<'_> {
         Check { what, findings: &mut self.0 }
     }
 }
 
-pub(super) struct Check<'f> {
+pub(crate) struct Check<'f> {
     what: &'static str,
     findings: &'f mut Vec<Finding>,
 }
 
 impl Check<'_> {
-    pub(super) fn ok(&mut self, found: impl Into<String>) {
+    pub(crate) fn ok(&mut self, found: impl Into<String>) {
         self.add(Level::Ok, found, "");
     }
 
-    pub(super) fn warn(&mut self, found: impl Into<String>, advice: impl Into<String>) {
+    pub(crate) fn warn(&mut self, found: impl Into<String>, advice: impl Into<String>) {
         self.add(Level::Warn, found, advice);
     }
 
-    pub(super) fn fault(&mut self, found: impl Into<String>, advice: impl Into<String>) {
+    pub(crate) fn unknown(&mut self, found: impl Into<String>, advice: impl Into<String>) {
+        self.add(Level::Unknown, found, advice);
+    }
+
+    pub(crate) fn fault(&mut self, found: impl Into<String>, advice: impl Into<String>) {
         self.add(Level::Fault, found, advice);
     }
 
-    fn add(&mut self, level: Level, found: impl Into<String>, advice: impl Into<String>) {
+    pub(crate) fn add(
+        &mut self,
+        level: Level,
+        found: impl Into<String>,
+        advice: impl Into<String>,
+    ) {
         let (found, advice) = (found.into(), advice.into());
         self.findings.push(Finding { level, what: self.what, found, advice });
     }
+}
+
+pub(crate) fn table(findings: &[Finding]) -> Table {
+    let mut table = Table::new(&["", "CHECK", "FINDING"]).at_most(usize::MAX);
+    for finding in findings {
+        let level = match finding.level {
+            Level::Ok => Cell::new(Tone::Good, "ok"),
+            Level::Warn => Cell::new(Tone::Warn, "warn"),
+            Level::Unknown => Cell::new(Tone::Warn, "unknown"),
+            Level::Fault => Cell::new(Tone::Bad, "fault"),
+        };
+        table.row(&[&level, &finding.what, &finding.found]);
+        if !finding.advice.is_empty() {
+            let advice = Cell::new(Tone::Faint, format!("-> {}", finding.advice));
+            table.row(&[&"", &"", &advice]);
+        }
+    }
+    table
 }

@@ -7,6 +7,8 @@ use gslb_api::RolloverLine;
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) const NO_PARENT: &str = "no server of the parent answered";
+
 /// The findings, in the order of a resolver's way.
 pub(super) fn judge(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
     let mut findings = Findings::default();
@@ -46,7 +48,7 @@ fn parents<'e>(
     let mut check = findings.of("parent");
     match views.first() {
         None if has_fault => {}
-        None => check.fault("no server of the parent answered", ""),
+        None => check.fault(NO_PARENT, ""),
         Some(first) if views.iter().any(|view| view != first) => check.warn(
             "the parent's servers give different answers",
             "a change may still be spreading between them: try again in a few minutes",

@@ -8,6 +8,7 @@ pub(crate) mod explain;
 pub(crate) mod health;
 pub(crate) mod queries;
 pub(crate) mod status;
+pub(crate) mod status_check;
 mod status_tables;
 mod transitions;
 mod watch;

@@ -1,5 +1,6 @@
 //! `gslbctl status`.
 
+use super::status_check::Verdict;
 use super::status_tables::{FEW, balancers, down, nodes, regions};
 use super::watch::Watch;
 use crate::latency::status as latency;
@@ -22,17 +23,28 @@ Examples:
   gslbctl status --watch                     refresh every 2 s, until Ctrl-C
   gslbctl status --wide                      also revisions and place data
   gslbctl status --json | jq '.warnings'
-  gslbctl status --consistency linearizable  fails without a quorum")]
+  gslbctl status --consistency linearizable  fails without a quorum
+  gslbctl status --check                     for Nagios, Icinga and the like")]
 pub struct Status {
     #[command(flatten)]
     read: Read,
     #[command(flatten)]
     watch: Watch,
+    /// Print one line and the warnings; exit with 0 (ok), 1 (warning), 2 (critical) or 3 (unknown).
+    #[arg(long, conflicts_with = "watch")]
+    check: bool,
 }
 
 impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let (client, params) = (session.client()?, self.read.params());
+        let params = self.read.params();
+        if self.check {
+            let reply = async { session.client()?.get("/v1/status", &params).await }.await;
+            let verdict =
+                reply.map_or_else(|error| Verdict::unknown(&error), |of| Verdict::of(&of));
+            return verdict.tell(session.output);
+        }
+        let client = session.client()?;
         let ask_once = async |o: Output| {
             let reply: StatusReply = client.get("/v1/status", &params).await?;
             o.show(&reply, |o| tell(&reply, o))

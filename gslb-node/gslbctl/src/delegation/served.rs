@@ -1,0 +1,67 @@
+//! What the cluster says that it serves, read once for all zones.
+
+use crate::client::Client;
+use crate::{CtlError, Result};
+use gslb_api::{DnssecReply, ReadParams, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply};
+use gslb_model::{Config, DnsName, document};
+use hickory_proto::rr::Name;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+pub(crate) struct Served {
+    pub(crate) config: Config,
+    pub(crate) status: StatusReply,
+    pub(crate) signed: DnssecReply,
+    /// All zones, if some are secondary zones: their records are not in the configuration.
+    listed: Option<Vec<ZoneLine>>,
+}
+
+impl Served {
+    pub(crate) async fn read(client: &Client) -> Result<Self> {
+        let local = ReadParams::default();
+        let text = client.get_text("/v1/config", &local).await?;
+        let config = document::read(&text, None, &|_| Err("no files".to_owned()));
+        let config = config
+            .map_err(|why| CtlError::Answer(format!("cannot read the configuration: {why}")))?;
+        // Earlier versions have no such zones, and do not list theirs.
+        let listed = match config.zones.values().any(|zone| zone.is_secondary()) {
+            true => Some(client.get::<ZonesReply>("/v1/zones", &local).await?.zones),
+            false => None,
+        };
+        let status = client.get("/v1/status", &()).await?;
+        Ok(Self { config, status, signed: client.get("/v1/dnssec", &local).await?, listed })
+    }
+
+    /// The zones that are meant to be delegated: catalogs are not.
+    pub(crate) fn zones(&self) -> Vec<DnsName> {
+        let Some(listed) = &self.listed else { return self.config.zones.keys().cloned().collect() };
+        let zones = listed.iter().filter(|of| !of.primary.as_ref().is_some_and(|of| of.is_catalog));
+        zones.filter_map(|of| of.zone.parse().ok()).collect()
+    }
+
+    pub(super) fn key(&self, apex: &DnsName) -> Option<ZoneKeyLine> {
+        self.signed.zones.iter().find(|of| of.zone == apex.to_string())?.key.clone()
+    }
+
+    /// The hosts of the apex NS records, with the addresses that the zone itself has for them.
+    pub(super) fn name_servers(&self, apex: &DnsName) -> Result<BTreeMap<Name, BTreeSet<IpAddr>>> {
+        let servers = match &self.listed {
+            Some(listed) => listed
+                .iter()
+                .find(|of| of.zone == apex.to_string())
+                .map(|of| of.name_servers.clone()),
+            None => self.config.zones.get(apex).map(|zone| {
+                zone.name_servers().into_iter().map(|(host, at)| (host.to_string(), at)).collect()
+            }),
+        };
+        let Some(servers) = servers else {
+            let zones: Vec<String> = self.config.zones.keys().map(ToString::to_string).collect();
+            let what = format!("the cluster has no zone {apex}; its zones: {}", zones.join(", "));
+            return Err(CtlError::Usage(what));
+        };
+        let server = |(host, at): (String, Vec<IpAddr>)| {
+            Some((Name::from_ascii(host).ok()?, at.into_iter().collect()))
+        };
+        Ok(servers.into_iter().filter_map(server).collect())
+    }
+}

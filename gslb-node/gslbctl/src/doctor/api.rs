@@ -1,0 +1,140 @@
+//! The API of each server of the context file, step by step: name, port, TLS and sign-in, clock.
+
+use super::ports::{connect, resolve, unreachable};
+use crate::client::Client;
+use crate::context::Context;
+use crate::delegation::{Check, Findings};
+use crate::print::{now_ms, span};
+use crate::{CtlError, Result};
+use futures::future::join_all;
+use std::io;
+
+/// Clocks may differ by this, as between the nodes, s.
+const APART_MAX_S: i64 = 2;
+
+/// A server that let the operator in.
+struct Reached<'c> {
+    address: &'c str,
+    client: Client,
+    /// By how much its clock is ahead of this machine's, at least; none: it did not say.
+    ahead_s: Option<i64>,
+}
+
+/// Checks all servers; gives the client of one that answers.
+pub(super) async fn check(context: &Context, findings: &mut Findings) -> Result<Option<Client>> {
+    let each = context.servers().iter().map(async |server| {
+        let (client, mut own) = (Client::new(&context.only(server))?, Findings::default());
+        let reached = reach(address_of(server), client, own.of("api")).await;
+        Ok::<_, CtlError>((reached, own))
+    });
+    let mut all = Vec::new();
+    for tried in join_all(each).await {
+        let (reached, own) = tried?;
+        all.extend(reached);
+        findings.0.extend(own.0);
+    }
+    let offsets: Vec<_> = all.iter().map(|of| (of.address, of.ahead_s)).collect();
+    clocks(&offsets, findings.of("clock"));
+    // One that was removed from the cluster answers, too, with old news.
+    if all.len() == context.servers().len() {
+        return Client::new(context).map(Some);
+    }
+    Ok(all.into_iter().next().map(|reached| reached.client))
+}
+
+/// `HOST:PORT` of a server of the context file.
+pub(super) fn address_of(server: &str) -> &str {
+    server.trim_start_matches("https://").trim_end_matches('/')
+}
+
+async fn reach<'c>(address: &'c str, client: Client, mut check: Check<'_>) -> Option<Reached<'c>> {
+    let found = resolve(address).await.inspect_err(|why| {
+        let advice = "correct `servers` in the context file, or the resolver of this machine";
+        check.fault(format!("{address}: the name cannot be looked up: {why}"), advice);
+    });
+    let found = found.ok()?;
+    let tried: Vec<io::Result<()>> = join_all(found.iter().copied().map(connect)).await;
+    if tried.iter().all(Result::is_err) {
+        for (at, error) in found.iter().zip(tried.into_iter().filter_map(Result::err)) {
+            unreachable(&error, address, &format!("TCP {}", at.port()), &mut check);
+        }
+        return None;
+    }
+    let seconds = || i64::try_from(now_ms() / 1_000).unwrap_or(i64::MAX);
+    let (sent_s, answer, received_s) = (seconds(), client.clock_s().await, seconds());
+    match answer {
+        Ok(clock_s) => {
+            check.ok(format!("{address} answers, and accepts your credentials"));
+            // It read its clock at some time between the two.
+            let ahead_s = clock_s.map(|at| at - at.clamp(sent_s.min(received_s), received_s));
+            return Some(Reached { address, client, ahead_s });
+        }
+        Err(CtlError::Unreachable(tried)) => {
+            let why = tried.first().map_or("", |(_, why)| why);
+            check.fault(format!("{address}: the port is open, but {why}"), tls_advice(why));
+        }
+        Err(error) => check.fault(
+            format!("{address} refuses the request: {}", error.in_short()),
+            "use a context file with a valid certificate or token of a viewer, operator or admin",
+        ),
+    }
+    None
+}
+
+fn tls_advice(why: &str) -> &'static str {
+    if why.contains("clock") {
+        "compare `date -u` here and on the node; if both are right: gslbctl node renew, or gslbctl user renew"
+    } else if why.contains("this address") {
+        "use the address that the node had when its certificate was signed, or renew that: gslbctl node renew"
+    } else if why.contains("timed out") {
+        "the node hangs, or large packets get lost on the way (MTU): look at its log, and try ping -M do -s 1400"
+    } else {
+        "check that this is the API port of a node of this cluster, with no proxy that ends TLS in between"
+    }
+}
+
+fn clocks(offsets: &[(&str, Option<i64>)], mut check: Check<'_>) {
+    let advice = "turn on time synchronisation there (timedatectl, chronyc tracking): certificates, DNSSEC \
+                  signatures and TSIG depend on it";
+    let told = |ahead_s: i64| {
+        let way = if ahead_s > 0 { "ahead of" } else { "behind" };
+        format!("{} {way}", span(ahead_s.unsigned_abs().saturating_mul(1_000)))
+    };
+    let known = offsets.iter().filter_map(|(address, ahead_s)| Some((*address, (*ahead_s)?)));
+    let known: Vec<(&str, i64)> = known.collect();
+    let Some(&(_, first)) = known.first() else {
+        return check.unknown("no node told its time", "compare `date -u` here and on each node");
+    };
+    let apart: Vec<_> = known.iter().filter(|(_, by)| by.abs() > APART_MAX_S).collect();
+    let agree = known.iter().all(|(_, by)| (by - first).abs() <= APART_MAX_S);
+    if apart.is_empty() {
+        let nodes = known.iter().map(|(address, _)| *address).collect::<Vec<_>>().join(", ");
+        check.ok(format!("within {APART_MAX_S} s of this machine: {nodes}"));
+    } else if agree && known.len() > 1 && apart.len() == known.len() {
+        check.warn(format!("the clock of this machine is {} the nodes", told(-first)), advice);
+    } else {
+        for (address, by) in apart {
+            check.warn(format!("the clock of {address} is {} this machine", told(*by)), advice);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_clock_that_differs_from_all_others_is_blamed() {
+        let found = |offsets: &[(&str, Option<i64>)]| {
+            let mut findings = Findings::default();
+            clocks(offsets, findings.of("clock"));
+            findings.0.into_iter().map(|finding| finding.found).collect::<Vec<_>>()
+        };
+        assert_eq!(found(&[("a", Some(2)), ("b", None)]), ["within 2 s of this machine: a"]);
+        let one = "the clock of b is 1m 30s behind this machine";
+        assert_eq!(found(&[("a", Some(0)), ("b", Some(-90))]), [one]);
+        let own = "the clock of this machine is 1h behind the nodes";
+        assert_eq!(found(&[("a", Some(3_600)), ("b", Some(3_601))]), [own]);
+        assert_eq!(found(&[]), ["no node told its time"]);
+    }
+}

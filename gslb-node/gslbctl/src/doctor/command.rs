@@ -1,0 +1,95 @@
+//! The arguments, the order of the checks, and the report.
+
+use super::{api, dns, reports, zones};
+use crate::delegation::{Finding, Findings, Level, Served, server_address, table};
+use crate::print::{Output, Tone, many};
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use gslb_model::DnsName;
+use serde::Serialize;
+use std::net::SocketAddr;
+
+/// Check ports, firewalls, clocks, certificates, disks, place data and delegations.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Checks from this machine, and says what to do about each problem. Run it outside the nodes' network, \
+too: resolvers come from there. If no node answers, it still checks the hosts of the context file.
+
+Exit code 1 if there is a fault, or if something could not be checked.
+
+Examples:
+  gslbctl doctor
+  gslbctl doctor --zone gslb.example.com --parent 192.0.2.53
+  gslbctl doctor --no-delegation     before the zones are delegated
+  gslbctl doctor --json | jq '.findings[] | select(.level != \"ok\")'")]
+pub struct Doctor {
+    /// Check the delegation of this zone; repeatable [default: the first 20].
+    #[arg(long = "zone", value_name = "ZONE")]
+    pub(super) zones: Vec<DnsName>,
+    /// A server of the parent zone, ADDRESS or ADDRESS:PORT; repeatable [default: found through the system's resolver].
+    #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
+    pub(super) parent: Vec<SocketAddr>,
+    /// Leave the delegations out, and ask nobody but the nodes.
+    #[arg(long, conflicts_with_all = ["zones", "parent"])]
+    no_delegation: bool,
+    /// DNS port of the zones' name servers, and of nodes that do not report theirs.
+    #[arg(long, default_value_t = 53)]
+    pub(super) port: u16,
+}
+
+#[derive(Serialize)]
+struct Report {
+    verdict: Level,
+    findings: Vec<Finding>,
+}
+
+impl Doctor {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let (context, _) = session.connect()?;
+        session.output.progress("checking; what does not answer takes a few seconds");
+        let mut findings = Findings::default();
+        reports::own_certificate(&context.validity()?, findings.of("certificate"));
+        let served = match api::check(&context, &mut findings).await? {
+            Some(client) => Served::read(&client).await,
+            None => Err(CtlError::Answer("no node can be asked".to_owned())),
+        };
+        match &served {
+            Ok(served) => reports::judge(served, &mut findings),
+            Err(error) => findings.of("cluster").unknown(
+                format!("quorum, disks, place data and certificates: {}", error.in_short()),
+                "on each node: journalctl -u gslb-node, and gslb-node check --config node.toml",
+            ),
+        }
+        let served = served.ok();
+        let delegations = async {
+            if self.no_delegation { Vec::new() } else { zones::check(&self, served.as_ref()).await }
+        };
+        let (ports, delegations) =
+            tokio::join!(dns::check(&context, served.as_ref(), self.port), delegations);
+        let mut findings = [findings.0, ports, delegations].concat();
+        // The worst come last, where the eye is when the command ends.
+        findings.sort_by_key(|finding| (finding.level, finding.what));
+        let verdict = findings.last().map_or(Level::Ok, |finding| finding.level);
+        let report = Report { verdict, findings };
+        session.output.show(&report, |o| tell(&report, o))?;
+        if verdict > Level::Warn { Err(CtlError::Told) } else { Ok(()) }
+    }
+}
+
+fn tell(report: &Report, output: Output) {
+    output.table(&table(&report.findings));
+    let count = |level| report.findings.iter().filter(|finding| finding.level == level).count();
+    let counts = format!(
+        "{}, {}, {} not checked, {} ok",
+        many(count(Level::Fault), "fault"),
+        many(count(Level::Warn), "warning"),
+        count(Level::Unknown),
+        count(Level::Ok)
+    );
+    let tone = match report.verdict {
+        Level::Ok => Tone::Good,
+        Level::Warn => Tone::Warn,
+        Level::Unknown | Level::Fault => Tone::Bad,
+    };
+    output.line_in(tone, &counts);
+}

@@ -1,0 +1,212 @@
+//! The DNS port of every node as resolvers need it: over UDP and TCP, with EDNS, and for large answers.
+
+use super::api::address_of;
+use super::ports::{connect, is_private, resolve, unreachable};
+use crate::context::Context;
+use crate::delegation::ask::{PAYLOAD, Wanted, ask_over_tcp, ask_over_udp, query};
+use crate::delegation::{Check, Finding, Findings, Served};
+use futures::{StreamExt, stream};
+use gslb_model::{DnsName, RecordRef, Zone};
+use hickory_proto::op::Message;
+use hickory_proto::rr::{Name, RecordType};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+
+/// So many nodes are asked at a time: there may be a thousand observers.
+const AT_A_TIME: usize = 64;
+/// What old firewalls let pass over UDP (RFC 1035 4.2.1), bytes.
+const SMALL: usize = 512;
+
+struct Queries {
+    small: Message,
+    /// Whether the nodes have the zone that is asked for.
+    is_served: bool,
+    /// Those that may have the largest answers.
+    large: Vec<Message>,
+}
+
+/// Asks every node that the cluster knows, or else the hosts of the context file.
+pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16) -> Vec<Finding> {
+    let nodes: Vec<(String, &str, &[SocketAddr])> = match served {
+        Some(served) => (served.status.nodes.iter())
+            .map(|of| {
+                let listens = of.report.as_ref().map_or(&[][..], |report| &report.dns);
+                (format!("node {}", of.node.name), of.node.api.as_str(), listens)
+            })
+            .collect(),
+        None => (context.servers().iter())
+            .map(|server| ("the node".to_owned(), address_of(server), &[][..]))
+            .collect(),
+    };
+    let queries = Queries::new(served);
+    let each = stream::iter(nodes).map(async |(node, api, listens)| {
+        let mut findings = Findings::default();
+        let hosts = resolve(api).await.unwrap_or_default();
+        let addresses = addresses(listens, &hosts, port);
+        if addresses.is_empty() {
+            findings.of("dns").unknown(
+                format!("{node} ({api}): its DNS address is not known here"),
+                "ask it yourself: dig @ADDRESS SOA ZONE, also with +tcp",
+            );
+        }
+        for at in addresses {
+            ask(at, &format!("{node} at {}", at.ip()), &queries, findings.of("dns")).await;
+        }
+        findings.0
+    });
+    each.buffered(AT_A_TIME).concat().await
+}
+
+/// Where a node is asked from here: it `listens` at addresses of its own, and others know it by the `hosts` of its API.
+fn addresses(listens: &[SocketAddr], hosts: &[SocketAddr], port: u16) -> BTreeSet<SocketAddr> {
+    let at_hosts = |port: u16| hosts.iter().map(move |host| SocketAddr::new(host.ip(), port));
+    if listens.is_empty() {
+        return at_hosts(port).collect();
+    }
+    let reached = |own: &SocketAddr| -> Vec<SocketAddr> {
+        let ip = own.ip();
+        let outside = at_hosts(own.port()).filter(|host| host.is_ipv4() == own.is_ipv4());
+        if ip.is_loopback() && !hosts.iter().any(|host| host.ip().is_loopback()) {
+            // Behind a proxy on its machine.
+            at_hosts(port).collect()
+        } else if ip.is_unspecified()
+            || is_private(ip) && !hosts.iter().any(|of| is_private(of.ip()))
+        {
+            outside.collect()
+        } else {
+            vec![*own]
+        }
+    };
+    listens.iter().flat_map(reached).collect()
+}
+
+impl Queries {
+    fn new(served: Option<&Served>) -> Self {
+        let name = |name: &DnsName| Name::from_ascii(name.to_string()).ok();
+        let zones = || served.iter().flat_map(|of| of.config.zones.values());
+        let apex = zones().find(|zone| !zone.is_secondary()).and_then(|zone| name(&zone.name));
+        let records = zones().filter_map(|zone| largest_set(zone)).max_by_key(|(bytes, _)| *bytes);
+        let records = records.and_then(|(_, record)| {
+            Some(query(&name(&record.owner_name())?, record.rtype.into(), Wanted::Own))
+        });
+        // The proof that a name does not exist has several signatures.
+        let signed = served.iter().flat_map(|of| &of.signed.zones).find(|zone| zone.key.is_some());
+        let missing =
+            signed.and_then(|of| Name::from_ascii(format!("{:x<63}.{}", "", of.zone)).ok());
+        let denial = missing.map(|name| query(&name, RecordType::A, Wanted::Signed));
+        Self {
+            is_served: apex.is_some(),
+            small: query(&apex.unwrap_or_else(Name::root), RecordType::SOA, Wanted::Own),
+            large: records.into_iter().chain(denial).collect(),
+        }
+    }
+}
+
+/// A record of the largest set whose answer fits into one datagram, with about the size of that answer.
+fn largest_set(zone: &Zone) -> Option<(usize, RecordRef<'_>)> {
+    const HEAD_AND_OPT: usize = 27;
+    const RECORD_HEAD: usize = 12;
+    let sets = zone.records.by_owner().flat_map(|records| {
+        let mut sets = BTreeMap::new();
+        for record in records {
+            let set =
+                sets.entry(record.rtype).or_insert((HEAD_AND_OPT + record.owner.len(), record));
+            set.0 += RECORD_HEAD + record.rdata.len();
+        }
+        sets.into_values()
+    });
+    sets.filter(|(bytes, _)| *bytes <= usize::from(PAYLOAD)).max_by_key(|(bytes, _)| *bytes)
+}
+
+async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>) {
+    let (udp_port, tcp_port) = (format!("UDP {}", at.port()), format!("TCP {}", at.port()));
+    let mut plain = queries.small.clone();
+    plain.edns = None;
+    let (udp, without_edns, connected, tcp) = tokio::join!(
+        ask_over_udp(at, &queries.small),
+        ask_over_udp(at, &plain),
+        connect(at),
+        ask_over_tcp(at, &queries.small)
+    );
+    match (&udp, without_edns) {
+        (Ok(_), _) => {}
+        (Err(_), Ok(_)) => check.fault(
+            format!("{node}: queries with EDNS get no answer on {udp_port}, those without do"),
+            "resolvers all use EDNS: turn off the DNS inspection of the firewall in between",
+        ),
+        (Err(error), Err(_)) => unreachable(error, node, &udp_port, &mut check),
+    }
+    match (&tcp, connected) {
+        (Ok(_), _) => {}
+        (Err(error), Ok(())) if error.kind() == ErrorKind::TimedOut => check.fault(
+            format!("{node}: {tcp_port} takes connections, but no answer comes"),
+            "the node hangs, or a proxy in front of it does: look at its log",
+        ),
+        (Err(error), Ok(())) => unreachable(error, node, &tcp_port, &mut check),
+        (Err(_), Err(error)) => unreachable(&error, node, &tcp_port, &mut check),
+    }
+    let is_foreign = |answer: &Message| {
+        answer.metadata.recursion_available || queries.is_served && !answer.metadata.authoritative
+    };
+    if let Some(answer) = udp.iter().chain(&tcp).find(|answer| is_foreign(answer)) {
+        return check.fault(
+            format!("{node}: the answer is not authoritative ({})", answer.metadata.response_code),
+            "the node has no data (gslbctl status), another program has the port (ss -lnup on its machine), or \
+             this network redirects DNS to a resolver",
+        );
+    }
+    if udp.is_ok() && tcp.is_ok() {
+        large_answer(at, node, &queries.large, check).await;
+    }
+}
+
+/// An answer that comes over TCP and fits into a datagram must come over UDP, too.
+async fn large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check: Check<'_>) {
+    let mut sizes = Vec::new();
+    for query in queries {
+        let answer = ask_over_tcp(at, query).await.ok().and_then(|answer| answer.to_vec().ok());
+        sizes.extend(answer.map(|bytes| (bytes.len(), query)));
+    }
+    sizes.retain(|(bytes, _)| (SMALL + 1..=usize::from(PAYLOAD)).contains(bytes));
+    let works = format!("{node} answers on UDP and TCP {}", at.port());
+    let Some((bytes, query)) = sizes.into_iter().max_by_key(|(bytes, _)| *bytes) else {
+        return check.ok(format!("{works}; no answer over {SMALL} bytes was found to try"));
+    };
+    match ask_over_udp(at, query).await {
+        Ok(answer) if answer.metadata.truncation => check.warn(
+            format!("{node}: an answer of {bytes} bytes comes truncated over UDP"),
+            format!("resolvers ask again over TCP, which is slower: let firewalls and proxies pass {PAYLOAD} bytes"),
+        ),
+        Ok(_) => check.ok(format!("{works}, also with {bytes} bytes")),
+        Err(_) => check.fault(
+            format!("{node}: an answer of {bytes} bytes gets lost over UDP, while small ones arrive"),
+            format!("let firewalls pass DNS answers of {PAYLOAD} bytes, and check that the MTU is at least 1280"),
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_is_asked_where_others_reach_it() {
+        let parsed = |all: &str| -> Vec<SocketAddr> {
+            all.split_whitespace().map(|text| text.parse().unwrap()).collect()
+        };
+        for (listens, hosts, asked) in [
+            ("", "192.0.2.1:8053", "192.0.2.1:53"),
+            ("0.0.0.0:5353 [::]:5353", "192.0.2.1:8053", "192.0.2.1:5353"),
+            ("192.0.2.9:53 [2001:db8::9]:53", "10.0.0.1:8053", "192.0.2.9:53 [2001:db8::9]:53"),
+            ("10.0.0.5:53", "192.0.2.1:8053", "192.0.2.1:53"),
+            ("10.0.0.5:53", "10.1.0.5:8053", "10.0.0.5:53"),
+            ("127.0.0.1:5300", "192.0.2.1:8053", "192.0.2.1:53"),
+            ("127.0.0.2:5300", "127.0.0.1:8053", "127.0.0.2:5300"),
+            ("0.0.0.0:53", "", ""),
+        ] {
+            let found = addresses(&parsed(listens), &parsed(hosts), 53);
+            assert_eq!(Vec::from_iter(found), parsed(asked), "{listens} of {hosts}");
+        }
+    }
+}

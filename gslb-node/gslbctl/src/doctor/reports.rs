@@ -1,0 +1,176 @@
+//! What the nodes report of each other, their disks, place data and certificates. The warnings are those of `status`.
+
+use crate::delegation::{Check, Findings, Level, Served};
+use crate::print::{many, now_ms, utc};
+use crate::show::status_check::{Severity, Verdict};
+use gslb_api::{Miss, NodeReport, SpaceLevel, StatusReply};
+use gslb_identity::Validity;
+use gslb_model::{Config, Filter};
+
+const DAY_S: i64 = 86_400;
+/// From when on the end of a certificate is a warning, as in `status`.
+const SOON_S: i64 = 30 * DAY_S;
+/// Makers of place data publish at least monthly: what is this old is not being updated.
+const PLACES_OLD_DAYS: u64 = 90;
+
+pub(super) fn judge(served: &Served, findings: &mut Findings) {
+    let status = &served.status;
+    let heard = status.nodes.iter().filter(|node| node.heard);
+    let reports: Vec<&NodeReport> = heard.filter_map(|node| node.report.as_ref()).collect();
+    let verdict = Verdict::of(status);
+    let level = match verdict.state {
+        Severity::Ok => Level::Ok,
+        Severity::Warning => Level::Warn,
+        Severity::Critical => Level::Fault,
+        Severity::Unknown => Level::Unknown,
+    };
+    let advice = if level == Level::Ok { "" } else { "gslbctl status has the details" };
+    findings.of("cluster").add(level, verdict.summary, advice);
+    let silent = status.nodes.iter().filter(|node| !node.heard).map(|of| of.node.name.as_str());
+    let silent = silent.collect::<Vec<_>>().join(", ");
+    if !silent.is_empty() {
+        let found = format!("no report on disk, place data and certificate from {silent}");
+        findings.of("cluster").unknown(found, "on its machine: gslb-node check --config node.toml");
+    }
+    links(status, &reports, findings.of("raft"));
+    disks(&reports, findings.of("disk"));
+    places(&served.config, status, &reports, findings.of("place data"));
+    certificates(status, &reports, findings.of("certificate"));
+    let codes = status.codes.iter().map(String::as_str).chain(std::iter::repeat(""));
+    for (warning, code) in status.warnings.iter().zip(codes) {
+        let what = match code {
+            "certificate" => "certificate",
+            "places_refused" | "places_differ" => "place data",
+            "parent_ds" => "delegation",
+            _ if reports.iter().any(|of| warning.ends_with(&of.space.to_string())) => continue,
+            _ => "cluster",
+        };
+        let level = if warning.contains(" has expired") { Level::Fault } else { Level::Warn };
+        findings.of(what).add(level, warning, "");
+    }
+}
+
+/// The connections between the members, which cannot be tried from here.
+fn links(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+    let (mut working, mut broken) = (0, 0);
+    for (report, (id, way)) in
+        reports.iter().flat_map(|of| of.ways.iter().map(move |way| (of, way)))
+    {
+        let other = status.nodes.iter().find(|node| node.node.id == *id);
+        let (Some(other), false) = (other, way.heard) else {
+            working += usize::from(way.heard);
+            continue;
+        };
+        broken += 1;
+        let (from, to, at) = (&report.name, &other.node.name, &other.node.raft);
+        let (how, advice) = match way.missed {
+            Some(Miss::Refused) => {
+                ("the port is closed", format!("start {to}, and compare [raft] in its node.toml"))
+            }
+            Some(Miss::Distrust) => {
+                ("TLS fails", "check the clocks and certificates of both".to_owned())
+            }
+            Some(Miss::Removed) => ("it was removed from the cluster", format!("stop {from}")),
+            Some(Miss::Silence) | None => {
+                ("no reply", format!("allow TCP from {from} to {at}, and see that {to} is up"))
+            }
+        };
+        check.fault(format!("{from} cannot reach {to} at {at}: {how}"), advice);
+    }
+    if broken == 0 && working > 0 {
+        check.ok(format!("{} between the nodes work", many(working, "connection")));
+    }
+}
+
+fn disks(reports: &[&NodeReport], mut check: Check<'_>) {
+    let mut is_well = true;
+    for NodeReport { name, space, disk, halted, .. } in reports {
+        match (space.level, space.free_bytes) {
+            (SpaceLevel::Roomy, Some(_)) => {}
+            (SpaceLevel::Roomy, None) => {
+                check.unknown(format!("node {name} does not know its free space"), "run df there");
+            }
+            _ => check.fault(format!("node {name}: {space}"), ""),
+        }
+        // The warnings tell of slow and failing disks.
+        let has_room = space.level == SpaceLevel::Roomy && space.free_bytes.is_some();
+        is_well &= has_room && !disk.is_slow() && halted.is_none();
+    }
+    let least = reports.iter().filter_map(|of| Some((of.space.free_bytes?, &of.name))).min();
+    if let Some((bytes, name)) = least.filter(|_| is_well) {
+        check.ok(format!("none is slow or full; {name} has the least room, {} MiB", bytes >> 20));
+    }
+}
+
+fn places(config: &Config, status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+    let policies =
+        config.names.values().filter_map(|name| config.policies.get(name.policy.as_ref()?));
+    let is_needed = policies.flat_map(|policy| &policy.filters).any(Filter::is_by_place);
+    let mut editions: Vec<_> = reports.iter().map(|report| &report.places).collect();
+    editions.sort_by_key(|edition| &edition.id);
+    editions.dedup_by_key(|edition| &edition.id);
+    for edition in editions {
+        let users = reports.iter().filter(|report| report.places.id == edition.id).count();
+        let used = format!("{} on {}", edition.label, many(users, "node"));
+        let days = (status.now_ms / 1_000).saturating_sub(edition.built_s) / DAY_S.unsigned_abs();
+        if !is_needed {
+            check.ok(format!("{used}; no name is steered by place"));
+        } else if edition.coarse {
+            let advice = "install a city database on all nodes: gslbctl geo rollout --help";
+            check.warn(format!("{used}: it knows little more than countries"), advice);
+        } else if edition.built_s > 0 && days > PLACES_OLD_DAYS {
+            let advice =
+                "networks move: fetch a new edition, and hand it over with gslbctl geo rollout";
+            check.warn(format!("{used}: it is {days} days old"), advice);
+        } else {
+            check.ok(used);
+        }
+    }
+}
+
+fn certificates(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+    let ends = reports.iter().map(|report| (report.certificate.ends_s, &report.name));
+    match ends.min() {
+        Some((0, name)) => check.unknown(
+            format!("node {name} does not say when its certificate expires"),
+            "on its machine: openssl x509 -enddate -noout -in node.pem",
+        ),
+        Some((ends_s, name)) if !status.codes.iter().any(|code| code == "certificate") => {
+            check.ok(format!("of the nodes, that of {name} expires first: {}", date(ends_s)));
+        }
+        _ => {}
+    }
+}
+
+/// The files of the context, by the clock of this machine.
+pub(super) fn own_certificate(validity: &Validity, mut check: Check<'_>) {
+    let now_s = i64::try_from(now_ms() / 1_000).unwrap_or(i64::MAX);
+    if now_s < validity.begins_s {
+        let found = format!("yours is not valid before {}", date(validity.begins_s));
+        return check.fault(found, "the clock of this machine is behind: set it");
+    }
+    let all = [
+        (
+            "yours",
+            validity.ends_s,
+            "an admin runs gslbctl user renew, or gslbctl cluster add-admin",
+        ),
+        (
+            "the authority in `ca`",
+            validity.authority_ends_s,
+            "see gslbctl cluster rotate-ca --help",
+        ),
+    ];
+    // With a token there is no certificate.
+    for (what, ends_s, advice) in all.into_iter().filter(|(_, ends_s, _)| *ends_s > 0) {
+        match ends_s - now_s {
+            ..=0 => check.fault(format!("{what} expired {}", date(ends_s)), advice),
+            1..SOON_S => check.warn(format!("{what} expires {}", date(ends_s)), advice),
+            _ => check.ok(format!("{what} expires {}", date(ends_s))),
+        }
+    }
+}
+
+fn date(seconds: i64) -> String {
+    utc(seconds.unsigned_abs().saturating_mul(1_000))
+}

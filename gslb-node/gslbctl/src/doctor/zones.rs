@@ -1,0 +1,59 @@
+//! The delegation of each zone: one line if it is correct, else what `zone check-delegation` finds.
+
+use super::Doctor;
+use crate::delegation::{Finding, Findings, Level, NO_PARENT, Served, examine};
+use crate::print::many;
+use futures::future::join_all;
+use gslb_model::DnsName;
+
+/// So many zones are checked unless they are named: each takes queries to the servers of its parent.
+const ZONES_MAX: usize = 20;
+
+pub(super) async fn check(args: &Doctor, served: Option<&Served>) -> Vec<Finding> {
+    let mut findings = Findings::default();
+    let mut check = findings.of("delegation");
+    let mut zones = args.zones.clone();
+    match served {
+        _ if !zones.is_empty() => {}
+        None => check.unknown("the zones are not known", "name them: gslbctl doctor --zone ZONE"),
+        Some(served) => zones = served.zones(),
+    }
+    if served.is_some() && zones.is_empty() {
+        check.warn("the cluster has no zone yet", "gslbctl apply -f traffic.toml");
+    }
+    if args.zones.is_empty() && zones.len() > ZONES_MAX {
+        let left = many(zones.split_off(ZONES_MAX).len(), "more zone");
+        check.warn(format!("{left} not checked"), "name them: gslbctl doctor --zone ZONE");
+    }
+    let each = join_all(zones.iter().map(|zone| of_zone(zone, args, served))).await;
+    [findings.0, each.concat()].concat()
+}
+
+async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<Finding> {
+    let mut findings = Findings::default();
+    let mut check = findings.of("delegation");
+    match examine(zone, served, &args.parent, args.port).await {
+        Err(error) => check.fault(error.to_string(), "gslbctl zone list shows the zones"),
+        Ok(found) => {
+            for Finding { level, what, found, advice } in found {
+                // As with IPv6 on many a desk: that says nothing about the zone.
+                let is_out_of_reach =
+                    found.contains("Network is unreachable") || found == NO_PARENT;
+                let (level, advice) = match is_out_of_reach && what != "serial" {
+                    true => (Level::Unknown, "run this where that can be reached".to_owned()),
+                    false => (level, advice),
+                };
+                // That a node cannot be asked is said with the ports.
+                if level != Level::Ok && (what, level) != ("serial", Level::Warn) {
+                    check.add(level, format!("{zone} {what}: {found}"), advice);
+                }
+            }
+        }
+    }
+    if findings.0.is_empty() {
+        let rest = if served.is_some() { "" } else { "; its DS record was not checked" };
+        let found = format!("{zone} is delegated to servers that answer for it{rest}");
+        findings.of("delegation").ok(found);
+    }
+    findings.0
+}

@@ -1,0 +1,153 @@
+//! `gslbctl status --check`: the state of the cluster as Nagios, Icinga, Checkmk and Sensu expect it of a plugin.
+
+use crate::print::{Output, Tone, many};
+use crate::{CtlError, Result};
+use gslb_api::{ClientsState, HealthState, StatusReply};
+use serde::Serialize;
+
+/// A leader hears of its quorum several times within this, whatever the timers, ms.
+const QUORUM_AGE_MS_MAX: u64 = 8_000;
+/// The codes of warnings that somebody must be woken for.
+const CRITICAL: [&str; 3] = ["all_down", "verdicts_frozen", "parent_ds"];
+
+/// The numbers are the exit codes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Severity {
+    Ok = 0,
+    Warning = 1,
+    Critical = 2,
+    Unknown = 3,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Verdict {
+    pub(crate) state: Severity,
+    pub(crate) summary: String,
+    warnings: Vec<String>,
+    /// Performance data, as `nodes_up=3;;;0;3`.
+    #[serde(skip)]
+    figures: String,
+}
+
+impl Verdict {
+    pub(crate) fn of(reply: &StatusReply) -> Self {
+        let (state, mut summary) = (severity(reply), reply.summary.clone());
+        if !reply.down.is_empty() {
+            // Endpoints that are down while others of their region take the clients are no warning of `status`.
+            let rest = summary.strip_prefix("All well: ").unwrap_or(&summary);
+            summary = format!("{} down. {rest}", many(reply.down.len(), "endpoint"));
+        }
+        let heard = reply.nodes.iter().filter(|node| node.heard).count();
+        let (nodes, down, warnings) = (reply.nodes.len(), reply.down.len(), reply.warnings.len());
+        let figures =
+            format!("nodes_up={heard};;;0;{nodes} endpoints_down={down} warnings={warnings}");
+        Self { state, summary, warnings: reply.warnings.clone(), figures }
+    }
+
+    pub(crate) fn unknown(error: &CtlError) -> Self {
+        let (summary, warnings) = (error.in_short(), Vec::new());
+        Self { state: Severity::Unknown, summary, warnings, figures: String::new() }
+    }
+
+    /// Prints it, and ends with its exit code.
+    pub(crate) fn tell(&self, output: Output) -> Result<()> {
+        // What follows a bar is taken for performance data.
+        let text = |text: &str| text.replace('|', "/").replace('\n', " ");
+        output.show(self, |o| {
+            let state = format!("{:?}", self.state).to_uppercase();
+            let bar = if self.figures.is_empty() { "" } else { " | " };
+            o.line(&format!("GSLB {state} - {}{bar}{}", text(&self.summary), self.figures));
+            self.warnings.iter().for_each(|warning| o.line_in(Tone::Warn, &text(warning)));
+        })?;
+        match self.state {
+            Severity::Ok => Ok(()),
+            state => Err(CtlError::Ended(state as u8)),
+        }
+    }
+}
+
+/// Critical is what the alerts for Prometheus call so.
+fn severity(reply: &StatusReply) -> Severity {
+    let asked = reply.nodes.iter().find(|node| node.node.id == reply.asked);
+    let feed = asked.and_then(|node| node.report.as_ref()?.feed.as_ref());
+    let clients = reply.clients.as_ref().map(|clients| clients.state);
+    if clients == Some(ClientsState::Unknown) || feed.is_some_and(|of| of.upstream.is_none()) {
+        return Severity::Unknown;
+    }
+    let has_quorum = feed.is_some()
+        || reply.leader.is_some() && reply.read.age_ms.is_none_or(|ms| ms <= QUORUM_AGE_MS_MAX);
+    let mut reports = reply.nodes.iter().filter_map(|node| node.report.as_ref());
+    let has_region = |state| reply.regions.iter().any(|region| region.state == state);
+    let is_critical = !has_quorum
+        || clients == Some(ClientsState::Failing)
+        || has_region(HealthState::Down)
+        || reply.nodes.iter().any(|node| !node.heard && node.node.member == "voter")
+        || reply.codes.iter().any(|code| CRITICAL.contains(&code.as_str()))
+        || reports.any(|report| report.zones_without_key.is_some_and(|zones| zones > 0));
+    if is_critical {
+        Severity::Critical
+    } else if reply.warnings.is_empty()
+        && reply.down.is_empty()
+        && !has_region(HealthState::Unknown)
+    {
+        Severity::Ok
+    } else {
+        Severity::Warning
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn verdict(changed: &Value) -> Verdict {
+        let mut reply = json!({ "summary": "All well: 2 regions up.", "cluster": "prod", "asked": 1,
+            "revision": "1.42", "consistency": "local", "age_ms": 1, "time_ms": 0, "now_ms": 0, "leader": 1,
+            "config": "1.40", "regions": [], "overrides": [], "warnings": [], "nodes": [] });
+        reply.as_object_mut().unwrap().extend(changed.as_object().unwrap().clone());
+        Verdict::of(&serde_json::from_value(reply).unwrap())
+    }
+
+    #[test]
+    fn what_clients_notice_or_soon_will_is_critical() {
+        let clients = |state: &str| {
+            json!({ "clients": { "state": state, "healthy": 0, "failing": 0, "unchecked": 0, "fallback": 0,
+                "unanswered": 0, "away": 0, "measured": true } })
+        };
+        let silent = |member: &str| {
+            json!({ "warnings": ["x"], "nodes": [{ "id": 2, "name": "b", "raft": "", "api": "", "member": member,
+                "leads": false, "heard": false }] })
+        };
+        let region = json!({ "regions": [{ "id": "fra", "state": "down", "weight": 1, "declared": 1, "pools": [],
+            "answers_last_minute": 0 }] });
+        for (changed, state) in [
+            (json!({}), Severity::Ok),
+            (clients("moved"), Severity::Ok),
+            (json!({ "warnings": ["x"], "codes": ["certificate"] }), Severity::Warning),
+            (silent("observer"), Severity::Warning),
+            (silent("voter"), Severity::Critical),
+            (region, Severity::Critical),
+            (json!({ "warnings": ["x"], "codes": ["verdicts_frozen"] }), Severity::Critical),
+            (json!({ "leader": null }), Severity::Critical),
+            (json!({ "age_ms": 9_000 }), Severity::Critical),
+            (clients("failing"), Severity::Critical),
+            (clients("unknown"), Severity::Unknown),
+        ] {
+            assert_eq!(verdict(&changed).state, state, "{changed}");
+        }
+    }
+
+    #[test]
+    fn the_first_line_has_the_state_and_nothing_but_figures_follows_its_bar() {
+        let down = json!([{ "id": "a", "pool": "web", "region": "fra", "target": "192.0.2.1", "state": "down",
+            "reason": "refused" }]);
+        let (output, page) = Output::on_page(Some((20, 5)));
+        let told = verdict(&json!({ "down": down, "warnings": ["a | b\nc"] })).tell(output);
+        assert_eq!(told.unwrap_err().exit_code(), 1);
+        let lines = "GSLB WARNING - 1 endpoint down. 2 regions up. | nodes_up=0;;;0;0 endpoints_down=1 \
+                     warnings=1\na / b c\n";
+        assert_eq!(page.take(), lines);
+    }
+}

@@ -1,0 +1,137 @@
+//! `gslbctl doctor` with real faults: nodes on hosts of their own, behind firewalls.
+
+use crate::traffic;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::hosts::Hosts;
+use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::{programs, wait};
+use std::fs;
+use std::process::Command;
+use std::sync::Arc;
+
+const SERVERS: &str = "NS ns1.shop.example.\nshop.example. 300 NS ns2.shop.example.\n\
+                       ns1.shop.example. 300 A 10.77.0.1\nns2.shop.example. 300 A 10.77.0.2\n";
+
+fn zone(name: &str, records: &str) -> String {
+    let soa = "@ 300 SOA ns1 host 1 7200 900 86400 60";
+    format!("[[zones]]\nname = \"{name}\"\nrecords = '''\n{soa}\n{records}'''\n")
+}
+
+/// Its findings, each as `level check: finding`.
+fn findings(said: &Said) -> Vec<String> {
+    let line = |of: &serde_json::Value| {
+        let [level, what, found] = ["level", "what", "found"].map(|key| of[key].as_str().unwrap());
+        format!("{level} {what}: {found}")
+    };
+    list(&said.json()["findings"]).iter().map(line).collect()
+}
+
+/// Runs it until it ends with this code and has all these findings; `...` stands for what is left out.
+#[track_caller]
+fn finds(operator: &Operator, line: &str, code: i32, wanted: &[&str]) -> Vec<String> {
+    wait::until(&format!("gslbctl {line} to find all"), || {
+        let said = operator.attempt(line, &["--json"]);
+        let found = findings(&said);
+        let has =
+            |parts: &str| found.iter().any(|of| parts.split(" ... ").all(|part| of.contains(part)));
+        let missing: Vec<_> = wanted.iter().filter(|parts| !has(parts)).collect();
+        if missing.is_empty() && said.code == code { Ok(found) } else { Err((missing, found)) }
+    })
+}
+
+#[test]
+fn each_fault_is_named_with_its_cause() {
+    let Some(()) = Hosts::enter(&["faketime"]) else { return };
+    let hosts = Arc::new(Hosts::new(3));
+    let setup = Setup {
+        dns_port: 53,
+        disk_mib: Some(48),
+        places: Vec::new(),
+        hosts: Some(Arc::clone(&hosts)),
+        ..Setup::default()
+    };
+    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &setup);
+    let clock = cluster.write("clock", "+0");
+    cluster.nodes[1].clock = Some(clock.clone().into());
+    cluster.start();
+    let large = format!("large 300 TXT{}\n", format!(" {:x<250}", "").repeat(4));
+    cluster
+        .apply(&traffic::with_zone(&zone("shop.example", &format!("@ 300 {SERVERS}{large}")), &[]));
+    let parent = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let delegate = |servers: &str| {
+        parent.apply(&zone(
+            "example",
+            &format!("@ 300 NS ns1\nns1 300 A 192.0.2.1\nshop 300 {servers}"),
+        ));
+    };
+    delegate(SERVERS);
+    let (operator, line) =
+        (cluster.operator.clone(), format!("doctor --parent {}", parent.nodes[0].dns()));
+    let well = [
+        "ok api: 10.77.0.3:8053 answers",
+        "ok clock: ... 10.77.0.2",
+        "ok dns: node n3 at 10.77.0.3 answers on UDP and TCP 53, also with 10",
+        "ok raft: 6 connections",
+        "ok disk",
+        "ok certificate: of the nodes",
+        "ok delegation: shop.example.",
+        "warn place data: ... on 3 nodes: it knows little more than countries",
+    ];
+    finds(&operator, &line, 0, &well);
+
+    hosts.filter(0, "out udp sport 53 udp length > 600 drop");
+    hosts.filter(1, "in tcp dport 53 drop");
+    hosts.filter(1, "in udp dport 53 reject");
+    // The count of additional records, behind the head of UDP.
+    hosts.filter(2, "in udp dport 53 @th,144,16 1 drop");
+    hosts.filter(2, "in ip saddr 10.77.0.254 tcp dport 8053 drop");
+    hosts.cut_one_way(1, 2);
+    fs::write(&clock, "+10m").unwrap();
+    fs::write(cluster.nodes[0].disk().join("filler"), vec![1; 33 << 20]).unwrap();
+    delegate(&SERVERS.replace("10.77.0.2", "10.77.0.3"));
+    let faults = [
+        "fault dns: node n1 ... bytes gets lost over UDP",
+        "fault dns: node n2 ... no reply on TCP 53",
+        "fault dns: node n2 ... UDP 53 is closed",
+        "fault dns: node n3 ... with EDNS get no answer",
+        "fault api: 10.77.0.3:8053: no reply on TCP 8053",
+        "fault raft: n2 cannot reach n3 at 10.77.0.3:8054: no reply",
+        "warn clock: the clock of 10.77.0.2:8053 is ... ahead of this machine",
+        "fault disk: node n1: disk space is",
+        "fault delegation: shop.example. glue: ns2.shop.example. is 10.77.0.3 at the parent",
+    ];
+    let found = finds(&operator, &line, 1, &faults);
+    let is_calm = |of: &String| {
+        ["ok dns", "ok raft", "ok disk", "ok clock"].iter().any(|ok| of.starts_with(ok))
+    };
+    assert!(!found.iter().any(is_calm), "{found:#?}");
+    hosts.mend();
+    delegate(SERVERS);
+    without_any_api(&mut cluster, &parent, &line);
+}
+
+fn without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &str) {
+    let ours = cluster.operator.context().to_owned();
+    // The authority of another cluster: all ports are open, and no node is trusted.
+    let other = parent.operator.context().with_file_name("ca.pem");
+    let text = fs::read_to_string(&ours).unwrap().replace("\"ca.pem\"", &format!("{other:?}"));
+    fs::write(ours.with_file_name("other.toml"), text).unwrap();
+    let stranger = Operator::new(&ours.with_file_name("other.toml"));
+    let wanted = [
+        "fault api: 10.77.0.1:8053: the port is open, but its certificate belongs to another cluster",
+        "ok dns: ... 10.77.0.2 answers on UDP and TCP 53",
+        "ok delegation: shop.example. ... DS record was not checked",
+        "unknown cluster",
+        "unknown clock",
+    ];
+    finds(&stranger, &format!("{line} --zone shop.example"), 1, &wanted);
+    cluster.nodes.iter_mut().for_each(|node| node.kill());
+    let mut later = Command::new("faketime");
+    later.args(["-f", "+6y"]).arg(programs::gslbctl()).args(["doctor", "--context"]).arg(ours);
+    let said = Said::of(&later.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").output().unwrap());
+    for text in
+        ["yours expired", "TCP 8053 is closed", "-> the machine answers", "the zones are not known"]
+    {
+        assert!(said.code == 1 && said.out.contains(text), "{text}: {said:?}");
+    }
+}
