@@ -57,6 +57,19 @@ pub(super) enum Command {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
+    /// Ask the node on this machine whether it is ready for queries; exit code 0 or 1
+    Ready {
+        /// The node's configuration file
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+    },
+    /// Copy the files of a node's folder, as from a Kubernetes Secret, and make them private
+    Copy {
+        /// The folder that gslbctl created
+        from: PathBuf,
+        /// The folder that the node runs in; its data stays
+        to: PathBuf,
+    },
     /// Inspect a node's data folder
     #[command(subcommand)]
     Data(Data),

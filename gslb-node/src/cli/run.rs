@@ -10,8 +10,8 @@ use std::process::ExitCode;
 use tokio::runtime::Builder;
 
 use super::args::{Cli, Command, Data, Demo, Switch};
-use super::data;
 use super::restore::restore;
+use super::{container, data};
 use crate::config::{self, AnycastConfig, check_world, may_not_ping};
 use crate::demo;
 use crate::join::{self, JoinError, Place};
@@ -45,6 +45,10 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
         (None, None) => print(Cli::command().render_help(), CONFIGURATION),
         (None, Some(file)) => node(&file, cli.end_with_stdin),
         (Some(Command::Check { config }), _) => check(&config),
+        (Some(Command::Ready { config }), _) => block_on(container::ready(&config), |_| FAILED)
+            .map_or_else(|code| code, |lines| print(lines, 0)),
+        (Some(Command::Copy { from, to }), _) => container::copy(&from, &to)
+            .map_or_else(|error| fail(error, FAILED), |()| ExitCode::SUCCESS),
         (Some(Command::Data(Data::Verify { config, folder, json })), _) => {
             data::verify(config.as_deref(), folder, json)
         }

@@ -7,6 +7,7 @@ use std::process::Command;
 const NEEDED: &[(&str, &str, &str)] = &[
     ("dig", "dnsutils", "the lines that the demo prints"),
     ("curl", "curl", "the lines that the demo prints"),
+    ("jq", "jq", "the samples for pipelines"),
     ("chromium", "chromium", "the console in a browser"),
     ("chromedriver", "chromium-driver", "the same"),
     ("nginx", "nginx-light", "the console behind a proxy"),
@@ -47,16 +48,19 @@ const NEEDED: &[(&str, &str, &str)] = &[
 /// Installs what is missing where that is allowed, and says what will be skipped where it is not.
 pub(crate) fn set_up(install: bool) {
     set_up_debian(install);
-    set_up_octodns(install);
+    set_up_python(install);
 }
 
-fn set_up_octodns(install: bool) {
-    let is_missing = || programs::find("octodns-sync").is_none();
-    let (folder, pinned) = (programs::python_environment(), tree::data("octodns-requirements.txt"));
+/// The programs that come from PyPI.
+const OF_PYTHON: [&str; 3] = ["octodns-sync", "check-jsonschema", "kubernetes-validate"];
+
+fn set_up_python(install: bool) {
+    let is_missing = || programs::missing(&OF_PYTHON).is_some();
+    let (folder, pinned) = (programs::python_environment(), tree::data("python-requirements.txt"));
     let runs = |command: &mut Command| command.status().is_ok_and(|status| status.success());
     let create = || runs(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&folder));
     if install && is_missing() {
-        println!("installing octoDNS in {}", folder.display());
+        println!("installing {} in {}", OF_PYTHON.join(", "), folder.display());
         if !create() && may_install() {
             install_packages(&["python3-venv"]);
             create();
@@ -66,8 +70,8 @@ fn set_up_octodns(install: bool) {
         let mut pip = Command::new(folder.join("bin/pip"));
         runs(pip.arg("install").args(options).arg("--requirement").arg(&pinned));
     }
-    if is_missing() {
-        println!("octodns-sync is missing: its tests are SKIPPED (DNS updates by octoDNS)");
+    if let Some(why) = programs::missing(&OF_PYTHON) {
+        println!("{why}: their tests are SKIPPED (octoDNS, the schemas of the samples)");
         println!("  to run them: pip install --requirement {}", tree::shown(&pinned));
     }
 }

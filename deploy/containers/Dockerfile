@@ -1,0 +1,21 @@
+# In the root of the tree: docker build -f deploy/containers/Dockerfile -t gslb .
+FROM docker.io/library/rust:1.95-trixie AS build
+WORKDIR /src
+COPY . .
+# Static, so that the image needs no libraries. With --target, macros and build scripts are left dynamic.
+RUN target="$(rustc --print host-tuple)" \
+    && RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --release --target "$target" -p gslb-node --bin gslb-node \
+    && install -D "target/$target/release/gslb-node" /image/usr/bin/gslb-node
+# Probes over HTTPS need the public certificate authorities.
+RUN ln -s gslb-node /image/usr/bin/gslbctl \
+    && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
+    && install -D -m 644 -t /image/usr/share/doc/gslb LICENSE-APACHE LICENSE-MIT NOTICE
+
+FROM scratch
+COPY --from=build /image /
+ENV PATH=/usr/bin
+USER 65532:65532
+EXPOSE 53/udp 53/tcp 8053/tcp 8054/tcp
+ENTRYPOINT ["gslb-node"]
+CMD ["--config", "/var/lib/gslb/node.toml"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["gslb-node", "ready", "--config", "/var/lib/gslb/node.toml"]

@@ -1,0 +1,36 @@
+# .github/workflows/deploy.yml: takes a region out of the answers while it gets a new release.
+# The runner has gslbctl and jq. If the deployment fails, the region stays drained for the rest of the hour.
+name: deploy
+
+on:
+  workflow_dispatch:
+    inputs:
+      region:
+        description: The region to deploy to
+        required: true
+
+permissions:
+  contents: read
+
+env:
+  GSLBCTL_CONTEXT: gslb/ctl.toml
+  REGION: ${{ inputs.region }}
+  # Resolvers keep an answer for its TTL, and clients their connections a little longer.
+  WAIT_SECONDS: "90"
+
+jobs:
+  deploy:
+    runs-on: [self-hosted, gslb]
+    environment: production
+    concurrency: deploy # one region at a time
+    steps:
+      - uses: actions/checkout@v6
+      - shell: bash
+        env:
+          GSLBCTL_TOKEN: ${{ secrets.GSLB_OPERATOR_TOKEN }}
+        # With --expect, the job neither replaces nor ends a drain that somebody else has set.
+        run: |
+          drain=$(gslbctl drain "$REGION" --for 1h --expect none --wait --reason "deploy $GITHUB_SHA" --json | jq -r .revision)
+          sleep "$WAIT_SECONDS"
+          ./deploy.sh "$REGION"
+          gslbctl clear "$REGION" --expect "$drain" --wait --reason "deployed $GITHUB_SHA"

@@ -1,0 +1,51 @@
+# .gitlab-ci.yml: previews the traffic file on a merge request, applies it on the merge, and drains a region around a
+# deployment. The runner has gslbctl and jq, and reaches the API of the nodes. docs/pipelines.md says how to set up the tokens.
+default:
+  tags: [gslb]
+
+variables:
+  GSLBCTL_CONTEXT: gslb/ctl.toml
+  # A change that removes names in use sets this to their number, which the preview tells.
+  REMOVED_NAMES: "0"
+
+plan:
+  stage: test
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+  variables:
+    GSLBCTL_TOKEN: $GSLB_VIEWER_TOKEN
+  script:
+    - gslbctl apply -f traffic.toml --plan --confirm-removal "$REMOVED_NAMES"
+
+apply:
+  stage: deploy
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+  environment: traffic # with "Prevent outdated deployment jobs", an old job cannot take later merges back
+  resource_group: traffic
+  variables:
+    GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
+  script:
+    - gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" --wait --timeout 1m --reason "$CI_COMMIT_SHA"
+
+# If the deployment fails, the region stays drained for the rest of the hour.
+deploy:
+  stage: deploy
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+      when: manual
+      allow_failure: true
+  parallel:
+    matrix:
+      - REGION: [fra, iad]
+  resource_group: deploy # one region at a time
+  variables:
+    GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
+    # Resolvers keep an answer for its TTL, and clients their connections a little longer.
+    WAIT_SECONDS: "90"
+  script:
+    # With --expect, the job neither replaces nor ends a drain that somebody else has set.
+    - gslbctl drain "$REGION" --for 1h --expect none --wait --reason "deploy $CI_COMMIT_SHA" --json > drain.json
+    - sleep "$WAIT_SECONDS"
+    - ./deploy.sh "$REGION"
+    - gslbctl clear "$REGION" --expect "$(jq -r .revision drain.json)" --wait --reason "deployed $CI_COMMIT_SHA"

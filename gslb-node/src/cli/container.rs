@@ -1,0 +1,69 @@
+//! What a container without a shell needs besides the node: a copy of its folder, and a health check.
+
+use crate::config;
+use gslb_identity::{Identity, create_private_folder, with_causes, write_atomic};
+use std::fs;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::path::Path;
+use std::time::Duration;
+
+const READY_WITHIN: Duration = Duration::from_secs(3);
+
+/// Copies the files of a node's folder, for their new owner alone. The files of a Kubernetes Secret belong to root and
+/// can be read by a group, which a node refuses for its keys.
+pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
+    let failed = |verb: &str, path: &Path, error: io::Error| {
+        format!("cannot {verb} {}: {error}", path.display())
+    };
+    let identity = Identity::load(from).map_err(|error| error.to_string())?;
+    if let Ok(there) = Identity::load(to)
+        && (&there.cluster_uuid, there.node_id) != (&identity.cluster_uuid, identity.node_id)
+    {
+        return Err(format!(
+            "{} belongs to another node ({}, number {}): give {} an empty folder",
+            to.display(),
+            there.name,
+            there.node_id,
+            identity.name
+        ));
+    }
+    create_private_folder(to).map_err(|error| failed("create", to, error))?;
+    for entry in fs::read_dir(from).map_err(|error| failed("read", from, error))? {
+        let entry = entry.map_err(|error| failed("read", from, error))?;
+        let (source, target) = (entry.path(), to.join(entry.file_name()));
+        // Follows links: a Secret has one for each file.
+        if source.is_file() {
+            let content = fs::read(&source).map_err(|error| failed("read", &source, error))?;
+            write_atomic(&target, &content, 0o600).map_err(|e| failed("write", &target, e))?;
+        }
+    }
+    Ok(())
+}
+
+/// What `/readyz` of the node says that runs here with this file; an error if it is not ready.
+pub(super) async fn ready(file: &Path) -> Result<String, String> {
+    let config = config::load(file).map_err(|faults| faults.to_string())?;
+    let identity = Identity::load(&config.identity).map_err(|error| error.to_string())?;
+    let mut at = config.api.listen;
+    match at.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => at.set_ip(Ipv4Addr::LOCALHOST.into()),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => at.set_ip(Ipv6Addr::LOCALHOST.into()),
+        _ => {}
+    }
+    // The name in its certificate, whatever address it listens on.
+    let kind = if identity.observer { 'o' } else { 'n' };
+    let host = format!("{kind}{}.{}.gslb.internal", identity.node_id, identity.cluster);
+    let tls = identity.client_config().map_err(|error| error.to_string())?;
+    let client = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
+    let ask = async {
+        let client = client.resolve(&host, at).timeout(READY_WITHIN).build()?;
+        let answer = client.get(format!("https://{host}:{}/readyz", at.port())).send().await?;
+        Ok::<_, reqwest::Error>((answer.status().is_success(), answer.text().await?))
+    };
+    match ask.await {
+        Ok((true, lines)) => Ok(lines),
+        Ok((false, lines)) => Err(format!("not ready:\n{}", lines.trim_end())),
+        Err(error) => Err(format!("no answer from {at}: {}", with_causes(&error))),
+    }
+}

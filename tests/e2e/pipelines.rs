@@ -1,0 +1,252 @@
+//! What scripts rely on, and the samples in deploy/pipelines against a node.
+
+use crate::traffic::{self, gives, www};
+use gslb_tests::cluster::Cluster;
+use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::{programs, tree};
+use serde_json::Value;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+fn sample(name: &str) -> PathBuf {
+    tree::root().join("deploy/pipelines").join(name)
+}
+
+/// Holds files against a schema that check-jsonschema carries.
+pub(crate) fn assert_valid(schema: &str, files: &[PathBuf]) {
+    let mut check = Command::new(programs::find("check-jsonschema").unwrap());
+    let said = Said::of(&check.args(["--builtin-schema", schema]).args(files).output().unwrap());
+    assert_eq!(said.code, 0, "{said:?}");
+}
+
+#[test]
+fn the_samples_follow_the_published_schemas() {
+    let Some(()) = programs::need(&["check-jsonschema"]) else { return };
+    let workflows = ["github-traffic.yml", "github-deploy.yml"].map(sample);
+    assert_valid("vendor.github-workflows", &workflows);
+    assert_valid("vendor.gitlab-ci", &[sample("gitlab-ci.yml")]);
+}
+
+#[test]
+fn scripts_can_run_twice_and_monitors_get_their_exit_codes() {
+    let mut cluster = traffic::cluster(1);
+    what_is_removed_can_be_removed_again(&cluster);
+    let operator = cluster.operator.clone();
+    let check = |line: &str, code: i32, first: &str| {
+        let said = operator.attempt(line, &[]);
+        assert!(said.code == code && said.out.starts_with(first), "{said:?}");
+    };
+    operator.wait_for("status --check", "GSLB OK - All well");
+    check("status --check", 0, "GSLB OK - All well: 3 regions up, 1 node. | nodes_up=1;;;0;1");
+    operator.run("drain fra --for 3h --reason x --wait", &[]);
+    check("status --check", 1, "GSLB WARNING - ");
+    // Nothing listens there.
+    let dead = format!(
+        "[[monitors]]\nid = \"tcp\"\nkind = \"tcp\"\nport = 9\ninterval = \"400ms\"\nfall = 1\n\
+        [[pools]]\nid = \"dead\"\nmonitor = \"tcp\"\nendpoints = [{{ id = \"d\", region = \"iad\", \
+        address = \"192.0.2.1\", probe = \"{}:9\" }}]\n[[names]]\nname = \"dead.shop.example\"\npool = \"dead\"\n",
+        cluster.nodes[0].address()
+    );
+    cluster.apply(&(traffic::file(&[]) + &dead));
+    operator.wait_for("status --check", "GSLB CRITICAL - ");
+    assert_eq!(operator.attempt("status --check --json", &[]).json()["state"], "critical");
+    check("status --check", 2, "GSLB CRITICAL - ");
+    cluster.nodes[0].kill();
+    check("status --check", 3, "GSLB UNKNOWN - no node answers");
+    check("status --check --wacth", 3, "GSLB UNKNOWN - error: unexpected argument");
+}
+
+fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
+    let operator = &cluster.operator;
+    let at = cluster.nodes[0].address();
+    // What makes it and what removes it; NAME is another one for the name that never existed.
+    for (make, remove) in [
+        ("token add NAME --role viewer --out OUT", "token remove NAME"),
+        ("key add NAME --zone shop.example", "key remove NAME"),
+        ("secondary add NAME --from 127.0.0.9", "secondary remove NAME"),
+        ("rule add NAME max-removal --reason x", "rule remove NAME --reason x"),
+        (
+            "drill schedule add NAME fra --at tue,09:00 --for 1h --reason x",
+            "drill schedule remove NAME",
+        ),
+        ("record set NAME TXT hello", "record remove NAME TXT"),
+        ("node invite NAME --raft AT:1 --api AT:2 --out OUT", "node uninvite NAME"),
+        ("node add NAME --observer --feed AT:3 --api AT:4 --out OUT", "node remove NAME"),
+        ("user add NAME --role viewer --out OUT", "user remove NAME"),
+    ] {
+        let out = cluster.folder().join(remove.replace(' ', "-")).display().to_string();
+        let make = make.replace("NAME", "one").replace("OUT", &out).replace("AT", &at.to_string());
+        let words: Vec<String> = make.split(' ').map(|word| word.replace(',', " ")).collect();
+        operator.run("", &words.iter().map(String::as_str).collect::<Vec<_>>());
+        let [known, unknown] = ["one", "on"].map(|name| remove.replace("NAME", name));
+        assert_ne!(operator.json(&known)["change"], "no changes", "{known}");
+        let again = operator.run(&known, &[]).out;
+        // Users stay listed as removed.
+        let is_told = again.starts_with("no changes") && again.contains("gone already");
+        assert!(is_told || known.starts_with("user"), "{known}: {again}");
+        operator.run(&known, &["--plan"]);
+        let said = operator.attempt(&unknown, &["--json"]);
+        assert!(said.code == 1 && said.err.contains("not_found"), "{unknown}: {said:?}");
+    }
+    operator.run("user remove spare --unlisted", &[]);
+    for line in [
+        "clear fra",
+        "clear fra --pool web",
+        "pause-probes fra --clear",
+        "dnssec disable shop.example --force --reason x",
+    ] {
+        assert_eq!(operator.json(line)["change"], "no changes", "{line}");
+    }
+    for line in ["clear nrt", "clear fra --pool api", "drill stop 7", "node remove 9"] {
+        assert_eq!(operator.attempt(line, &[]).code, 1, "{line}");
+    }
+    let viewer = Operator::new(&token(cluster, "viewer").join("ctl.toml"));
+    for (line, role) in [("node remove one", "admin"), ("clear fra", "operator")] {
+        let said = viewer.attempt(line, &[]);
+        assert!(said.code == 1 && said.err.contains(&format!("needs the role {role}")), "{said:?}");
+    }
+}
+
+/// The folder of a new token that has the name of its role.
+fn token(cluster: &Cluster, role: &str) -> PathBuf {
+    let out = cluster.folder().join(role);
+    cluster
+        .operator
+        .run(&format!("token add {role} --role {role} --out"), &[out.to_str().unwrap()]);
+    out
+}
+
+/// A checkout on a runner, with the secrets that the runner knows.
+struct Runner {
+    checkout: PathBuf,
+    viewer: String,
+    operator: String,
+}
+
+impl Runner {
+    fn new(cluster: &Cluster) -> Self {
+        let checkout = cluster.folder().join("checkout");
+        fs::create_dir_all(checkout.join("gslb")).unwrap();
+        let [viewer, operator] = ["viewer", "operator"].map(|role| {
+            let folder = token(cluster, role);
+            for file in ["ctl.toml", "ca.pem"] {
+                fs::copy(folder.join(file), checkout.join("gslb").join(file)).unwrap();
+            }
+            fs::read_to_string(folder.join("token")).unwrap().trim().to_owned()
+        });
+        Self { checkout, viewer, operator }
+    }
+
+    /// Runs the script of a job with the variables of its file, and `more`.
+    fn run(&self, file: &str, job: &str, more: &[(&str, &str)]) -> Said {
+        let yaml: Value =
+            serde_saphyr::from_str(&fs::read_to_string(sample(file)).unwrap()).unwrap();
+        let (variables, lines) = match list(&yaml["jobs"][job]["steps"]).last() {
+            Some(step) => ([&yaml["env"], &step["env"]], std::slice::from_ref(&step["run"])),
+            None => ([&yaml["variables"], &yaml[job]["variables"]], list(&yaml[job]["script"])),
+        };
+        let script: Vec<&str> = lines.iter().map(|line| line.as_str().unwrap()).collect();
+        assert!(!script.is_empty(), "{file} has no job {job}");
+        let mut bash = Command::new("bash");
+        bash.args(["-euo", "pipefail", "-c", &script.join("\n")]).current_dir(&self.checkout);
+        for (name, value) in variables.iter().flat_map(|of| of.as_object().unwrap()) {
+            let value = value.as_str().unwrap();
+            let secrets =
+                [("GSLB_VIEWER_TOKEN", &self.viewer), ("GSLB_OPERATOR_TOKEN", &self.operator)];
+            let secret = secrets.iter().find(|(name, _)| value.contains(name));
+            bash.env(name, secret.map_or(value, |(_, token)| token));
+        }
+        let programs = programs::gslbctl();
+        let path =
+            format!("{}:{}", programs.parent().unwrap().display(), std::env::var("PATH").unwrap());
+        bash.env("PATH", path).envs([("REGION", "fra"), ("WAIT_SECONDS", "0")]);
+        bash.envs([
+            ("GITHUB_SHA", "c0ffee"),
+            ("CI_COMMIT_SHA", "c0ffee"),
+            ("GITHUB_STEP_SUMMARY", "summary.md"),
+        ]);
+        Said::of(&bash.envs(more.iter().copied()).output().unwrap())
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        let path = self.checkout.join(name);
+        fs::write(&path, text).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+}
+
+#[test]
+fn the_jobs_of_the_samples_plan_apply_and_drain() {
+    let Some(()) = programs::need(&["jq", "dig", "check-jsonschema"]) else { return };
+    let cluster = traffic::cluster(1);
+    let runner = Runner::new(&cluster);
+    for file in ["github-traffic.yml", "gitlab-ci.yml"] {
+        a_removal_is_applied_once_its_number_is_confirmed(&cluster, &runner, file);
+    }
+    for file in ["github-deploy.yml", "gitlab-ci.yml"] {
+        a_deployment_ends_its_own_drain_only(&cluster, &runner, file);
+    }
+    let python = |token: &str| {
+        let mut python = Command::new(programs::python_environment().join("bin/python3"));
+        python.arg(sample("drain.py")).arg(format!("https://{}", cluster.nodes[0].api()));
+        python.args([Path::new("gslb/ca.pem"), "fra".as_ref(), "30m".as_ref()]);
+        python.current_dir(&runner.checkout).env("GSLBCTL_TOKEN", token).env("no_proxy", "*");
+        Said::of(&python.output().unwrap())
+    };
+    let refused = python(&runner.viewer);
+    assert!(refused.code == 1 && refused.err.contains("needs the role operator"), "{refused:?}");
+    let drained = python(&runner.operator);
+    assert_eq!(
+        (drained.code, &*drained.out),
+        (0, "drain region fra: served by n1\n"),
+        "{drained:?}"
+    );
+    assert!(gives(1)(&www().ask(cluster.nodes[0].dns())));
+    assert!(fs::read_to_string(sample("drain.py")).unwrap().lines().count() <= 20);
+}
+
+fn a_removal_is_applied_once_its_number_is_confirmed(
+    cluster: &Cluster,
+    runner: &Runner,
+    file: &str,
+) {
+    let name = |n| format!("[[names]]\nname = \"old{n}.shop.example\"\npool = \"web\"\n");
+    let few = traffic::file(&[]);
+    runner.write("traffic.toml", &(few.clone() + &(0..12).map(name).collect::<String>()));
+    let has_them = || cluster.operator.export().contains("old11");
+    let plan = runner.run(file, "plan", &[]);
+    assert!(plan.code == 0 && plan.out.contains("+ names[old11") && !has_them(), "{plan:?}");
+    assert_eq!(runner.run(file, "apply", &[]).code, 0);
+    runner.write("traffic.toml", &few);
+    for (job, number) in [("plan", "0"), ("apply", "0"), ("apply", "11"), ("apply", "13")] {
+        let said = runner.run(file, job, &[("REMOVED_NAMES", number)]);
+        let is_told = (said.out.clone() + &said.err).contains("--confirm-removal 12");
+        assert!(said.code == 1 && is_told && has_them(), "{job} with {number}: {said:?}");
+    }
+    for job in ["plan", "apply", "apply"] {
+        let said = runner.run(file, job, &[("REMOVED_NAMES", "12")]);
+        assert!(said.code == 0 && has_them() == (job == "plan"), "{job}: {said:?}");
+    }
+}
+
+fn a_deployment_ends_its_own_drain_only(cluster: &Cluster, runner: &Runner, file: &str) {
+    let (operator, dns) = (&cluster.operator, cluster.nodes[0].dns());
+    let deploy = |line: &str| {
+        runner.write("deploy.sh", &format!("#!/bin/sh\n{line}\n"));
+        runner.run(file, "deploy", &[])
+    };
+    let said = deploy(&format!("dig +short -p {} @{} www.shop.example", dns.port(), dns.ip()));
+    assert!(said.code == 0 && said.out.starts_with("198.51.100.2\n"), "{said:?}");
+    assert!(gives(0)(&www().ask(dns)));
+    // The drain is over before the deployment, and somebody has set a weight.
+    let said = deploy("gslbctl clear fra && gslbctl set-weight fra 7");
+    assert!(said.code == 0 && said.out.contains("still has the weight 7"), "{said:?}");
+    operator.run("set-weight fra --clear", &[]);
+    // Somebody drains the region for longer: neither this run nor the next one ends that.
+    assert_eq!(deploy("gslbctl drain fra --for 9h --reason incident").code, 1);
+    assert_eq!(deploy("true").code, 1);
+    assert_eq!(operator.json("overrides")[0]["reason"], "incident");
+    operator.run("clear fra --wait", &[]);
+}
