@@ -65,12 +65,15 @@ pub struct Steered {
     pub pool_name: Option<String>,
     pub policy_name: Option<String>,
     pub ttl: u32,
+    pub ttl_min: Option<u32>,
     pub endpoints: Vec<Endpoint>,
     /// Of regions, in any scale; empty: all are equal.
     pub weights: BTreeMap<String, u64>,
     /// As in a traffic file: `2` or `50%`.
     pub min_healthy: Option<String>,
     pub partial_weight: bool,
+    /// For sources that follow their health checks when most endpoints fail at once.
+    pub is_brake_off: bool,
     pub filters: Vec<Filter>,
     pub max_answers: Option<u32>,
     pub all_down: AllDown,
@@ -86,10 +89,12 @@ impl Steered {
             pool_name: None,
             policy_name: None,
             ttl: TTL_DEFAULT,
+            ttl_min: None,
             endpoints: Vec::new(),
             weights: BTreeMap::new(),
             min_healthy: None,
             partial_weight: false,
+            is_brake_off: false,
             filters: Vec::new(),
             max_answers: None,
             all_down: AllDown::All,

@@ -3,7 +3,7 @@
 use super::{Draft, Endpoint, Steered};
 use crate::{NameServer, Origin};
 use gslb_model::record::rtype;
-use gslb_model::zone::read::{ZoneText, read_all};
+use gslb_model::zone::read::{ReadZone, ZoneText, read_all};
 use gslb_model::zone::{data_of, type_number, type_word};
 use gslb_model::{DnsName, Fault, Record, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,12 +70,18 @@ impl Draft {
         let read = read_all(apex, text).map_err(|faults| {
             faults.0.into_iter().next().unwrap_or_else(|| Fault::new("", "not a zone file"))
         })?;
+        self.add_zone(read, text.file);
+        Ok(())
+    }
+
+    pub(crate) fn add_zone(&mut self, read: ReadZone, file: Option<&str>) {
+        let apex = &read.zone.name;
         self.zone(apex);
         for of in read.zone.records.iter() {
             let (owner, rdata) = (of.owner_name(), of.rdata.to_vec());
             self.add_record(apex, Record { owner, rtype: of.rtype, ttl: of.ttl, rdata });
         }
-        let file = text.file.map(str::to_owned);
+        let file = file.map(str::to_owned);
         for line in read.aliases {
             let origin = Origin { file: file.clone(), ..Origin::of(&line.owner) };
             self.alias(&origin, &line.owner, line.ttl, line.target);
@@ -85,7 +91,6 @@ impl Draft {
             let line = line.map(|line| line as usize);
             self.guess(&Origin { file, line, object }, message);
         }
-        Ok(())
     }
 
     /// An ALIAS or ANAME record: the owner is answered as the target is.

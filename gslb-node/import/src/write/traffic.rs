@@ -4,7 +4,7 @@ use super::text::{Ids, comment, key, list, quoted, scaled};
 use super::{OutputFile, filters, monitors};
 use crate::draft::{AllDown, Endpoint, Filter, Monitor, Steered};
 use crate::{Draft, Note, Origin, cloud};
-use gslb_model::limits::{ANSWERS_MAX, WEIGHT_MAX};
+use gslb_model::limits::{ANSWERS_MAX, TTL_MIN, WEIGHT_MAX};
 use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
@@ -162,6 +162,9 @@ impl Writer {
             uses.push(format!("policies[{policy}]"));
         }
         let _ = writeln!(out, "ttl = {}", steered.ttl);
+        if let Some(least) = steered.ttl_min {
+            let _ = writeln!(out, "ttl_min = {}", least.min(steered.ttl).max(TTL_MIN));
+        }
         for (word, by_region) in &steered.records {
             let _ = writeln!(out, "[names.records.{}]", quoted(word));
             for (region, data) in by_region.iter().filter(|(region, _)| !region.is_empty()) {
@@ -247,6 +250,8 @@ fn pool_settings(steered: &Steered) -> String {
         text.push_str(
             "brake = \"off\" # or the fallback would wait for an operator after some failures\n",
         );
+    } else if steered.is_brake_off {
+        text.push_str("brake = \"off\" # as in the source\n");
     }
     text
 }
