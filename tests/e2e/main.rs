@@ -31,6 +31,7 @@ mod floods;
 mod frozen;
 mod health;
 mod host_names;
+mod import;
 mod joining;
 mod key_rollovers;
 mod latency;

@@ -24,7 +24,11 @@ struct Shared {
 impl Endpoint {
     /// Starts one on a free port of `address`; it answers 200.
     pub fn start(address: IpAddr) -> Self {
-        let listener = TcpListener::bind((address, 0)).expect("a loopback address can be bound");
+        Self::start_at(SocketAddr::new(address, 0))
+    }
+
+    pub fn start_at(address: SocketAddr) -> Self {
+        let listener = TcpListener::bind(address).expect("a loopback address can be bound");
         let address = listener.local_addr().expect("a bound socket has an address");
         let shared = Arc::new(Shared {
             status: AtomicU16::new(200),

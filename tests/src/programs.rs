@@ -101,6 +101,10 @@ pub fn python_environment() -> PathBuf {
     target().0.join("python")
 }
 
+/// Packages that hold a module and no program are known by a file.
+pub const KNOT_GEOIP: &str = "/usr/share/doc/knot-module-geoip/copyright";
+pub const POWERDNS_GEOIP: &str = "/usr/share/doc/pdns-backend-geoip/copyright";
+
 /// A program of the system, looked for in PATH, where Debian puts daemons, and in that environment.
 pub fn find(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();

@@ -45,6 +45,24 @@ pub const FORMATS: &[Format] = &[
         files: "kubectl get gslb,ingress,dnsendpoint -A -o yaml",
         read: crate::k8gb::read,
     },
+    Format {
+        word: "gdnsd",
+        product: "gdnsd",
+        files: "its folder, with config and zones/",
+        read: crate::gdnsd::read,
+    },
+    Format {
+        word: "knot",
+        product: "Knot DNS",
+        files: "knot.conf, with zone files and mod-geoip",
+        read: crate::knot::read,
+    },
+    Format {
+        word: "powerdns",
+        product: "PowerDNS",
+        files: "pdns.conf, zones with LUA records, geoip YAML",
+        read: crate::powerdns::read,
+    },
 ];
 
 impl Format {

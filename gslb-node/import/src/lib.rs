@@ -15,10 +15,14 @@ pub mod input;
 pub mod note;
 pub mod shorthand;
 
+mod daemon;
 mod f5;
 mod formats;
+mod gdnsd;
 mod k8gb;
+mod knot;
 mod octodns;
+mod powerdns;
 mod ranks;
 mod route53;
 mod table;

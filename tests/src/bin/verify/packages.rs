@@ -28,6 +28,9 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("dnsdist", "dnsdist", "a proxy in front of a node"),
     ("named", "bind9", "zone transfers with others"),
     ("pdns_server", "pdns-backend-bind", "the same"),
+    ("gdnsd", "gdnsd", "imported configurations beside their daemons"),
+    (programs::KNOT_GEOIP, "knot-module-geoip", "the same"),
+    (programs::POWERDNS_GEOIP, "pdns-backend-geoip", "the same"),
     ("fstrm_capture", "fstrm-bin", "a reader of dnstap"),
     ("dnstap-read", "bind9-dnsutils", "the same"),
     ("tcpdump", "tcpdump", "captures of queries, which are replayed"),
@@ -104,6 +107,7 @@ fn may_install() -> bool {
 const SERVICES: &[&str] = &[
     "bind9",
     "dnsdist",
+    "gdnsd",
     "pdns-backend-bind",
     "nginx-light",
     "haproxy",

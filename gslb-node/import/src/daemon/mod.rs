@@ -1,0 +1,33 @@
+//! What the readers of gdnsd, Knot and PowerDNS share.
+//!
+//! ```text
+//! sources: files and includes -> zone_lines: static records into the draft, dynamic ones to the reader
+//! reader -> views: an answer for each kind of clients -> rules: an order of regions for each -> filters
+//! ```
+
+mod clients;
+mod rules;
+mod sources;
+mod views;
+mod zone_lines;
+mod zone_words;
+
+pub(crate) use clients::Clients;
+pub(crate) use rules::{Rules, Tiers, rule_for, steer};
+pub(crate) use sources::{At, Sources};
+pub(crate) use views::{Answer, Pick, Views, by_weight, steer_views};
+pub(crate) use zone_lines::{Dialect, DynamicLine, read_zone};
+pub(crate) use zone_words::{absolute, seconds, strings, unescaped, words_of};
+
+use crate::{Draft, Origin};
+
+/// Notes a database of places: it is handed to the cluster, and stands in no traffic file.
+pub(crate) fn note_database(draft: &mut Draft, origin: &Origin, file: &str) {
+    let what = format!("its GeoIP data: give the nodes the same with `gslbctl geo rollout {file}`");
+    draft.left_out(origin, what);
+}
+
+pub(crate) fn note_client_subnets(draft: &mut Draft, origin: &Origin) {
+    let what = "it goes by the address of the resolver; the nodes go by the client subnet if a query has one";
+    draft.guess(origin, what);
+}

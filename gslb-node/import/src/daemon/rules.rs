@@ -1,0 +1,115 @@
+//! From an order of regions for each kind of clients to filters.
+
+use super::Clients;
+use crate::Draft;
+use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
+use geo::Selector;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Groups of equal regions, best first.
+pub(crate) type Tiers = Vec<Vec<String>>;
+pub(crate) type Rules = BTreeMap<Clients, Tiers>;
+
+/// A rule of `subnet` or `asn` has no order, so each choice takes a filter, and a policy has 16.
+const NETWORK_CHOICES_MAX: usize = 6;
+
+/// The rule that counts for these clients: their own, or that of the nearest place around them.
+pub(crate) fn rule_for<'r, T>(rules: &'r BTreeMap<Clients, T>, clients: &Clients) -> Option<&'r T> {
+    let mut around = std::iter::successors(Some(clients.clone()), Clients::wider);
+    around.find_map(|clients| rules.get(&clients)).or_else(|| rules.get(&Clients::ALL))
+}
+
+/// Adds the filters of these rules to a name that has its endpoints.
+pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
+    let count = steered.regions().len();
+    let is_checked = steered.endpoints.iter().any(|endpoint| endpoint.monitor.is_some());
+    let mut filters = Vec::new();
+    if is_checked && rules.values().any(|tiers| is_short(tiers, count)) {
+        filters.extend(fence(&steered.endpoints, rules, count));
+        let is_free = |(clients, tiers): (&Clients, &Tiers)| {
+            is_short(tiers, count) && (filters.is_empty() || !matches!(clients, Clients::Place(_)))
+        };
+        if rules.iter().any(is_free) {
+            let what = "while all regions of their rule are down, some clients get another region that is up";
+            draft.guess(&steered.origin, what);
+        }
+    }
+    let prefix =
+        |of: &Clients| if let Clients::Network(prefix) = of { Some(*prefix) } else { None };
+    let asn = |of: &Clients| if let Clients::Asn(asn) = of { Some(*asn) } else { None };
+    filters.extend(choices(rules, count, prefix).map(Filter::Subnet));
+    filters.extend(choices(rules, count, asn).map(Filter::Asn));
+    let places: Vec<GeoRule> = rules.iter().filter_map(geo_rule).collect();
+    let usual = rules.get(&Clients::ALL).cloned().unwrap_or_default();
+    if places.iter().any(|rule| rule.places != Selector::Anywhere) {
+        filters.push(Filter::Geo(places));
+    } else if usual.first().is_some_and(|first| first.len() < count) {
+        filters.push(Filter::tiers(usual));
+    }
+    steered.filters.splice(..0, filters);
+    // The daemons go on probing and answering when most endpoints fail at once.
+    steered.is_brake_off = is_checked;
+}
+
+fn is_short(tiers: &Tiers, regions: usize) -> bool {
+    tiers.iter().map(Vec::len).sum::<usize>() < regions
+}
+
+fn geo_rule((clients, tiers): (&Clients, &Tiers)) -> Option<GeoRule> {
+    let Clients::Place(places) = clients else { return None };
+    let first = tiers.first()?;
+    let is_order = first.len() == 1;
+    let regions = if is_order { tiers.concat() } else { first.clone() };
+    Some(GeoRule { places: places.clone(), regions, is_order })
+}
+
+/// The rules of a filter for the first choices, of one for the second choices, and so on.
+fn choices<C: Copy>(
+    rules: &Rules,
+    regions: usize,
+    client: impl Fn(&Clients) -> Option<C>,
+) -> impl Iterator<Item = Vec<Rule<C>>> {
+    let rules: Vec<(C, &Tiers)> =
+        rules.iter().filter_map(|(clients, tiers)| Some((client(clients)?, tiers))).collect();
+    let longest = rules.iter().map(|(_, tiers)| tiers.len()).max().unwrap_or(0);
+    // The last of all regions needs no naming.
+    (0..longest.min(regions.saturating_sub(1)).min(NETWORK_CHOICES_MAX)).map(move |choice| {
+        let mut by_regions: BTreeMap<&Vec<String>, Vec<C>> = BTreeMap::new();
+        for (client, tiers) in &rules {
+            // Without a rule, that of a wider prefix would count.
+            let Some(regions) = tiers.get(choice).or(tiers.last()) else { continue };
+            by_regions.entry(regions).or_default().push(*client);
+        }
+        let rule =
+            |(regions, clients): (&Vec<String>, _)| Rule { clients, regions: regions.clone() };
+        by_regions.into_iter().map(rule).collect()
+    })
+}
+
+/// Keeps clients within the regions of their rule while these are down, as the daemons do. There is none where it would also
+/// keep clients from the regions of their network, or from a type of records.
+fn fence(endpoints: &[Endpoint], rules: &Rules, count: usize) -> Option<Filter> {
+    let place = |(clients, tiers): (&Clients, &Tiers)| match clients {
+        Clients::Place(places) => {
+            Some(GeoRule { places: places.clone(), regions: tiers.concat(), is_order: false })
+        }
+        _ => None,
+    };
+    let short = || rules.iter().filter(|(_, tiers)| is_short(tiers, count)).filter_map(place);
+    let widest = short().map(|rule| rule.places.narrowness()).min()?;
+    let types = |regions: Option<&[String]>| -> BTreeSet<u16> {
+        let is_there = |of: &&Endpoint| regions.is_none_or(|regions| regions.contains(&of.region));
+        endpoints.iter().filter(is_there).map(Endpoint::rtype).collect()
+    };
+    let of_networks = rules.iter().filter(|(clients, _)| !matches!(clients, Clients::Place(_)));
+    let of_networks: BTreeSet<&String> = of_networks.flat_map(|of| of.1.iter().flatten()).collect();
+    let fits = |rule: GeoRule| {
+        types(Some(&rule.regions)) == types(None)
+            && of_networks.iter().all(|of| rule.regions.contains(of))
+    };
+    let is_needed =
+        |rule: &GeoRule| rule.regions.len() < count || rule.places.narrowness() > widest;
+    short()
+        .all(fits)
+        .then(|| Filter::Fence(rules.iter().filter_map(place).filter(is_needed).collect()))
+}

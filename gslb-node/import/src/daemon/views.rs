@@ -1,0 +1,220 @@
+//! From an answer for each kind of clients to regions. Knot and PowerDNS have none: a region is named after its first clients.
+
+use super::{Clients, Rules, Tiers, steer};
+use crate::Draft;
+use crate::draft::{Endpoint, Filter, Site, Steered};
+use geo::{PlaceTable, Point};
+use gslb_model::Target;
+use gslb_model::record::rtype;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// Within a region, answers are drawn from 64 lots.
+const SHARE_MIN: u64 = 32;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Answer {
+    /// The first set with an endpoint that is up counts. The endpoints have no region yet.
+    pub(crate) sets: Vec<Vec<Endpoint>>,
+    /// The data of other records, by type.
+    pub(crate) records: BTreeMap<String, Vec<String>>,
+}
+
+pub(crate) type Views = BTreeMap<Clients, Answer>;
+
+/// Which endpoints of a set a client gets.
+#[derive(Clone, Copy)]
+pub(crate) enum Pick<'p> {
+    All,
+    Random(u32),
+    Sticky,
+    /// The places are those of the endpoints' addresses.
+    Closest(&'p PlaceTable),
+}
+
+pub(crate) fn steer_views(
+    draft: &mut Draft,
+    mut steered: Steered,
+    mut views: Views,
+    pick: Pick<'_>,
+) {
+    views.values_mut().for_each(|answer| answer.sets.retain(|set| !set.is_empty()));
+    let count = views.len();
+    views.retain(|_, answer| !answer.sets.is_empty());
+    if !views.is_empty() && (views.len() < count || !views.contains_key(&Clients::ALL)) {
+        let what = "some clients got no address: they get that of a wider rule, or of any region";
+        draft.guess(&steered.origin, what);
+    }
+    match pick {
+        Pick::All => {}
+        Pick::Random(count) => steered.max_answers = Some(count),
+        Pick::Sticky => steered.filters.push(Filter::Sticky),
+        Pick::Closest(_) => steered.max_answers = Some(1),
+    }
+    if let (1, Some(only), Pick::Random(1) | Pick::Sticky) =
+        (views.len(), views.get(&Clients::ALL), pick)
+        && let [set] = only.sets.as_slice()
+        && set.iter().any(|endpoint| endpoint.weight.is_some())
+    {
+        return by_weight(draft, steered, pairs(set, &only.records));
+    }
+    let (mut rules, mut regions) = (Rules::new(), Regions::default());
+    for (clients, answer) in &views {
+        let mut tiers = Tiers::new();
+        for (set, number) in answer.sets.iter().zip(1..) {
+            let label = match (views.len(), answer.sets.len(), number) {
+                (1, 2.., _) => format!("set-{number}"),
+                (_, _, 1) => clients.label(),
+                _ => format!("{}-set-{number}", clients.label()),
+            };
+            tiers.push(match pick {
+                Pick::Closest(places) => regions.by_place(draft, &steered, set, answer, places),
+                _ => vec![regions.add(&label, set, answer)],
+            });
+            let total: u64 = set.iter().filter_map(|endpoint| endpoint.weight).sum();
+            if set.iter().filter_map(|of| of.weight).any(|weight| weight * SHARE_MIN < total) {
+                draft.guess(&steered.origin, "shares within a region are rounded to 1/64");
+            }
+        }
+        rules.insert(clients.clone(), tiers);
+    }
+    if let Pick::Closest(_) = pick {
+        // PowerDNS takes a client without a place to be at 0, 0.
+        regions.from_nowhere.sort();
+        let order = regions.from_nowhere.iter().map(|(_, region)| region.clone());
+        steered.filters.extend([Filter::Proximity, Filter::order(order)]);
+    }
+    regions.fill(draft, &mut steered);
+    steer(&mut steered, &rules, draft);
+    draft.name(steered);
+}
+
+/// Each answer is a region with a weight.
+pub(crate) fn by_weight(draft: &mut Draft, mut steered: Steered, answers: Vec<(u64, Answer)>) {
+    let mut regions = Regions::default();
+    for ((weight, answer), number) in answers.iter().zip(1..) {
+        for set in answer.sets.iter().filter(|set| !set.is_empty()) {
+            let region = regions.add(&format!("share-{number}"), set, answer);
+            *steered.weights.entry(region).or_default() += weight;
+        }
+    }
+    regions.fill(draft, &mut steered);
+    steer(&mut steered, &Rules::new(), draft);
+    draft.name(steered);
+}
+
+/// An answer for each endpoint; an IPv6 address joins an IPv4 address of its weight.
+fn pairs(set: &[Endpoint], records: &BTreeMap<String, Vec<String>>) -> Vec<(u64, Answer)> {
+    let mut pairs: Vec<(u64, Vec<Endpoint>)> = Vec::new();
+    for endpoint in set {
+        let weight = endpoint.weight.unwrap_or(1);
+        let lacks = |pair: &[Endpoint]| pair.iter().all(|of| of.rtype() != endpoint.rtype());
+        let endpoint = Endpoint { weight: None, ..endpoint.clone() };
+        match pairs.iter_mut().find(|(of, pair)| *of == weight && lacks(pair)) {
+            Some((_, pair)) => pair.push(endpoint),
+            None => pairs.push((weight, vec![endpoint])),
+        }
+    }
+    let answer = |(weight, pair)| (weight, Answer { sets: vec![pair], records: records.clone() });
+    pairs.into_iter().map(answer).collect()
+}
+
+/// Those of one name.
+#[derive(Default)]
+struct Regions<'v> {
+    all: BTreeMap<String, (Vec<Endpoint>, &'v Answer)>,
+    by_content: HashMap<String, String>,
+    /// How many have each label.
+    labels: HashMap<String, usize>,
+    from_nowhere: Vec<(u32, String)>,
+}
+
+impl<'v> Regions<'v> {
+    /// Equal sets are one region.
+    fn add(&mut self, label: &str, set: &[Endpoint], answer: &'v Answer) -> String {
+        let region =
+            self.by_content.entry(format!("{set:?}{:?}", answer.records)).or_insert_with(|| {
+                let count = self.labels.entry(label.to_owned()).or_default();
+                *count += 1;
+                if *count == 1 { label.to_owned() } else { format!("{label}.{count}") }
+            });
+        self.all.entry(region.clone()).or_insert_with(|| (set.to_vec(), answer));
+        region.clone()
+    }
+
+    fn by_place(
+        &mut self,
+        draft: &mut Draft,
+        steered: &Steered,
+        set: &[Endpoint],
+        answer: &'v Answer,
+        places: &PlaceTable,
+    ) -> Vec<String> {
+        let mut sites: BTreeMap<(String, Option<Point>), Vec<Endpoint>> = BTreeMap::new();
+        for endpoint in set {
+            let place = match endpoint.target {
+                Target::Address(address) => places.place_of(address).0.clone(),
+                Target::Alias(_) => geo::Place::default(),
+            };
+            let country = place.country.map_or("unplaced".to_owned(), |of| of.to_string());
+            let label = place.city.map_or(country.clone(), |city| format!("{country}-{city}"));
+            sites.entry((label, place.location)).or_default().push(endpoint.clone());
+        }
+        let nowhere = Point::from_degrees(0.0, 0.0);
+        let mut tier = Vec::new();
+        for ((label, location), set) in sites {
+            if location.is_none() {
+                let what = "the GeoIP data has no location for some of its addresses: set that of their region";
+                draft.guess(&steered.origin, what);
+            }
+            let site = Site { location: location.or(nowhere), bias: 0 };
+            let region = self.add(&draft.region(&label, site), &set, answer);
+            draft.region(&region, site);
+            let km = site.location.zip(nowhere).map_or(0, |(at, to)| geo::distance::km(at, to));
+            self.from_nowhere.push((km, region.clone()));
+            tier.push(region);
+        }
+        tier
+    }
+
+    fn fill(self, draft: &mut Draft, steered: &mut Steered) {
+        let mut kinds = BTreeSet::new();
+        for (region, (set, answer)) in &self.all {
+            kinds.insert(set.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>());
+            let placed = |of: &Endpoint| Endpoint { region: region.clone(), ..of.clone() };
+            steered.endpoints.extend(set.iter().map(placed));
+            for (word, data) in &answer.records {
+                steered
+                    .records
+                    .entry(word.clone())
+                    .or_default()
+                    .insert(region.clone(), data.clone());
+            }
+        }
+        let (origin, name) = (&steered.origin, &steered.name);
+        if kinds.len() > 1 && !kinds.iter().any(|kinds| kinds.contains(&rtype::CNAME)) {
+            if self.from_nowhere.is_empty() && steered.weights.is_empty() {
+                draft.guess(
+                    origin,
+                    "some clients had only A or only AAAA: they get the other from the next region",
+                );
+            }
+        } else if kinds.len() > 1 {
+            draft.guess(
+                origin,
+                "beside addresses, a CNAME is answered with the addresses behind it",
+            );
+        }
+        for (word, by_region) in std::mem::take(&mut steered.records) {
+            let different: BTreeSet<&Vec<String>> = by_region.values().collect();
+            if by_region.len() < self.all.len() {
+                draft.left_out(origin, format!("its {word} records: only some clients had any"));
+            } else if let (1, Some(apex)) = (different.len(), draft.zone_of(name)) {
+                for data in different.into_iter().flatten() {
+                    draft.record(origin, &apex, name, steered.ttl, &format!("{word} {data}"));
+                }
+            } else {
+                steered.records.insert(word, by_region);
+            }
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! Zone files with types that only their daemon knows, such as DYNA and LUA.
+//!
+//! Those lines go to the reader of the format. All others are read as `apply` reads zone files; one that it would refuse is
+//! left out.
+
+use super::zone_words::{absolute, seconds, strings, words_of};
+use super::{At, Sources};
+use crate::Draft;
+use gslb_model::zone::read::{ZoneText, read_all};
+use gslb_model::{DnsName, Fault};
+use std::fmt::Write as _;
+
+pub(crate) struct Dialect {
+    pub(crate) dynamic_types: &'static [&'static str],
+    /// Before any `$TTL`.
+    pub(crate) ttl: u32,
+    /// Whether, without `$TTL`, the last TTL that was stated counts.
+    pub(crate) keeps_last_ttl: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct DynamicLine {
+    pub(crate) at: At,
+    pub(crate) owner: DnsName,
+    pub(crate) ttl: u32,
+    /// The second one of gdnsd's `MAX/MIN`.
+    pub(crate) ttl_min: Option<u32>,
+    pub(crate) rtype: &'static str,
+    /// With their quotes and escapes.
+    pub(crate) words: Vec<String>,
+}
+
+/// What an included file starts with, and does not change for the outer one.
+#[derive(Clone)]
+struct Context {
+    origin: DnsName,
+    owner: DnsName,
+    ttl: u32,
+    has_ttl_directive: bool,
+}
+
+struct Reader<'r> {
+    dialect: &'r Dialect,
+    sources: &'r Sources<'r>,
+    /// The owner of the SOA record, once that was seen.
+    apex: DnsName,
+    has_soa: bool,
+    /// Each stands by itself: a line with `$ORIGIN`, and one with the record.
+    records: Vec<(At, String)>,
+    dynamic: Vec<DynamicLine>,
+}
+
+/// Adds the static records of a file to the draft. Returns the apex, which `origin` need not be, and the other lines.
+pub(crate) fn read_zone(
+    path: &str,
+    origin: &DnsName,
+    dialect: &Dialect,
+    sources: &Sources<'_>,
+    draft: &mut Draft,
+) -> Result<(DnsName, Vec<DynamicLine>), Fault> {
+    let (records, dynamic) = Default::default();
+    let mut reader =
+        Reader { dialect, sources, apex: origin.clone(), has_soa: false, records, dynamic };
+    let (origin, owner) = (origin.clone(), origin.clone());
+    reader.file(
+        path,
+        None,
+        Context { origin, owner, ttl: dialect.ttl, has_ttl_directive: false },
+    )?;
+    let Reader { apex, has_soa, mut records, dynamic, .. } = reader;
+    if !has_soa {
+        return Err(crate::input::fault_in(
+            path,
+            None,
+            "this is no zone file: it has no SOA record",
+        ));
+    }
+    loop {
+        let text: String = records.iter().map(|(_, text)| text.as_str()).collect();
+        let sources = &|_: &str| Err(String::new());
+        let index = |fault: &Fault| (fault.line.unwrap_or(1).saturating_sub(1) / 2) as usize;
+        let faults =
+            match read_all(&apex, &ZoneText { bytes: text.as_bytes(), file: None, sources }) {
+                Ok(mut read) => {
+                    for warning in std::mem::take(&mut read.warnings) {
+                        let Some((at, _)) = records.get(index(&warning)) else { continue };
+                        draft.left_out(&at.origin(format!("zone {apex}")), warning.message);
+                    }
+                    draft.add_zone(read, Some(path));
+                    return Ok((apex, dynamic));
+                }
+                Err(faults) => faults.0,
+            };
+        let mut has_changed = false;
+        for fault in &faults {
+            let Some((at, text)) = records.get_mut(index(fault)) else { continue };
+            has_changed |= std::mem::replace(text, "\n\n".to_owned()).len() > 2;
+            draft.left_out(&at.origin(format!("a record of {apex}")), &fault.message);
+        }
+        if !has_changed || faults.len() >= gslb_model::limits::FAULTS_MAX {
+            return Err(crate::input::fault_in(path, None, "too much of this zone cannot be read"));
+        }
+    }
+}
+
+impl Reader<'_> {
+    fn file(&mut self, path: &str, from: Option<&At>, mut context: Context) -> Result<(), Fault> {
+        let first_origin = context.origin.clone();
+        self.sources.within(path, from, |mut rest| {
+            let mut at = At::start_of(path);
+            while !rest.is_empty() {
+                let before = rest;
+                let words = words_of(&mut rest).map_err(|why| at.fault(why))?;
+                let words: Vec<String> =
+                    words.iter().map(|word| self.expanded(word, &first_origin)).collect();
+                match words.split_first() {
+                    None => {}
+                    Some(_) if before.starts_with([' ', '\t']) => {
+                        self.record(&at, &words, &mut context)
+                    }
+                    Some((first, _)) if first.starts_with('$') => {
+                        self.directive(&at, &words, &mut context)?;
+                    }
+                    Some((owner, words)) => {
+                        context.owner =
+                            absolute(owner, &context.origin).map_err(|why| at.fault(why))?;
+                        self.record(&at, words, &mut context);
+                    }
+                }
+                at.line += before.split_at(before.len() - rest.len()).0.matches('\n').count();
+            }
+            Ok(())
+        })
+    }
+
+    /// gdnsd's `@Z` is the zone, and `@F` the origin that the file began with.
+    fn expanded(&self, word: &str, first_origin: &DnsName) -> String {
+        for (sign, name) in [("@Z", &self.apex), ("@F", first_origin)] {
+            match word.strip_suffix(sign) {
+                Some(start) if start.is_empty() || start.ends_with('.') => {
+                    return format!("{start}{name}");
+                }
+                _ => {}
+            }
+        }
+        word.replace('\n', "\\010")
+    }
+
+    fn directive(&mut self, at: &At, words: &[String], context: &mut Context) -> Result<(), Fault> {
+        let word = |position: usize| words.get(position).map_or("", String::as_str);
+        let name = |word| absolute(word, &context.origin).map_err(|why| at.fault(why));
+        match word(0).to_ascii_uppercase().as_str() {
+            "$ORIGIN" => context.origin = name(word(1))?,
+            "$TTL" => {
+                context.ttl = seconds(word(1)).ok_or_else(|| at.fault("$TTL needs seconds"))?;
+                context.has_ttl_directive = true;
+            }
+            "$INCLUDE" => {
+                let origin = name(words.get(2).map_or("@", String::as_str))?;
+                let path = self.sources.locate(&at.file, word(1).trim_matches('"'));
+                self.file(&path, Some(at), Context { origin, ..context.clone() })?;
+            }
+            _ => {
+                self.records.push((at.clone(), format!("$TTL {}\n\n", context.ttl)));
+                let text = format!("$ORIGIN {}\n{}\n", context.origin, words.join(" "));
+                self.records.push((at.clone(), text));
+            }
+        }
+        Ok(())
+    }
+
+    /// `words` follow the owner.
+    fn record(&mut self, at: &At, mut words: &[String], context: &mut Context) {
+        let (mut ttl, mut ttl_min) = (context.ttl, None);
+        while let Some((word, rest)) = words.split_first() {
+            let (most, least) = word.split_once('/').unwrap_or((word, ""));
+            match seconds(most) {
+                Some(stated) => (ttl, ttl_min) = (stated, seconds(least)),
+                None if word.eq_ignore_ascii_case("IN") => {}
+                None => break,
+            }
+            words = rest;
+        }
+        if self.dialect.keeps_last_ttl && !context.has_ttl_directive {
+            context.ttl = ttl;
+        }
+        let (word, data) = words.split_first().map_or(("", words), |of| (of.0.as_str(), of.1));
+        let (at, owner) = (at.clone(), context.owner.clone());
+        let is = |rtype: &str| word.eq_ignore_ascii_case(rtype);
+        if let Some(rtype) = self.dialect.dynamic_types.iter().find(|rtype| is(rtype)) {
+            let words = data.to_vec();
+            return self.dynamic.push(DynamicLine { at, owner, ttl, ttl_min, rtype, words });
+        }
+        if is("SOA") && !std::mem::replace(&mut self.has_soa, true) {
+            self.apex = owner.clone();
+        }
+        let mut text = format!("$ORIGIN {}\n{owner} {ttl} {word}", context.origin);
+        for word in data {
+            let _ = match is("TXT") && word.starts_with('"') {
+                true => write!(text, " {}", strings(word)),
+                false => write!(text, " {word}"),
+            };
+        }
+        self.records.push((at, text + "\n"));
+    }
+}

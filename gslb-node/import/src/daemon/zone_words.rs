@@ -1,0 +1,97 @@
+//! The words of zone files (RFC 1035 5.1), as far as the additions of the daemons need them read.
+
+use gslb_model::DnsName;
+
+/// Most bytes of one string of a TXT record.
+const STRING_MAX: usize = 255;
+
+/// Takes the words of one entry off `rest`, with their quotes and escapes; parentheses carry it over lines.
+pub(crate) fn words_of<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, &'static str> {
+    let (mut words, mut depth) = (Vec::new(), 0_usize);
+    while let Some(first) = rest.chars().next() {
+        let length = match first {
+            ';' => rest.find('\n').unwrap_or(rest.len()),
+            c if c.is_whitespace() || c == '(' || c == ')' => c.len_utf8(),
+            _ => word_length(rest)?,
+        };
+        let (word, after) = rest.split_at(length);
+        *rest = after;
+        match first {
+            '\n' if depth == 0 => break,
+            '(' => depth += 1,
+            ')' => depth = depth.saturating_sub(1),
+            c if c == ';' || c.is_whitespace() => {}
+            _ => words.push(word),
+        }
+    }
+    if depth > 0 { Err("a '(' is not closed") } else { Ok(words) }
+}
+
+/// A word that starts with a quote ends with the next; others may have quotes in them, as `alpn="h2"`.
+fn word_length(text: &str) -> Result<usize, &'static str> {
+    let (mut chars, mut is_quoted) = (text.char_indices(), false);
+    while let Some((at, c)) = chars.next() {
+        match c {
+            '\\' => drop(chars.next()),
+            '"' if is_quoted => return Ok(at + 1),
+            '"' => is_quoted = true,
+            c if !is_quoted && (c.is_whitespace() || "();".contains(c)) => return Ok(at),
+            _ => {}
+        }
+    }
+    if is_quoted { Err("a '\"' is not closed") } else { Ok(text.len()) }
+}
+
+/// Resolves `\X` and `\DDD`.
+fn bytes_of(text: &str) -> Vec<u8> {
+    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
+    loop {
+        let number = |digits: &[u8]| str::from_utf8(digits).ok()?.parse::<u8>().ok();
+        let (byte, length) = match rest {
+            [] => return bytes,
+            [b'\\', next, ..] => rest.get(1..4).and_then(number).map_or((*next, 2), |of| (of, 4)),
+            [byte, ..] => (*byte, 1),
+        };
+        bytes.push(byte);
+        rest = rest.get(length..).unwrap_or_default();
+    }
+}
+
+pub(crate) fn unescaped(text: &str) -> String {
+    String::from_utf8_lossy(&bytes_of(text)).into_owned()
+}
+
+/// A word of a TXT record as strings in quotes, several if it is too long for one: gdnsd and PowerDNS split it themselves.
+pub(crate) fn strings(word: &str) -> String {
+    let bare = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word);
+    let escaped = |byte: &u8| match byte {
+        b' '..=b'~' if !b"\"\\".contains(byte) => char::from(*byte).to_string(),
+        _ => format!("\\{byte:03}"),
+    };
+    let bytes = bytes_of(bare);
+    let parts: Vec<String> =
+        bytes.chunks(STRING_MAX).map(|part| part.iter().map(escaped).collect()).collect();
+    format!("\"{}\"", parts.join("\" \""))
+}
+
+pub(crate) fn absolute(word: &str, origin: &DnsName) -> Result<DnsName, String> {
+    let name = match word {
+        "@" => return Ok(origin.clone()),
+        _ if word.ends_with('.') || origin.depth() == 0 => word.parse(),
+        _ => format!("{word}.{origin}").parse(),
+    };
+    name.map_err(|error| format!("{word:?}: {error}"))
+}
+
+/// `90`, or with units as `1h30m`.
+pub(crate) fn seconds(word: &str) -> Option<u32> {
+    let units = [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400), ('w', 604_800)];
+    let word = word.to_ascii_lowercase();
+    let mut parts = word.split_inclusive(|c: char| !c.is_ascii_digit());
+    let total = parts.try_fold(0_u32, |total, part| {
+        let with_unit = units.iter().find_map(|(unit, of)| Some((part.strip_suffix(*unit)?, *of)));
+        let (number, unit) = with_unit.unwrap_or((part, 1));
+        total.checked_add(number.parse::<u32>().ok()?.checked_mul(unit)?)
+    });
+    total.filter(|_| !word.is_empty())
+}

@@ -1,0 +1,216 @@
+//! The plugins that hold addresses: multifo, simplefo and weighted.
+
+use super::resolved::Resolved;
+use super::resources::Settings;
+use super::services::{Service, Services};
+use super::syntax::Node;
+use crate::daemon::Tiers;
+use crate::draft::Endpoint;
+use gslb_model::Target;
+
+pub(super) struct Addresses<'a, 'c> {
+    pub(super) services: &'a Services<'c>,
+    pub(super) resolved: &'a mut Resolved,
+    /// That of geoip or metafo which the resource serves.
+    pub(super) datacenter: Option<&'a str>,
+}
+
+/// `addrs_v4`, `addrs_v6`, or a resource that has neither.
+struct Family<'c> {
+    node: &'c Node,
+    settings: Settings<'c>,
+    service: Service,
+}
+
+impl<'c> Family<'c> {
+    fn items(&self) -> Vec<&'c Node> {
+        match self.node.is_table() {
+            true => self
+                .node
+                .entries()
+                .filter(|(key, _)| !Settings::is_key(key))
+                .map(|of| of.1)
+                .collect(),
+            false => self.node.list().iter().collect(),
+        }
+    }
+
+    fn is_set(&self, key: &str) -> bool {
+        self.settings.get(key).is_some_and(Node::is_true)
+    }
+}
+
+pub(super) fn target(node: &Node) -> Result<Target, String> {
+    Endpoint::target_of(node.text().unwrap_or_default())
+        .map_err(|why| format!("{}: {why}", node.at))
+}
+
+fn weighted_target(node: &Node) -> Result<(Target, u64), String> {
+    match node.list() {
+        [address, weight] => Ok((target(address)?, weight.number::<u32>()?.into())),
+        _ => Err(format!("{}: expected [ADDRESS, WEIGHT]", node.at)),
+    }
+}
+
+impl<'c> Addresses<'_, 'c> {
+    fn families(&self, node: &'c Node, settings: &Settings<'c>) -> Result<Vec<Family<'c>>, String> {
+        let own: Vec<&Node> =
+            ["addrs_v4", "addrs_v6"].iter().filter_map(|key| node.get(key)).collect();
+        let family = |node| {
+            let settings = settings.within(node);
+            Ok(Family {
+                node,
+                service: self.services.combined(settings.get("service_types"))?,
+                settings,
+            })
+        };
+        if own.is_empty() { vec![node] } else { own }.into_iter().map(family).collect()
+    }
+
+    /// Notes `up_thresh` of addresses that are one region.
+    fn threshold(&mut self, family: &Family<'_>) -> Result<(), String> {
+        let share: f64 = family.settings.get("up_thresh").map_or(Ok(0.5), Node::number)?;
+        if family.service.monitor.is_some() {
+            self.resolved.thresholds.insert(((share * 100.0).round() as u32).clamp(1, 100));
+        }
+        Ok(())
+    }
+
+    pub(super) fn multifo(
+        &mut self,
+        node: &'c Node,
+        settings: &Settings<'c>,
+    ) -> Result<Tiers, String> {
+        let region = self.resolved.new_region(self.datacenter.unwrap_or("default"));
+        for family in self.families(node, settings)? {
+            let items = family.items();
+            for item in &items {
+                self.resolved.add(&region, target(item)?, None, &family.service);
+            }
+            if items.len() > 1 {
+                self.resolved.sizes.insert(None);
+                self.threshold(&family)?;
+                if family.is_set("ignore_health") && family.service.monitor.is_some() {
+                    self.resolved.guess(
+                        "ignore_health: addresses that are down leave the answers all the same",
+                    );
+                }
+            }
+        }
+        Ok(vec![vec![region]])
+    }
+
+    pub(super) fn simplefo(
+        &mut self,
+        node: &'c Node,
+        settings: &Settings<'c>,
+    ) -> Result<Tiers, String> {
+        let (families, mut tiers) = (self.families(node, settings)?, Tiers::new());
+        for role in ["primary", "secondary"] {
+            let region = self.resolved.new_region(&match self.datacenter {
+                Some(datacenter) if role == "primary" => datacenter.to_owned(),
+                Some(datacenter) => format!("{datacenter}-{role}"),
+                None => role.to_owned(),
+            });
+            for Family { node, service, .. } in &families {
+                let address =
+                    node.get(role).ok_or_else(|| format!("{}: `{role}` is missing", node.at))?;
+                self.resolved.add(&region, target(address)?, None, service);
+            }
+            tiers.push(vec![region]);
+        }
+        Ok(tiers)
+    }
+
+    pub(super) fn weighted(
+        &mut self,
+        node: &'c Node,
+        settings: &Settings<'c>,
+    ) -> Result<Tiers, String> {
+        let families = self.families(node, settings)?;
+        let is_one_region =
+            self.datacenter.is_some() || families.iter().any(|of| of.is_set("multi"));
+        let mut tier = Vec::new();
+        if is_one_region {
+            tier.push(self.resolved.new_region(self.datacenter.unwrap_or("default")));
+        }
+        for family in &families {
+            let group = |item: &Node| match item.is_table() {
+                true => item.entries().map(|(_, item)| weighted_target(item)).collect(),
+                false => weighted_target(item).map(|one| vec![one]),
+            };
+            let groups: Vec<Vec<(Target, u64)>> =
+                family.items().into_iter().map(group).collect::<Result<_, _>>()?;
+            match tier.first().filter(|_| is_one_region) {
+                Some(region) => self.in_one_region(region, family, groups)?,
+                None => self.in_own_regions(&mut tier, family, groups),
+            }
+        }
+        Ok(vec![tier])
+    }
+
+    /// A group of IPv6 addresses joins the region of the IPv4 group at its position, if their weights are equal.
+    fn in_own_regions(
+        &mut self,
+        tier: &mut Vec<String>,
+        family: &Family<'_>,
+        groups: Vec<Vec<(Target, u64)>>,
+    ) {
+        let before = tier.clone();
+        for (position, group) in groups.into_iter().enumerate() {
+            let total: u64 = group.iter().map(|(_, weight)| weight).sum();
+            let same =
+                before.get(position).filter(|of| self.resolved.weights.get(*of) == Some(&total));
+            let region = same.cloned().unwrap_or_else(|| {
+                let region = self.resolved.new_region(&format!("share-{}", tier.len() + 1));
+                tier.push(region.clone());
+                region
+            });
+            if group.iter().any(|(_, weight)| weight * group.len() as u64 != total) {
+                self.resolved
+                    .guess("an answer has all addresses of its group, also the lighter ones");
+            }
+            group
+                .into_iter()
+                .for_each(|(target, _)| self.resolved.add(&region, target, None, &family.service));
+            self.resolved.weights.insert(region, total);
+        }
+    }
+
+    fn in_one_region(
+        &mut self,
+        region: &str,
+        family: &Family<'_>,
+        groups: Vec<Vec<(Target, u64)>>,
+    ) -> Result<(), String> {
+        let totals: Vec<u64> =
+            groups.iter().map(|group| group.iter().map(|of| of.1).sum()).collect();
+        let (total, most) =
+            (totals.iter().sum::<u64>(), totals.iter().copied().max().unwrap_or(1).max(1));
+        let is_multi = family.is_set("multi");
+        if groups.iter().any(|group| group.len() > 1) {
+            self.resolved
+                .guess("its groups are dissolved: addresses are drawn by their own weights");
+        }
+        if is_multi && totals.iter().any(|weight| *weight != most) {
+            self.resolved.guess(
+                "with `multi`, answers differed in size: all have the average one, drawn by weight",
+            );
+        }
+        if totals.iter().any(|weight| weight * 32 < total) {
+            self.resolved.guess("shares within a region are rounded to 1/64");
+        }
+        let all = groups.concat();
+        if all.len() > 1 {
+            let size = if is_multi { (total + most / 2) / most } else { 1 };
+            self.resolved
+                .sizes
+                .insert(u32::try_from(size).ok().filter(|size| (*size as usize) < all.len()));
+            self.threshold(family)?;
+        }
+        all.into_iter().for_each(|(target, weight)| {
+            self.resolved.add(region, target, Some(weight), &family.service)
+        });
+        Ok(())
+    }
+}

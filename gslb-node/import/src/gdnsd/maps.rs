@@ -1,0 +1,131 @@
+//! The maps of the geoip plugin: an order of data centres for each place and network.
+
+use super::syntax::{self, Node};
+use crate::Draft;
+use crate::daemon::{Clients, Sources, note_client_subnets, note_database};
+use crate::input::beside;
+use geo::{Country, Point, Selector};
+use gslb_model::Fault;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Order {
+    Listed(Vec<String>),
+    /// Those with coordinates, by distance.
+    Auto,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Map {
+    pub(super) datacenters: Vec<String>,
+    pub(super) orders: BTreeMap<Clients, Order>,
+    pub(super) coordinates: BTreeMap<String, Point>,
+}
+
+struct Reader<'r> {
+    name: &'r str,
+    map: Map,
+    draft: &'r mut Draft,
+}
+
+impl Map {
+    /// One order for all clients, as metafo has it.
+    pub(super) fn of(datacenters: Option<&Node>) -> Self {
+        let datacenters: Vec<String> =
+            datacenters.into_iter().flat_map(Node::texts).map(str::to_owned).collect();
+        let orders = [(Clients::ALL, Order::Listed(datacenters.clone()))].into();
+        Self { datacenters, orders, ..Self::default() }
+    }
+
+    /// `main` is the file `config`: files that maps name are in `geoip/` beside it.
+    pub(super) fn read(
+        name: &str,
+        node: &Node,
+        main: &str,
+        sources: &Sources<'_>,
+        draft: &mut Draft,
+    ) -> Result<Self, Fault> {
+        let origin = node.at.origin(format!("map {name}"));
+        let in_folder = |file| sources.locate(&beside(main, "geoip/"), file);
+        if let Some(file) = node.get("geoip2_db").and_then(Node::text) {
+            note_database(draft, &origin, &in_folder(file));
+        }
+        if node.get("ignore_ecs").is_some_and(Node::is_true) {
+            note_client_subnets(draft, &origin);
+        }
+        let mut reader = Reader { name, map: Self::of(node.get("datacenters")), draft };
+        for (datacenter, pair) in node.get("auto_dc_coords").into_iter().flat_map(Node::entries) {
+            let point = match pair.list() {
+                [lat, lon] => lat.number().ok().zip(lon.number().ok()),
+                _ => None,
+            };
+            let point = point.and_then(|(lat, lon)| Point::from_degrees(lat, lon));
+            let point = point.ok_or_else(|| pair.at.fault("expected [latitude, longitude]"))?;
+            reader.map.coordinates.insert(datacenter.to_owned(), point);
+            reader.map.orders.insert(Clients::ALL, Order::Auto);
+        }
+        if let Some(places) = node.get("map") {
+            reader.places(Some(&Selector::Anywhere), None, places);
+        }
+        if let Some(nets) = node.get("nets") {
+            let file =
+                nets.text().map(|file| syntax::read(&in_folder(file), sources)).transpose()?;
+            for (network, order) in file.as_ref().unwrap_or(nets).entries() {
+                reader.rule(network, Clients::network(network), order);
+            }
+        }
+        Ok(reader.map)
+    }
+}
+
+impl Reader<'_> {
+    /// `table` is about `places`, or about a part of `country` that place data here does not have.
+    fn places(&mut self, places: Option<&Selector>, country: Option<Country>, table: &Node) {
+        for (key, node) in table.entries() {
+            let is_code =
+                key.len() <= 3 && !key.contains(|c: char| c.is_lowercase() || !c.is_ascii());
+            let inner = match (places, country) {
+                _ if key == "default" => places.cloned(),
+                (Some(Selector::Anywhere), _) => key.parse().ok().map(Selector::Continent),
+                (Some(Selector::Continent(_)), _) => {
+                    key.parse().ok().filter(|of: &Country| of.is_assigned()).map(Selector::Country)
+                }
+                (Some(Selector::Country(country)), _) if is_code => {
+                    key.parse().ok().map(|part| Selector::Subdivision(*country, part))
+                }
+                (_, Some(country)) if !is_code && !node.is_table() => {
+                    Some(Selector::City(country, key.to_owned()))
+                }
+                _ => None,
+            };
+            if node.is_table() {
+                let own = if let Some(Selector::Country(own)) = inner { Some(own) } else { None };
+                self.places(inner.as_ref(), own.or(country), node);
+                continue;
+            }
+            let unknown =
+                "places are continents, countries, their first level of subdivisions, and cities";
+            self.rule(key, inner.map(Clients::Place).ok_or(unknown.to_owned()), node);
+        }
+    }
+
+    fn rule(&mut self, key: &str, clients: Result<Clients, String>, node: &Node) {
+        let order = match node.text() {
+            Some("auto") if !self.map.coordinates.is_empty() => Order::Auto,
+            _ => Order::Listed(node.texts().map(str::to_owned).collect()),
+        };
+        let is_taken = |clients| self.map.orders.get(clients).is_some_and(|of| *of != order);
+        let why = match clients {
+            _ if order == Order::Listed(Vec::new()) => {
+                "an empty list of data centres: these clients get the answer of the wider place"
+                    .to_owned()
+            }
+            Ok(ref clients) if *clients != Clients::ALL && is_taken(clients) => {
+                "there is another rule for the same clients, which counts".to_owned()
+            }
+            Ok(clients) => return drop(self.map.orders.insert(clients, order)),
+            Err(why) => why,
+        };
+        self.draft.left_out(&node.at.origin(format!("{key} in map {}", self.name)), why);
+    }
+}

@@ -1,0 +1,89 @@
+//! gdnsd: its configuration folder, with `config` and `zones/`.
+//!
+//! ```text
+//! config --syntax--> tables --maps, services--+
+//! zones/ --> DYNA and DYNC lines --> resources (geoip, metafo --> addresses: multifo, simplefo, weighted) --> steered names
+//! ```
+
+mod addresses;
+mod maps;
+mod resolved;
+mod resources;
+mod services;
+mod syntax;
+
+use crate::daemon::{At, Dialect, Sources, note_client_subnets, read_zone};
+use crate::input::{beside, fault_in};
+use crate::{Draft, Input, Origin};
+use gslb_model::{DnsName, Fault};
+use resources::Plugins;
+use syntax::{Node, Value};
+
+/// Those that the import goes by; the others say how the daemon runs.
+const READ_OPTIONS: [&str; 4] = ["zones_default_ttl", "edns_client_subnet", "state_dir", "run_dir"];
+
+/// The first path is the folder or its `config`. Further ones are zone files or their folders, instead of `zones/`.
+pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
+    let Some((first, zones)) = input.paths.split_first() else { return Ok(()) };
+    let is_folder = input.files.list(first).is_some();
+    let main =
+        if is_folder { format!("{}/config", first.trim_end_matches('/')) } else { first.clone() };
+    let sources = Sources::new(input, &main);
+    let config = match is_folder && !sources.exists(&main) {
+        true => Node { at: At::start_of(&main), value: Value::Table(Vec::new()) },
+        false => syntax::read(&main, &sources)?,
+    };
+    let option = |key| config.get("options").and_then(|options| options.get(key));
+    note_options(&config, &sources, draft);
+    let plugins = Plugins::read(&config, &sources, draft)?;
+    let ttl = option("zones_default_ttl").and_then(|ttl| ttl.number().ok()).unwrap_or(86_400);
+    let dialect = Dialect { dynamic_types: &["DYNA", "DYNC"], ttl, keeps_last_ttl: false };
+    let usual = [beside(&main, "zones")];
+    if zones.is_empty() && !usual.iter().all(|folder| sources.exists(folder)) {
+        let what = "there is no folder zones/ beside it: name the zone files after it";
+        return Err(fault_in(&main, None, what));
+    }
+    let zones = if zones.is_empty() { usual.as_slice() } else { zones };
+    for path in zones.iter().flat_map(|path| sources.matching(path)) {
+        // The name of the file is that of the zone; `@` stands for the slash of RFC 2317.
+        let name = match path.rsplit('/').next().unwrap_or_default() {
+            "ROOT_ZONE" => Ok(DnsName::root()),
+            name => name.replace('@', "/").parse(),
+        };
+        let name = name.map_err(|error| fault_in(&path, None, format!("its name: {error}")))?;
+        let (apex, lines) = read_zone(&path, &name, &dialect, &sources, draft)?;
+        lines.iter().for_each(|line| plugins.add(&apex, line, draft));
+    }
+    Ok(())
+}
+
+fn note_options(config: &Node, sources: &Sources<'_>, draft: &mut Draft) {
+    let options = config.get("options");
+    let option = |key| options.and_then(|options| options.get(key));
+    let keys = options.into_iter().flat_map(Node::entries).map(|(key, _)| key);
+    let keys: Vec<&str> = keys.filter(|key| !READ_OPTIONS.contains(key)).collect();
+    if let Some(options) = options.filter(|_| !keys.is_empty()) {
+        let what = format!("{}: how a node runs is set in its node.toml", keys.join(", "));
+        draft.left_out(&options.at.origin("options"), what);
+    }
+    if let Some(off) = option("edns_client_subnet").filter(|of| !of.is_true()) {
+        note_client_subnets(draft, &off.at.origin("edns_client_subnet"));
+    }
+    let folder = option("state_dir").and_then(Node::text).unwrap_or("/var/lib/gdnsd");
+    let path = sources.locate(&config.at.file, &format!("{folder}/admin_state"));
+    if !sources.exists(&path) {
+        return;
+    }
+    let remedy =
+        "states that operators forced: after `apply`, use `gslbctl drain` or `gslbctl force`";
+    match syntax::read(&path, sources) {
+        Ok(states) => states.entries().for_each(|(what, state)| {
+            let object = format!("{what} => {}", state.text().unwrap_or_default());
+            draft.left_out(&state.at.origin(object), remedy);
+        }),
+        Err(_) => draft.left_out(&Origin::new(&path, None, "admin_state"), remedy),
+    }
+}
+
+#[cfg(test)]
+mod tests;

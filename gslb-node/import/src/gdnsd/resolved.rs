@@ -1,0 +1,125 @@
+//! What a resource comes to, and the steered name of it.
+
+use super::services::Service;
+use crate::Draft;
+use crate::daemon::{Clients, Rules, steer};
+use crate::draft::{AllDown, Endpoint, Filter, Site, Steered};
+use geo::Point;
+use gslb_model::Target;
+use gslb_model::record::rtype;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The regions of a resource and of those that it refers to.
+#[derive(Debug, Default)]
+pub(super) struct Resolved {
+    pub(super) endpoints: Vec<Endpoint>,
+    pub(super) weights: BTreeMap<String, u64>,
+    /// Of regions that are chosen by distance, in the order for clients without a place.
+    pub(super) locations: Vec<(String, Point)>,
+    /// Addresses in an answer, for each region that has several; `None`: all.
+    pub(super) sizes: BTreeSet<Option<u32>>,
+    /// Percent of its addresses that keep a region up, for each that has several.
+    pub(super) thresholds: BTreeSet<u32>,
+    pub(super) seconds_to_fail: Option<u32>,
+    pub(super) always_down: BTreeSet<String>,
+    pub(super) guesses: BTreeSet<String>,
+    regions: BTreeSet<String>,
+}
+
+impl Resolved {
+    /// A name that no other region of the resource has.
+    pub(super) fn new_region(&mut self, name: &str) -> String {
+        let (mut region, mut number) = (name.to_owned(), 1);
+        while !self.regions.insert(region.clone()) {
+            number += 1;
+            region = format!("{name}-{number}");
+        }
+        region
+    }
+
+    pub(super) fn add(
+        &mut self,
+        region: &str,
+        target: Target,
+        weight: Option<u64>,
+        service: &Service,
+    ) {
+        let monitor = service.monitor.clone();
+        self.endpoints.push(Endpoint { weight, monitor, ..Endpoint::new(region, target) });
+        self.seconds_to_fail =
+            self.seconds_to_fail.into_iter().chain(service.seconds_to_fail).min();
+        if service.is_always_down {
+            self.always_down.insert(region.to_owned());
+        }
+    }
+
+    pub(super) fn guess(&mut self, what: &str) {
+        self.guesses.insert(what.to_owned());
+    }
+
+    pub(super) fn finish(mut self, mut steered: Steered, mut rules: Rules, draft: &mut Draft) {
+        for tiers in rules.values_mut() {
+            tiers.sort_by_key(|tier| tier.iter().all(|region| self.always_down.contains(region)));
+        }
+        if self.sizes.len() > 1 {
+            self.guess(
+                "its data centres differ in how many addresses an answer has: all give the fewest",
+            );
+        }
+        if self.thresholds.len() > 1 {
+            self.guess("its data centres differ in up_thresh: all have the lowest");
+        }
+        let aliases = self.endpoints.iter().filter(|of| of.rtype() == rtype::CNAME).count();
+        if (1..self.endpoints.len()).contains(&aliases) {
+            self.guess("beside addresses, a CNAME is answered with the addresses behind it");
+        }
+        steered.max_answers = self.sizes.iter().flatten().next().copied();
+        steered.min_healthy = self.thresholds.first().map(|percent| format!("{percent}%"));
+        (steered.endpoints, steered.weights) = (self.endpoints, self.weights);
+        set_last_resort_apart(&mut steered, &mut rules);
+        steer(&mut steered, &rules, draft);
+        if !self.locations.is_empty() {
+            let order = self.locations.iter().map(|(region, _)| region.clone());
+            steered.filters.extend([Filter::Proximity, Filter::order(order)]);
+            let mut names = BTreeMap::new();
+            for region in steered.regions() {
+                let known = self.locations.iter().find(|(of, _)| of == region).map(|of| of.1);
+                if known.is_none() {
+                    let what = format!(
+                        "{region} has no coordinates and stands at 0, 0: no rule chooses it by distance"
+                    );
+                    self.guesses.insert(what);
+                }
+                let site = Site { location: known.or(Point::from_degrees(0.0, 0.0)), bias: 0 };
+                names.insert(region.to_owned(), draft.region(region, site));
+            }
+            steered.rename_regions(&|region| {
+                names.get(region).map_or(region, String::as_str).to_owned()
+            });
+        }
+        self.guesses.into_iter().for_each(|what| draft.guess(&steered.origin, what));
+        draft.name(steered);
+    }
+}
+
+/// A data centre without a health check that is everybody's last choice becomes the fallback: a pool checks all or none.
+fn set_last_resort_apart(steered: &mut Steered, rules: &mut Rules) {
+    let Some([last]) = rules.get(&Clients::ALL).and_then(|tiers| tiers.last()).map(Vec::as_slice)
+    else {
+        return;
+    };
+    let last = last.clone();
+    let is_last = |tiers: &Vec<Vec<String>>| matches!(tiers.as_slice(), [_, .., tier] if *tier == [last.as_str()]);
+    let (spare, others): (Vec<_>, Vec<_>) =
+        steered.endpoints.iter().cloned().partition(|of| of.region == last);
+    let types = |all: &[Endpoint]| all.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
+    let is_checked = |all: &[Endpoint]| all.iter().any(|endpoint| endpoint.monitor.is_some());
+    if rules.values().all(is_last)
+        && is_checked(&others)
+        && !is_checked(&spare)
+        && types(&spare) == types(&others)
+    {
+        rules.values_mut().for_each(|tiers| drop(tiers.pop()));
+        (steered.endpoints, steered.all_down) = (others, AllDown::Fallback(spare));
+    }
+}

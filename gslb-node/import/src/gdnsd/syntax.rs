@@ -1,0 +1,205 @@
+//! The syntax of gdnsd's configuration: texts, lists and tables, with `$include{}`.
+
+use crate::daemon::{At, Sources, unescaped};
+use gslb_model::Fault;
+use std::collections::HashSet;
+
+/// Tables and lists in one another, through all files.
+const DEPTH_MAX: usize = 32;
+
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) at: At,
+    pub(super) value: Value,
+}
+
+#[derive(Debug)]
+pub(super) enum Value {
+    Text(String),
+    List(Vec<Node>),
+    Table(Vec<(String, Node)>),
+}
+
+impl Node {
+    pub(super) fn text(&self) -> Option<&str> {
+        if let Value::Text(text) = &self.value { Some(text) } else { None }
+    }
+
+    /// One value stands for a list of one.
+    pub(super) fn list(&self) -> &[Self] {
+        if let Value::List(list) = &self.value { list } else { std::slice::from_ref(self) }
+    }
+
+    pub(super) fn texts(&self) -> impl Iterator<Item = &str> {
+        self.list().iter().filter_map(Self::text)
+    }
+
+    pub(super) fn is_table(&self) -> bool {
+        matches!(self.value, Value::Table(_))
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &Self)> {
+        let entries = if let Value::Table(entries) = &self.value { &entries[..] } else { &[] };
+        entries.iter().map(|(key, node)| (key.as_str(), node))
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<&Self> {
+        self.entries().find(|(of, _)| *of == key).map(|(_, node)| node)
+    }
+
+    pub(super) fn is_true(&self) -> bool {
+        self.text().is_some_and(|text| text.eq_ignore_ascii_case("true"))
+    }
+
+    pub(super) fn number<N: std::str::FromStr>(&self) -> Result<N, String> {
+        let number = self.text().and_then(|text| text.parse().ok());
+        number.ok_or_else(|| format!("{}: expected a number that fits here", self.at))
+    }
+}
+
+pub(super) fn read(path: &str, sources: &Sources<'_>) -> Result<Node, Fault> {
+    file(path, None, sources, 0)
+}
+
+fn file(path: &str, from: Option<&At>, sources: &Sources<'_>, depth: usize) -> Result<Node, Fault> {
+    sources.within(path, from, |text| {
+        let mut parser = Parser { rest: text, at: At::start_of(path), sources, depth };
+        parser.skip();
+        let node = match parser.rest.starts_with('[') {
+            true => parser.value()?,
+            false => Node { at: parser.at.clone(), value: parser.table(None)? },
+        };
+        parser.skip();
+        if parser.rest.is_empty() { Ok(node) } else { Err(parser.expected("the end of the file")) }
+    })
+}
+
+struct Parser<'p> {
+    rest: &'p str,
+    at: At,
+    sources: &'p Sources<'p>,
+    depth: usize,
+}
+
+impl<'p> Parser<'p> {
+    fn advance(&mut self, length: usize) -> &'p str {
+        let (passed, rest) = self.rest.split_at(length);
+        self.at.line += passed.matches('\n').count();
+        self.rest = rest;
+        passed
+    }
+
+    /// White space, comments, and commas, which mean nothing.
+    fn skip(&mut self) {
+        loop {
+            let after = self.rest.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
+            self.advance(self.rest.len() - after.len());
+            if !self.rest.starts_with(['#', ';']) {
+                return;
+            }
+            self.advance(self.rest.find('\n').unwrap_or(self.rest.len()));
+        }
+    }
+
+    fn takes(&mut self, sign: &str) -> bool {
+        self.skip();
+        self.rest.starts_with(sign) && !self.advance(sign.len()).is_empty()
+    }
+
+    fn expected(&self, what: &str) -> Fault {
+        match self.rest.chars().next() {
+            Some(found) => self.at.fault(format!("expected {what}, not {found:?}")),
+            None => self.at.fault(format!("expected {what}, but the file ends")),
+        }
+    }
+
+    fn text(&mut self, what: &str) -> Result<String, Fault> {
+        let is_quoted = self.takes("\"");
+        let mut is_escaped = false;
+        let ends = |c: char| {
+            let was_escaped = std::mem::take(&mut is_escaped);
+            is_escaped = c == '\\' && !was_escaped;
+            let is_sign = c.is_whitespace() || "][}{;#,=".contains(c);
+            !was_escaped && (c == '"' || is_sign && !is_quoted)
+        };
+        let length = match self.rest.find(ends) {
+            None if is_quoted => return Err(self.at.fault("a '\"' is not closed")),
+            length => length.unwrap_or(self.rest.len()),
+        };
+        if length == 0 && !is_quoted {
+            return Err(self.expected(what));
+        }
+        let text = unescaped(self.advance(length));
+        self.advance(usize::from(is_quoted));
+        Ok(text)
+    }
+
+    fn value(&mut self) -> Result<Node, Fault> {
+        self.skip();
+        let at = self.at.clone();
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return Err(
+                at.fault(format!("tables and lists can be nested at most {DEPTH_MAX} deep"))
+            );
+        }
+        let node = if self.takes("{") {
+            Node { value: self.table(Some(&at))?, at }
+        } else if self.takes("[") {
+            let mut list = Vec::new();
+            while !self.takes("]") {
+                list.push(self.value()?);
+            }
+            Node { at, value: Value::List(list) }
+        } else if self.takes("$include{") {
+            let only = <[Node; 1]>::try_from(self.included()?);
+            let [node] =
+                only.map_err(|_| at.fault("as a value, $include needs exactly one file"))?;
+            node
+        } else {
+            Node { at, value: Value::Text(self.text("a value")?) }
+        };
+        self.depth -= 1;
+        Ok(node)
+    }
+
+    /// Up to the brace that closes the one `opened` there, or to the end of the file.
+    fn table(&mut self, opened: Option<&At>) -> Result<Value, Fault> {
+        let mut entries = Vec::new();
+        while !(opened.is_some() && self.takes("}")) {
+            if self.takes("$include{") {
+                for node in self.included()? {
+                    let Value::Table(more) = node.value else {
+                        return Err(node.at.fault("this is included in a table, and is none"));
+                    };
+                    entries.extend(more);
+                }
+            } else if self.rest.is_empty() {
+                match opened {
+                    Some(at) => return Err(at.fault("a '{' is not closed")),
+                    None => break,
+                }
+            } else {
+                let key = self.text("a key")?;
+                if !(self.takes("=>") || self.takes("=")) {
+                    return Err(self.expected(&format!("`=>` after {key:?}")));
+                }
+                entries.push((key, self.value()?));
+            }
+        }
+        let mut keys = HashSet::new();
+        if let Some((key, node)) = entries.iter().find(|(key, _)| !keys.insert(key)) {
+            return Err(node.at.fault(format!("{key:?} stands twice in this table")));
+        }
+        Ok(Value::Table(entries))
+    }
+
+    fn included(&mut self) -> Result<Vec<Node>, Fault> {
+        let pattern = self.text("the name of a file")?;
+        if !self.takes("}") {
+            return Err(self.expected("`}`"));
+        }
+        let paths = self.sources.matching(&self.sources.locate(&self.at.file, &pattern));
+        paths.iter().map(|path| file(path, Some(&self.at), self.sources, self.depth)).collect()
+    }
+}

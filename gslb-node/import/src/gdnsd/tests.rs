@@ -1,0 +1,135 @@
+use crate::NoteKind::{Guess, LeftOut};
+use crate::testing::{damaged, seeded, try_import};
+use crate::{Imported, TRAFFIC_FILE};
+use proptest::prelude::*;
+
+const HEAD: &str = "@ SOA ns1 hostmaster 1 2 3 4 5\n@ NS ns1.example.net.\n";
+
+const CONFIG: &str = r#"
+options = { listen = [ 192.0.2.53 "2001:db8::53" ], zones_default_ttl => 600 } ; a comment
+service_types => {
+  web => { plugin => http_status, vhost => "www.ex\097mple.com", ok_codes => [200, 301], up_thresh => 30 }
+  script => { plugin => extmon, cmd => ["/bin/check", "%%ITEM%%"] }
+  never => { plugin => static, state => DOWN }
+}
+plugins => {
+  geoip => {
+    undefined_datacenters_ok => true
+    maps => { world => {
+      geoip2_db => City.mmdb, datacenters => [a, b, c, ref]
+      auto_dc_coords => { a => [50, 8], b => [39, -77] }
+      map => { default => [c, b, a], NA => auto, EU => { EU => [a], GB => { ENG => { default => [b, a, c], KEN => [c] } }, RU => [] } }
+      nets => { 192.0.2.7/24 => [b, c, a], 198.51.100.0/24 => ref, 2001:db8::1/128 => a }
+    } }
+    resources => {
+      www => { map => world, service_types => web, dcmap => {
+        a => { plugin => weighted, x => [192.0.2.1, 1], y => [192.0.2.11, 3] }, b => 192.0.2.2, c => !spare, ref => %reflect } }
+    }
+  }
+  metafo => { resources => {
+    loop => { datacenters => x, dcmap => { x => %metafo!loop } }
+    parked => { datacenters => [x, y], dcmap => { x => { service_types => never, 1 => 192.0.2.1 }, y => 192.0.2.2 } }
+  } }
+  multifo => { spare => { service_types => web, 1 => 192.0.2.3 }, scripted => { service_types => script, 1 => 192.0.2.4 } }
+}"#;
+
+const ZONE: &str = "@ SOA ns1 hostmaster ( 1 2 3 4 5 )\n@ NS ns1.example.net.\nwww 300/30 DYNA geoip!www\n  MX 10 @Z\n\
+                    loop DYNA metafo!loop\nparked DYNA metafo!parked\nscripted DYNA multifo!scripted\nme DYNA reflect\n\
+                    lost DYNA multifo!lost\nbad A 192.0.2\n$ORIGIN sub\nok 1h TXT \"a;b\"\n";
+
+fn import(config: &str, zone: &str, more: &[(&str, &str)]) -> Result<Imported, String> {
+    let files = [&[("etc/config", config), ("etc/zones/example.com", zone)], more].concat();
+    try_import("gdnsd", &["etc"], &files).map_err(|faults| faults.to_string())
+}
+
+#[test]
+fn maps_lead_through_other_plugins_to_addresses() {
+    let imported = import(CONFIG, ZONE, &[]).unwrap();
+    let www = |client, down: &[&str]| imported.answer("www.example.com", client, down);
+    assert_eq!(www("JP", &[]), "192.0.2.3");
+    assert_eq!(www("MX", &[]), "192.0.2.2");
+    assert_eq!(www("GB-ENG", &[]), "192.0.2.2");
+    assert_eq!(www("192.0.2.200", &[]), "192.0.2.2");
+    assert_eq!(www("192.0.2.200", &["192.0.2.2"]), "192.0.2.3");
+    assert_eq!(www("GB-ENG", &["192.0.2.2", "192.0.2.1"]), "192.0.2.11");
+    assert_eq!(imported.answer("parked.example.com", "DE", &[]), "192.0.2.2");
+    assert_eq!(imported.records("www.example.com"), ["600 MX 10 example.com."]);
+    assert_eq!(imported.records("ok.sub.example.com"), ["3600 TXT \"a;b\""]);
+    let text = &imported.files.iter().find(|file| file.path == TRAFFIC_FILE).unwrap().text;
+    for line in [
+        "ttl = 100\nttl_min = 30",
+        "host = \"www.example.com\"",
+        "rise = 20",
+        "status = [\"200\", \"301\"]",
+    ] {
+        assert!(text.contains(line), "{line}\n{text}");
+    }
+}
+
+#[test]
+fn what_has_no_equivalent_is_reported_with_its_line() {
+    let imported = import(CONFIG, ZONE, &[("etc/admin_state", "geoip/world/a => DOWN")]).unwrap();
+    let left_out = imported.noted(LeftOut);
+    for what in [
+        "options (etc/config:2): listen: how a node runs",
+        "service type script (etc/config:5): endpoints count as up without it: nodes run no programs",
+        "gslbctl geo rollout etc/geoip/City.mmdb",
+        "EU in map world (etc/config:14): places are",
+        "KEN in map world",
+        "RU in map world (etc/config:14): an empty list",
+        "at most 64 bits",
+        "metafo!loop (etc/zones/example.com:5): its resources refer to each other",
+        "reflect (etc/zones/example.com:8): nodes do not answer with the address of the client",
+        "the configuration has no multifo!lost",
+        "a record of example.com. (etc/zones/example.com:10)",
+        "geoip/world/a => DOWN (etc/admin_state:1)",
+    ] {
+        assert!(left_out.contains(what), "{what}\n{left_out}");
+    }
+    let guesses = imported.noted(Guess);
+    for what in ["cut to 20 probes", "ref reflects", "c has no coordinates"] {
+        assert!(guesses.contains(what), "{what}\n{guesses}");
+    }
+}
+
+#[test]
+fn includes_stand_for_values_and_entries() {
+    let config = "plugins => { $include{ \"d/*.conf\" } $include{empty/*} static => $include{/etc/gdnsd/one} }";
+    let more = [
+        ("etc/d/a.conf", "multifo => { m => $include{list} }"),
+        ("etc/d/list", "[192.0.2.1]"),
+        ("etc/one", "s = 192.0.2.2"),
+    ];
+    let imported =
+        import(config, &format!("{HEAD}m DYNA multifo!m\ns DYNA static!s"), &more).unwrap();
+    assert_eq!(imported.answer("m.example.com", "DE", &[]), "192.0.2.1");
+    assert_eq!(imported.records("s.example.com"), ["86400 A 192.0.2.2"]);
+}
+
+#[test]
+fn files_that_cannot_be_read_are_refused_with_the_cause() {
+    let nested = |depth| format!("a => {}{}", "[".repeat(depth), "]".repeat(depth));
+    assert!(import(&nested(32), HEAD, &[]).is_ok());
+    for (config, zone, fault) in [
+        ("\na => { b => c", HEAD, "etc/config:2: a '{' is not closed"),
+        ("a b", HEAD, "expected `=>` after \"a\", not 'b'"),
+        ("a => 1\na => 2", HEAD, "etc/config:2: \"a\" stands twice"),
+        ("$include{config}", HEAD, "includes itself"),
+        ("$include{./config}", HEAD, "etc/./config: No such file"),
+        (&nested(33), HEAD, "at most 32 deep"),
+        ("", "www A 192.0.2.1", "it has no SOA record"),
+        ("", "\nwww TXT \"open", "example.com:2: a '\"' is not closed"),
+    ] {
+        let told = import(config, zone, &[]).unwrap_err();
+        assert!(told.contains(fault), "{fault}: {told}");
+    }
+}
+
+proptest! {
+    #![proptest_config(seeded())]
+
+    #[test]
+    fn damaged_files_make_no_panic(config in damaged(CONFIG), zone in damaged(ZONE), is_zone: bool) {
+        let _ = if is_zone { import(CONFIG, &zone, &[]) } else { import(&config, ZONE, &[]) };
+    }
+}

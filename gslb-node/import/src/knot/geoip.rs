@@ -1,0 +1,227 @@
+//! mod-geoip: for each name, views by place, by network or by weight.
+
+use super::syntax::{self, Item, Section};
+use crate::Draft;
+use crate::daemon::{Answer, Clients, Pick, Sources, Views};
+use crate::daemon::{absolute, by_weight, note_database, seconds, steer_views};
+use crate::draft::{Endpoint, Steered};
+use geo::{Continent, Country, Selector};
+use gslb_model::record::rtype;
+use gslb_model::zone::type_number;
+use gslb_model::zone::write::presentation;
+use gslb_model::{DnsName, Fault, Target};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Mode {
+    Subnet,
+    Geodb,
+    Weighted,
+}
+
+pub(super) struct Module {
+    mode: Mode,
+    ttl: u32,
+    /// What the parts of `geo` are, as paths in the database.
+    keys: Vec<String>,
+    names: BTreeMap<DnsName, Section>,
+}
+
+impl Module {
+    pub(super) fn read(
+        item: &Item,
+        sources: &Sources<'_>,
+        draft: &mut Draft,
+    ) -> Result<Self, Fault> {
+        let mode = match item.get("mode").unwrap_or("subnet") {
+            "subnet" => Mode::Subnet,
+            "geodb" => Mode::Geodb,
+            "weighted" => Mode::Weighted,
+            other => {
+                return Err(item
+                    .at
+                    .fault(format!("mode is subnet, geodb or weighted, not {other:?}")));
+            }
+        };
+        if let Some(file) = item.get("geodb-file") {
+            note_database(
+                draft,
+                &item.at.origin("mod-geoip"),
+                &sources.locate(&item.at.file, file),
+            );
+        }
+        let file = item
+            .get("config-file")
+            .ok_or_else(|| item.at.fault("mod-geoip needs `config-file`"))?;
+        let mut names = BTreeMap::<DnsName, Section>::new();
+        for mut section in
+            syntax::read(&sources.locate(&item.at.file, file), Some(&item.at), sources)?
+        {
+            let name = section.name.parse().map_err(|why| section.at.fault(format!("{why}")))?;
+            let items = std::mem::take(&mut section.items);
+            names.entry(name).or_insert(section).items.extend(items);
+        }
+        let (ttl, keys) = (item.get("ttl").and_then(seconds), item.all("geodb-key"));
+        Ok(Self { mode, ttl: ttl.unwrap_or(60), keys: keys.map(str::to_owned).collect(), names })
+    }
+
+    fn clients(&self, view: &Item) -> Result<Clients, String> {
+        if self.mode == Mode::Subnet {
+            return Clients::network(
+                view.get("net").or(view.get("subnet")).ok_or("`net` is missing")?,
+            );
+        }
+        let values = view.get("geo").ok_or("`geo` is missing")?.split(';').map(str::trim);
+        let (mut continent, mut country, mut part, mut city, mut asn) =
+            (None, None, None, None, None);
+        for (key, value) in self.keys.iter().zip(values).filter(|of| !["*", ""].contains(&of.1)) {
+            let unknown = || format!("{value:?} is not known as {key}");
+            match key.as_str() {
+                "continent/code" => continent = Some(value.parse().map_err(|_| unknown())?),
+                "country/iso_code" | "country/names/en" | "registered_country/iso_code" => {
+                    country = Some(Country::named(value).ok_or_else(unknown)?);
+                }
+                "subdivisions/0/iso_code" => part = Some(value.parse().map_err(|_| unknown())?),
+                "city/names/en" => city = Some(value.to_owned()),
+                key if key.ends_with("autonomous_system_number") => {
+                    asn = Some(value.parse().map_err(|_| unknown())?);
+                }
+                _ => return Err(format!("clients cannot be told apart by {key}")),
+            }
+        }
+        Ok(Clients::Place(match (continent, country, part, city, asn) {
+            (None, None, None, None, Some(asn)) => return Ok(Clients::Asn(asn)),
+            (None, None, None, None, None) => Selector::Anywhere,
+            (Some(continent), None, None, None, None) => Selector::Continent(continent),
+            (_, Some(country), None, None, None) => Selector::Country(country),
+            (_, Some(country), Some(part), None, None) => Selector::Subdivision(country, part),
+            (_, Some(country), _, Some(city), None) => Selector::City(country, city),
+            _ => {
+                return Err(
+                    "a city or subdivision needs its country, and a network no place".to_owned()
+                );
+            }
+        }))
+    }
+}
+
+/// Adds the names of a zone that its modules have. The first module with a view for a client answers, then the zone file.
+pub(super) fn add_names(apex: &DnsName, modules: &[&Module], draft: &mut Draft) {
+    let mut by_name: BTreeMap<&DnsName, Vec<(&Module, &Section)>> = BTreeMap::new();
+    for module in modules {
+        for (name, section) in module.names.range(apex..).take_while(|(name, _)| name.is_in(apex)) {
+            by_name.entry(name).or_default().push((module, section));
+        }
+    }
+    for (name, sections) in by_name {
+        let Some((first, section)) = sections.first() else { continue };
+        let steered =
+            Steered { ttl: first.ttl, ..Steered::new(name.clone(), section.at.origin(name)) };
+        if first.mode == Mode::Weighted {
+            let weight = |view: &Item| {
+                let weight = view.get("weight").and_then(|of| of.parse::<u32>().ok());
+                weight.map(u64::from).ok_or("`weight` is missing".to_owned())
+            };
+            let mut answers = answers(name, section, weight, draft);
+            answers.retain(|(weight, _)| *weight > 0);
+            take_from_zone(name, answers.iter().map(|(_, answer)| answer), draft);
+            by_weight(draft, steered, answers);
+        } else {
+            let views = views(&steered, &sections, draft);
+            steer_views(draft, steered, views, Pick::All);
+        }
+    }
+}
+
+fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft) -> Views {
+    let (mut views, name) = (Views::new(), &steered.name);
+    for (position, (module, section)) in sections.iter().enumerate() {
+        if module.mode == Mode::Weighted {
+            draft.left_out(
+                &section.at.origin(name),
+                "these weights: an earlier module has the name too",
+            );
+            continue;
+        }
+        if position > 0 && module.mode != Mode::Geodb {
+            draft.guess(
+                &steered.origin,
+                "several modules have it: the narrowest view counts, whatever their order",
+            );
+        }
+        for (clients, answer) in answers(name, section, |view| module.clients(view), draft) {
+            views.entry(clients).or_insert(answer);
+        }
+    }
+    let of_zone = take_from_zone(name, views.values(), draft);
+    let [ipv4, ipv6] =
+        ["0.0.0.0/0", "::/0"].map(|all| views.get(&Clients::network(all).ok()?).cloned());
+    let Some(usual) = ipv4.clone().filter(|_| ipv6.is_some()).or(of_zone).or(ipv4).or(ipv6) else {
+        return views;
+    };
+    views.retain(|clients, own| !matches!(clients, Clients::Network(all) if all.length() == 0 && *own == usual));
+    // `*` stands for clients that the database has; all others get the records of the zone.
+    if let Some(known) = views.insert(Clients::ALL, usual.clone()).filter(|known| *known != usual) {
+        for continent in Continent::ALL {
+            views
+                .entry(Clients::Place(Selector::Continent(continent)))
+                .or_insert_with(|| known.clone());
+        }
+    }
+    views
+}
+
+/// The views of a name, each with what `key` makes of it.
+fn answers<K>(
+    name: &DnsName,
+    section: &Section,
+    key: impl Fn(&Item) -> Result<K, String>,
+    draft: &mut Draft,
+) -> Vec<(K, Answer)> {
+    let mut answers = Vec::new();
+    for view in &section.items {
+        let records = view.values.iter().skip(1).map(|(word, data)| (word.as_str(), data.as_str()));
+        match key(view).and_then(|key| Ok((key, answer(name, records)?))) {
+            Ok(read) => answers.push(read),
+            Err(why) => draft.left_out(&view.at.origin(format!("a view of {name}")), why),
+        }
+    }
+    answers
+}
+
+fn answer<'r>(
+    name: &DnsName,
+    records: impl Iterator<Item = (&'r str, &'r str)>,
+) -> Result<Answer, String> {
+    let (mut set, mut others) = (Vec::new(), BTreeMap::<String, Vec<String>>::new());
+    for (word, data) in records {
+        match type_number(word).ok_or_else(|| format!("{word:?} is not a record type"))? {
+            rtype::A | rtype::AAAA => {
+                let address = data.parse().map_err(|_| format!("{data:?} is not an IP address"))?;
+                set.push(Endpoint::new("", Target::Address(address)));
+            }
+            rtype::CNAME => set.push(Endpoint::new("", Target::Alias(absolute(data, name)?))),
+            _ => others.entry(word.to_ascii_uppercase()).or_default().push(data.to_owned()),
+        }
+    }
+    Ok(Answer { sets: vec![set], records: others })
+}
+
+/// Takes the records out of the zone that views stand in for. Without an address in any view, the name is not steered.
+fn take_from_zone<'v>(
+    name: &DnsName,
+    views: impl Iterator<Item = &'v Answer>,
+    draft: &mut Draft,
+) -> Option<Answer> {
+    let (mut types, mut is_steered) =
+        (BTreeSet::from([rtype::A, rtype::AAAA, rtype::CNAME]), false);
+    for view in views {
+        types.extend(view.records.keys().filter_map(|word| type_number(word)));
+        is_steered |= view.sets.iter().any(|set| !set.is_empty());
+    }
+    let taken =
+        types.into_iter().filter(|_| is_steered).flat_map(|rtype| draft.take_records(name, rtype));
+    let taken: Vec<(String, String)> = taken.map(|record| presentation(record.as_ref())).collect();
+    let records = taken.iter().map(|(word, data)| (word.as_str(), data.as_str()));
+    answer(name, records).ok().filter(|_| !taken.is_empty())
+}

@@ -1,0 +1,138 @@
+//! Knot DNS: knot.conf, the zone files that it names, and the files of mod-geoip.
+
+mod geoip;
+mod syntax;
+
+use crate::daemon::{Dialect, Sources, note_client_subnets, read_zone, seconds};
+use crate::input::fault_in;
+use crate::{Draft, Input};
+use geoip::Module;
+use gslb_model::{DnsName, Fault};
+use std::collections::HashMap;
+use syntax::{Item, Section};
+
+/// Settings of a zone that a traffic file does not have, and what to do instead.
+const ELSEWHERE: [(&str, &str); 4] = [
+    (
+        "dnssec-signing",
+        "its signing: take the key over with `gslbctl dnssec enable --import` (docs/dnssec.md)",
+    ),
+    (
+        "master",
+        "its primaries: to go on transferring it, set `primaries` instead of `file` (docs/zone-transfers.md)",
+    ),
+    ("notify", "its secondaries: add them with `gslbctl secondary add` (docs/zone-transfers.md)"),
+    ("acl", "who may transfer and update it (docs/zone-transfers.md, docs/records.md)"),
+];
+
+/// Each path is a knot.conf, or the folder of one.
+pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
+    for path in input.paths {
+        let main = match input.files.list(path) {
+            Some(_) => format!("{}/knot.conf", path.trim_end_matches('/')),
+            None => path.clone(),
+        };
+        let sources = Sources::new(input, &main);
+        let sections = syntax::read(&main, None, &sources)?;
+        if items(&sections, "zone").next().is_none() {
+            let what = "it has no zones: name knot.conf, or what `knotc conf-export` writes";
+            return Err(fault_in(&main, None, what));
+        }
+        read_zones(&sections, &sources, draft)?;
+    }
+    Ok(())
+}
+
+fn items<'s>(sections: &'s [Section], name: &'s str) -> impl Iterator<Item = &'s Item> {
+    sections.iter().filter(move |section| section.name == name).flat_map(|section| &section.items)
+}
+
+fn is_off(value: &str) -> bool {
+    ["off", "false", ""].iter().any(|word| value.eq_ignore_ascii_case(word))
+}
+
+fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) -> Result<(), Fault> {
+    let by_id = |name| items(sections, name).filter_map(|item| Some((item.get("id")?, item)));
+    let templates: HashMap<&str, &Item> = by_id("template").collect();
+    let mut modules = HashMap::new();
+    for (id, item) in by_id("mod-geoip") {
+        modules.insert(format!("mod-geoip/{id}"), Module::read(item, sources, draft)?);
+    }
+    let subnets = items(sections, "server").filter_map(|of| of.get("edns-client-subnet")).last();
+    if let Some((_, item)) = by_id("mod-geoip").next().filter(|_| subnets.is_none_or(is_off)) {
+        note_client_subnets(draft, &item.at.origin("mod-geoip"));
+    }
+    for template in templates.values() {
+        for module in template.all("global-module") {
+            draft.left_out(&template.at.origin(module), "only mod-geoip is imported");
+        }
+    }
+    for zone in items(sections, "zone") {
+        let domain = zone.get("domain").ok_or_else(|| zone.at.fault("a zone needs `domain`"))?;
+        let apex: DnsName =
+            domain.parse().map_err(|why| zone.at.fault(format!("{domain}: {why}")))?;
+        let template = templates.get(zone.get("template").unwrap_or("default"));
+        let holder = |key| template.filter(|_| zone.get(key).is_none()).map_or(zone, |of| of);
+        let setting = |key| holder(key).get(key);
+        let origin = zone.at.origin(format!("zone {apex}"));
+        for (_, remedy) in ELSEWHERE.iter().filter(|(key, _)| !setting(key).is_none_or(is_off)) {
+            draft.left_out(&origin, *remedy);
+        }
+        let file = file_name(setting("file").unwrap_or("%s.zone"), &apex);
+        let storage = setting("storage").unwrap_or("/var/lib/knot").trim_end_matches('/');
+        let file = if file.starts_with('/') { file } else { format!("{storage}/{file}") };
+        let path = sources.locate(&zone.at.file, &file);
+        if !sources.exists(&path) {
+            draft.left_out(
+                &origin,
+                "the whole zone: its file is not at its path, or beside knot.conf",
+            );
+            continue;
+        }
+        let ttl = setting("default-ttl").and_then(seconds).unwrap_or(3600);
+        read_zone(
+            &path,
+            &apex,
+            &Dialect { dynamic_types: &[], ttl, keeps_last_ttl: false },
+            sources,
+            draft,
+        )?;
+        let mut used = Vec::new();
+        for id in holder("module").all("module") {
+            match modules.get(id) {
+                Some(module) => used.push(module),
+                None => {
+                    draft.left_out(&origin, format!("its module {id}: only mod-geoip is imported"))
+                }
+            }
+        }
+        geoip::add_names(&apex, &used, draft);
+    }
+    Ok(())
+}
+
+/// Fills in `%s` (the zone), `%c[N]` and `%c[N-M]` (its characters), and `%l[N]` (a label, from the right).
+fn file_name(mut pattern: &str, apex: &DnsName) -> String {
+    let whole = apex.to_string().replace('/', "\\047");
+    let zone = whole.trim_end_matches('.');
+    let mut name = String::new();
+    while let Some((before, rest)) = pattern.split_once('%') {
+        name += before;
+        let (kind, rest) = rest.split_at_checked(1).unwrap_or(("", rest));
+        let range = rest.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+        let (range, after) = range.filter(|_| kind == "c" || kind == "l").unwrap_or(("", rest));
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        let [first, last] = [first, last].map(|at| usize::from(at.parse::<u8>().unwrap_or(0)));
+        match kind {
+            "s" => name += zone,
+            "c" => name.extend(zone.chars().take(last + 1).skip(first)),
+            "l" => name += zone.rsplit('.').nth(first).unwrap_or_default(),
+            other => name += other,
+        }
+        pattern = after;
+    }
+    name + pattern
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,100 @@
+use crate::Imported;
+use crate::NoteKind::{Guess, LeftOut};
+use crate::testing::{damaged, seeded, try_import};
+use proptest::prelude::*;
+
+const CONFIG: &str = r#"
+mod-geoip:
+  - id: geo # a comment
+    config-file: "/etc/knot/geo.conf"
+    mode: geodb
+    geodb-key: country/iso_code
+    geodb-key: [ subdivisions/0/iso_code, isp ]
+template:
+  - id: signed
+    storage: /var/lib/knot/zones
+    file: "%c[0-1]/%s.zone"
+    dnssec-signing: on
+    module: mod-rrl/default
+zone:
+  - domain: Example.COM.
+    template: signed
+    module: [mod-geoip/geo, mod-stats]
+  - domain: example.org
+"#;
+
+const VIEWS: &str = r#"
+www.example.com.:
+  - geo: "DE"
+    A: 192.0.2.1
+    MX: 10 mail.example.net.
+  - geo: "US;CA"
+    A: [ "192.0.2.2", 192.0.2.3 ]
+  - geo: "US;*;Example Telecom"
+    A: 192.0.2.4
+text.example.com:
+  - geo: DE
+    TXT: hallo
+cdn.example.com:
+  - geo: DE
+    CNAME: de
+www.example.net:
+  - geo: DE
+    A: 192.0.2.1
+"#;
+
+fn import(config: &str, views: &str) -> Result<Imported, String> {
+    let zone = "@ SOA ns1 host 1 2 3 4 5\n@ NS ns1.example.net.\nwww A 192.0.2.9\ntext TXT hello\n$GENERATE 1-2 h$ A 192.0.2.$";
+    let files =
+        [("k/knot.conf", config), ("k/geo.conf", views), ("k/zones/ex/example.com.zone", zone)];
+    try_import("knot", &["k"], &files).map_err(|faults| faults.to_string())
+}
+
+#[test]
+fn a_copied_configuration_is_read_and_the_zone_answers_clients_without_a_view() {
+    let imported = import(CONFIG, VIEWS).unwrap();
+    let www = |client| imported.answer("www.example.com", client, &[]);
+    assert_eq!(
+        [www("DE"), www("US-CA"), www("US-NY")],
+        ["192.0.2.1", "192.0.2.2 192.0.2.3", "192.0.2.9"]
+    );
+    assert_eq!(imported.answer("cdn.example.com", "DE", &[]), "de.cdn.example.com");
+    assert_eq!(imported.records("text.example.com"), ["3600 TXT \"hello\""]);
+    assert_eq!(imported.records("h2.example.com"), ["3600 A 192.0.2.2"]);
+    assert_eq!(imported.config.names.len(), 2);
+    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
+    for what in [
+        "zone example.com. (k/knot.conf:15): its signing",
+        "its module mod-stats",
+        "zone example.org. (k/knot.conf:18): the whole zone",
+        "(k/geo.conf:8): clients cannot be told apart by isp",
+        "its MX records: only some clients had any",
+        "text.example.com. (k/geo.conf:10): it has no address",
+        "cdn.example.com. (k/geo.conf:13): some clients got no address",
+        "it goes by the address of the resolver",
+    ] {
+        assert!(notes.contains(what), "{what}\n{notes}");
+    }
+}
+
+#[test]
+fn files_that_cannot_be_read_are_refused_with_the_cause() {
+    for (config, fault) in [
+        (VIEWS, "it has no zones: name knot.conf"),
+        ("zone:\n  - domain example.com", "k/knot.conf:2: expected KEY: VALUE"),
+        ("include: knot.conf", "includes itself"),
+        (&CONFIG.replace("geo.conf", "lost.conf"), "k/knot.conf:3: /etc/knot/lost.conf"),
+    ] {
+        let told = import(config, VIEWS).unwrap_err();
+        assert!(told.contains(fault), "{fault}: {told}");
+    }
+}
+
+proptest! {
+    #![proptest_config(seeded())]
+
+    #[test]
+    fn damaged_files_make_no_panic(config in damaged(CONFIG), views in damaged(VIEWS), is_views: bool) {
+        let _ = if is_views { import(CONFIG, &views) } else { import(&config, VIEWS) };
+    }
+}

@@ -1,0 +1,237 @@
+//! The YAML of the geoip backend: records, some with weights, and services that choose among their names.
+
+use super::branches::Client;
+use super::lua::{Decision, Item, Picked, Scripts, Selector};
+use super::names::Names;
+use super::services::{Formats, Service};
+use crate::daemon::{Clients, Sources, words_of};
+use crate::draft::Steered;
+use crate::input::fault_in;
+use crate::yaml::{self, Node};
+use crate::{Draft, Origin};
+use gslb_model::{DnsName, Fault};
+use std::cell::Cell;
+use std::collections::{BTreeMap, HashMap};
+
+/// The records of one name, without its scripts.
+struct Records {
+    origin: Origin,
+    /// By type, each with its least TTL.
+    sets: BTreeMap<String, (u32, Picked)>,
+}
+
+struct Zone {
+    apex: DnsName,
+    ttl: u32,
+    records: HashMap<DnsName, Records>,
+    scripts: Scripts,
+}
+
+pub(super) fn read(
+    path: &str,
+    sources: &Sources<'_>,
+    names: &Names<'_>,
+    draft: &mut Draft,
+) -> Result<(), Fault> {
+    let top = document(path, sources)?;
+    if !top.entries().any(|(key, _)| key == "domains" || key == "zones_dir") {
+        return Err(fault_in(
+            path,
+            None,
+            "this is no file of the geoip backend: it has no `domains`",
+        ));
+    }
+    for domain in top.items("domains") {
+        Zone::read(path, domain, draft)?.add_names(path, domain, &top, names, draft);
+    }
+    let more =
+        top.text("zones_dir").map(|folder| sources.locate(path, &format!("{folder}/*.yaml")));
+    for path in more.iter().flat_map(|pattern| sources.matching(pattern)) {
+        let document = document(&path, sources)?;
+        let domain = document.get("zone").unwrap_or(&document);
+        Zone::read(&path, domain, draft)?.add_names(&path, domain, &top, names, draft);
+    }
+    Ok(())
+}
+
+fn document(path: &str, sources: &Sources<'_>) -> Result<Node, Fault> {
+    sources.within(path, None, |text| {
+        let all = yaml::parse(text, &mut |_| Err("PowerDNS has no !include".to_owned()));
+        let all = all.map_err(|error| fault_in(path, Some(error.line), error.what))?;
+        Ok(all.into_iter().next().unwrap_or(Node::NULL))
+    })
+}
+
+impl Zone {
+    fn read(path: &str, domain: &Node, draft: &mut Draft) -> Result<Self, Fault> {
+        let apex = domain.text("domain").and_then(|name| name.parse::<DnsName>().ok());
+        let apex = apex
+            .ok_or_else(|| fault_in(path, Some(domain.line), "expected `domain: example.com`"))?;
+        let ttl = domain.text("ttl").and_then(|ttl| ttl.parse().ok()).unwrap_or(3600);
+        draft.zone(&apex);
+        let mut zone = Self { scripts: Scripts::new(&apex), apex, ttl, records: HashMap::new() };
+        let mut scripted = Vec::new();
+        for (name, list) in domain.entries_of("records") {
+            let origin = Origin::new(path, Some(list.line), name);
+            let Ok(name) = name.parse::<DnsName>() else {
+                draft.left_out(&origin, "this is not a domain name");
+                continue;
+            };
+            let mut records = Records { origin, sets: BTreeMap::new() };
+            for (rtype, record) in list.list().iter().flat_map(Node::entries) {
+                if let Err(why) =
+                    zone.add_record(&name, &rtype.to_ascii_uppercase(), record, &mut records)
+                {
+                    draft.left_out(&records.origin, why);
+                }
+            }
+            // One weight makes PowerDNS draw one record of every type.
+            if records.sets.values().any(|(_, picked)| picked.selector != Selector::All) {
+                records
+                    .sets
+                    .values_mut()
+                    .for_each(|(_, picked)| picked.selector = Selector::Random(1));
+            } else {
+                let items = records.sets.values_mut().flat_map(|of| of.1.sets.iter_mut().flatten());
+                items.for_each(|item| item.weight = 1);
+            }
+            if zone.scripts.has(&name) {
+                scripted.push((name.clone(), records.origin.clone()));
+            }
+            zone.records.insert(name, records);
+        }
+        scripted.iter().for_each(|(name, origin)| zone.scripts.drop_failing(name, origin, draft));
+        Ok(zone)
+    }
+
+    fn add_record(
+        &mut self,
+        name: &DnsName,
+        rtype: &str,
+        record: &Node,
+        records: &mut Records,
+    ) -> Result<(), String> {
+        let Some(mut content) = record.as_text().or(record.text("content")) else { return Ok(()) };
+        if rtype == "LUA" {
+            return self.scripts.add(name, &words_of(&mut content)?).map(drop);
+        }
+        if Formats::has_placeholder(content) {
+            return Err(format!(
+                "its {rtype} record: record data cannot have placeholders such as %ip"
+            ));
+        }
+        let number = |key| {
+            let text = record.text(key)?;
+            Some(text.parse::<u32>().map_err(|_| format!("{key}: {text:?} is no whole number")))
+        };
+        let (ttl, weight) = (number("ttl").unwrap_or(Ok(self.ttl))?, number("weight").transpose()?);
+        let empty = || (ttl, Picked { sets: vec![Vec::new()], ..Picked::default() });
+        let (least, picked) = records.sets.entry(rtype.to_owned()).or_insert_with(empty);
+        *least = ttl.min(*least);
+        if weight.is_some() {
+            picked.selector = Selector::Random(1);
+        }
+        let item = Item { data: content.to_owned(), weight: weight.unwrap_or(100), probe: None };
+        picked.sets.iter_mut().for_each(|set| set.push(item.clone()));
+        Ok(())
+    }
+
+    /// What the records of a name answer.
+    fn decide(&self, name: &DnsName, client: &Client) -> Result<Decision, String> {
+        let sets = self.records.get(name).into_iter().flat_map(|records| &records.sets);
+        let mut decision: Decision =
+            sets.map(|(rtype, of)| (rtype.clone(), of.1.clone())).collect();
+        decision.extend(self.scripts.run(name, client)?);
+        Ok(decision)
+    }
+
+    fn add_names(
+        &self,
+        path: &str,
+        domain: &Node,
+        top: &Node,
+        names: &Names<'_>,
+        draft: &mut Draft,
+    ) {
+        let none = Node::NULL;
+        let setting = |key| domain.get(key).or(top.get(key)).unwrap_or(&none);
+        let formats = Formats::new(
+            self.records.keys(),
+            setting("mapping_lookup_formats"),
+            setting("custom_mapping"),
+        );
+        let mut services = BTreeMap::new();
+        for (name, node) in domain.entries_of("services") {
+            let origin = Origin::new(path, Some(node.line), format!("service {name}"));
+            match name
+                .parse::<DnsName>()
+                .map_err(|why| why.to_string())
+                .and_then(|name| Ok((name, Service::read(node, &formats)?)))
+            {
+                Ok((name, service)) => drop(services.insert(name, (origin, service))),
+                Err(why) => draft.left_out(&origin, why),
+            }
+        }
+        let own: BTreeMap<&DnsName, &Records> =
+            self.records.iter().filter(|of| of.0.is_in(&self.apex)).collect();
+        for (name, records) in own {
+            self.add_records(name, records, names, draft);
+        }
+        for (name, (origin, service)) in &services {
+            let ttl = Cell::new(None::<u32>);
+            let decide = |client: &Client| {
+                let target = service.target(client, &formats, &|of| self.records.contains_key(of));
+                let Some(target) = target else { return Ok(Decision::new()) };
+                if let Some((holder, records)) = self.holder(&target) {
+                    ttl.set(records.sets.values().map(|of| of.0).chain(ttl.get()).min());
+                    return self.decide(holder, client);
+                }
+                let exists = services.contains_key(&target) || !target.is_in(&self.apex);
+                Ok(if exists && !Service::is_vague(&target) {
+                    cname(&target)
+                } else {
+                    Decision::new()
+                })
+            };
+            service.guesses.iter().for_each(|what| draft.guess(origin, *what));
+            // The name gets the least TTL of the records that it leads to.
+            let all = service.clients.iter().cloned().chain([Clients::ALL]);
+            all.for_each(|of| drop(decide(&Client::of(&of))));
+            let ttl = ttl.get().unwrap_or(self.ttl);
+            let steered = Steered { ttl, ..Steered::new(name.clone(), origin.clone()) };
+            names.add(&self.apex, steered, service.clients.clone(), &decide, draft);
+        }
+    }
+
+    /// The name itself or its wildcard: PowerDNS follows its own CNAME there.
+    fn holder(&self, name: &DnsName) -> Option<(&DnsName, &Records)> {
+        let above = std::iter::successors(name.parent(), DnsName::parent);
+        let mut all = [name.clone()].into_iter().chain(above.filter_map(|of| of.wildcard_below()));
+        all.find_map(|of| self.records.get_key_value(&of))
+    }
+
+    /// Static types keep their own TTL; those that are drawn or scripted make a steered name.
+    fn add_records(&self, name: &DnsName, records: &Records, names: &Names<'_>, draft: &mut Draft) {
+        let steered = |ttl| Steered { ttl, ..Steered::new(name.clone(), records.origin.clone()) };
+        let is_drawn = records.sets.values().any(|(_, picked)| picked.selector != Selector::All);
+        if is_drawn || self.scripts.has(name) {
+            let ttl = records.sets.values().map(|(ttl, _)| *ttl).min().unwrap_or(self.ttl);
+            return names.add(
+                &self.apex,
+                steered(ttl),
+                Vec::new(),
+                &|client| self.decide(name, client),
+                draft,
+            );
+        }
+        for (rtype, (ttl, picked)) in &records.sets {
+            let decide = |_: &Client| Ok(vec![(rtype.clone(), picked.clone())]);
+            names.add(&self.apex, steered(*ttl), Vec::new(), &decide, draft);
+        }
+    }
+}
+
+fn cname(target: &DnsName) -> Decision {
+    let item = Item { data: target.to_string(), weight: 1, probe: None };
+    vec![("CNAME".to_owned(), Picked { sets: vec![vec![item]], ..Picked::default() })]
+}

@@ -1,0 +1,108 @@
+//! LUA records. A script is parsed, and run for each kind of clients that it asks about.
+
+mod functions;
+mod run;
+mod syntax;
+mod value;
+
+pub(super) use value::{Check, Item, Picked, Selector};
+
+use super::branches::{Client, explore};
+use crate::daemon::{absolute, unescaped};
+use crate::{Draft, Origin};
+use gslb_model::DnsName;
+use run::Run;
+use std::collections::HashMap;
+use syntax::{Statement, parse};
+
+/// Most bytes of a record.
+const SCRIPT_MAX: usize = 65_535;
+/// A string of this length was cut by a program, perhaps within a word.
+const STRING_MAX: usize = 255;
+
+/// What a name answers one kind of clients with, by type.
+pub(super) type Decision = Vec<(String, Picked)>;
+
+/// Those of a zone.
+pub(super) struct Scripts {
+    apex: DnsName,
+    records: HashMap<DnsName, Vec<(String, Vec<Statement>)>>,
+    /// `LUA LUA` records, for `include()`.
+    configurations: HashMap<DnsName, Vec<Statement>>,
+}
+
+impl Scripts {
+    pub(super) fn new(apex: &DnsName) -> Self {
+        Self { apex: apex.clone(), records: HashMap::new(), configurations: HashMap::new() }
+    }
+
+    /// `words` are a type and strings, as in a zone file. Returns whether the record answers queries.
+    pub(super) fn add(
+        &mut self,
+        owner: &DnsName,
+        words: &[impl AsRef<str>],
+    ) -> Result<bool, String> {
+        let (rtype, strings) = words.split_first().ok_or("a type and a script are missing")?;
+        let (rtype, mut script) = (rtype.as_ref().to_ascii_uppercase(), String::new());
+        for string in strings {
+            let string = string.as_ref();
+            let bare = string.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+            let part = unescaped(bare.unwrap_or(string));
+            script.extend([part.as_str(), if part.len() == STRING_MAX { "" } else { " " }]);
+        }
+        if script.len() > SCRIPT_MAX {
+            return Err(format!("a script can have at most {SCRIPT_MAX} bytes"));
+        }
+        if rtype == "LUA" {
+            let statements = parse(&script)?;
+            self.configurations.entry(owner.clone()).or_default().extend(statements);
+            return Ok(false);
+        }
+        // Without a semicolon at its start, the script is one expression.
+        let statements =
+            parse(&if script.starts_with(';') { script } else { format!("return {script}") })?;
+        self.records.entry(owner.clone()).or_default().push((rtype, statements));
+        Ok(true)
+    }
+
+    pub(super) fn has(&self, owner: &DnsName) -> bool {
+        self.records.contains_key(owner)
+    }
+
+    /// Takes out the scripts of a name that fail for some client, so that its other types are imported.
+    pub(super) fn drop_failing(&mut self, owner: &DnsName, origin: &Origin, draft: &mut Draft) {
+        let mut scripts = self.records.remove(owner).unwrap_or_default();
+        scripts.retain(|(rtype, script)| {
+            let has_guessed = explore([], |client| Ok(self.answer(script, client)?.1));
+            match &has_guessed {
+                Ok(all) if all.values().any(|has| *has) => {
+                    draft.guess(
+                        origin,
+                        "region() without country(): it is taken for a state of the US",
+                    );
+                }
+                Ok(_) => {}
+                Err(why) => draft.left_out(origin, format!("its {rtype} script: {why}")),
+            }
+            has_guessed.is_ok()
+        });
+        self.records.insert(owner.clone(), scripts);
+    }
+
+    pub(super) fn run(&self, owner: &DnsName, client: &Client) -> Result<Decision, String> {
+        let scripts = self.records.get(owner).into_iter().flatten();
+        scripts.map(|(rtype, script)| Ok((rtype.clone(), self.answer(script, client)?.0))).collect()
+    }
+
+    /// With whether a country had to be guessed.
+    fn answer(&self, script: &[Statement], client: &Client) -> Result<(Picked, bool), String> {
+        let includes = |name: &str| {
+            let found = self.configurations.get(&absolute(name, &self.apex)?).map(Vec::as_slice);
+            found.ok_or_else(|| {
+                format!("include({name:?}): there is no such LUA LUA record, or it was left out")
+            })
+        };
+        let mut run = Run::new(client, &includes);
+        Ok((run.answer(script)?, run.has_guessed_country))
+    }
+}

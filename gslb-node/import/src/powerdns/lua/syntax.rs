@@ -1,0 +1,311 @@
+//! The part of Lua that records are written in: assignments, `if`, `return`, calls, tables and texts.
+
+/// Brackets and blocks within one another.
+pub(super) const DEPTH_MAX: usize = 32;
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Expression {
+    Nil,
+    Flag(bool),
+    /// Numbers too: Lua takes one for the other.
+    Text(String),
+    Variable(String),
+    /// Values, some with a key.
+    Table(Vec<(Option<Self>, Self)>),
+    Field {
+        table: Box<Self>,
+        key: Box<Self>,
+    },
+    Call {
+        function: String,
+        arguments: Vec<Self>,
+    },
+    Not(Box<Self>),
+    Equal(Box<Self>, Box<Self>),
+    Or(Vec<Self>),
+    And(Vec<Self>),
+    Joined(Vec<Self>),
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Statement {
+    Set(String, Expression),
+    Call(Expression),
+    /// `else` has a condition that is true.
+    If(Vec<(Expression, Vec<Self>)>),
+    Return(Expression),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Token<'t> {
+    Word(&'t str),
+    Text(String),
+}
+
+/// Those of more than one character.
+const SIGNS: [&str; 3] = ["==", "~=", ".."];
+const ENDS: [&str; 3] = ["end", "else", "elseif"];
+const UNSUPPORTED: [&str; 7] = ["for", "while", "repeat", "function", "goto", "do", "break"];
+
+pub(super) fn parse(script: &str) -> Result<Vec<Statement>, String> {
+    let mut tokens = tokens(script)?;
+    tokens.reverse();
+    let mut parser = Parser { tokens, depth: 0 };
+    let block = parser.block()?;
+    if parser.tokens.is_empty() { Ok(block) } else { Err(parser.unexpected()) }
+}
+
+fn tokens(mut rest: &str) -> Result<Vec<Token<'_>>, String> {
+    let mut tokens = Vec::new();
+    loop {
+        rest = rest.trim_start();
+        let Some(first) = rest.chars().next() else { return Ok(tokens) };
+        if let Some(comment) = rest.strip_prefix("--") {
+            let end = if comment.starts_with("[[") { "]]" } else { "\n" };
+            rest = comment.split_once(end).map_or("", |(_, after)| after);
+        } else if first == '\'' || first == '"' {
+            let (text, after) = quoted(rest, first)?;
+            tokens.push(Token::Text(text));
+            rest = after;
+        } else {
+            let is_number = first.is_ascii_digit();
+            let is_part = |c: char| c.is_ascii_alphanumeric() || c == '_' || is_number && c == '.';
+            let length = match rest.find(|c| !is_part(c)).unwrap_or(rest.len()) {
+                0 => SIGNS.iter().find(|sign| rest.starts_with(**sign)).map(|sign| sign.len()),
+                length => Some(length),
+            };
+            let (word, after) = rest.split_at(length.unwrap_or(first.len_utf8()));
+            tokens.push(if is_number { Token::Text(word.to_owned()) } else { Token::Word(word) });
+            rest = after;
+        }
+    }
+}
+
+/// The text in the quotes that `rest` starts with, and what follows them.
+fn quoted(rest: &str, quote: char) -> Result<(String, &str), String> {
+    let (mut text, mut chars) = (String::new(), rest.chars());
+    chars.next();
+    while let Some(c) = chars.next() {
+        match c {
+            '\\' => text.extend(chars.next().map(|c| if c == 'n' { '\n' } else { c })),
+            c if c == quote => return Ok((text, chars.as_str())),
+            c => text.push(c),
+        }
+    }
+    Err(format!("a {quote} is never closed"))
+}
+
+struct Parser<'t> {
+    /// The next one last.
+    tokens: Vec<Token<'t>>,
+    depth: usize,
+}
+
+impl<'t> Parser<'t> {
+    fn is_at(&self, words: &[&str]) -> bool {
+        matches!(self.tokens.last(), Some(Token::Word(word)) if words.contains(word))
+    }
+
+    fn takes(&mut self, word: &str) -> bool {
+        self.is_at(&[word]) && self.tokens.pop().is_some()
+    }
+
+    fn needs(&mut self, word: &str) -> Result<(), String> {
+        if self.takes(word) { Ok(()) } else { Err(self.unexpected()) }
+    }
+
+    fn unexpected(&self) -> String {
+        match self.tokens.last() {
+            Some(Token::Word(word)) => format!("the import cannot follow Lua's `{word}` here"),
+            Some(Token::Text(text)) => format!("the import cannot follow the script at {text:?}"),
+            None => "the script ends too early".to_owned(),
+        }
+    }
+
+    fn name(&mut self) -> Result<&'t str, String> {
+        let is_name = |word: &str| {
+            word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+                && !UNSUPPORTED.contains(&word)
+        };
+        match self.tokens.last() {
+            Some(&Token::Word(word)) if is_name(word) => {
+                self.tokens.pop();
+                Ok(word)
+            }
+            _ => Err(self.unexpected()),
+        }
+    }
+
+    fn deeper<T>(
+        &mut self,
+        read: impl FnOnce(&mut Self) -> Result<T, String>,
+    ) -> Result<T, String> {
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return Err(format!("the script is nested more than {DEPTH_MAX} deep"));
+        }
+        let read = read(self)?;
+        self.depth -= 1;
+        Ok(read)
+    }
+
+    fn block(&mut self) -> Result<Vec<Statement>, String> {
+        let mut block = Vec::new();
+        while !(self.tokens.is_empty() || self.is_at(&ENDS)) {
+            if !self.takes(";") {
+                block.push(self.deeper(Self::statement)?);
+            }
+        }
+        Ok(block)
+    }
+
+    fn statement(&mut self) -> Result<Statement, String> {
+        if self.takes("return") {
+            let is_bare = self.tokens.is_empty() || self.is_at(&ENDS) || self.is_at(&[";"]);
+            return Ok(Statement::Return(if is_bare { Expression::Nil } else { self.value()? }));
+        }
+        if self.takes("if") {
+            let mut branches = Vec::new();
+            while branches.is_empty() || self.takes("elseif") {
+                let condition = self.value()?;
+                self.needs("then")?;
+                branches.push((condition, self.block()?));
+            }
+            if self.takes("else") {
+                branches.push((Expression::Flag(true), self.block()?));
+            }
+            return self.needs("end").map(|()| Statement::If(branches));
+        }
+        let is_local = self.takes("local");
+        match self.operand()? {
+            Expression::Variable(name) if self.takes("=") => {
+                Ok(Statement::Set(name, self.value()?))
+            }
+            Expression::Variable(name) if is_local => Ok(Statement::Set(name, Expression::Nil)),
+            call @ Expression::Call { .. } => Ok(Statement::Call(call)),
+            _ => Err(self.unexpected()),
+        }
+    }
+
+    fn value(&mut self) -> Result<Expression, String> {
+        let and = |parser: &mut Self| parser.chain("and", Expression::And, Self::comparison);
+        self.deeper(|parser| parser.chain("or", Expression::Or, and))
+    }
+
+    fn chain(
+        &mut self,
+        sign: &str,
+        joined: fn(Vec<Expression>) -> Expression,
+        part: impl Fn(&mut Self) -> Result<Expression, String>,
+    ) -> Result<Expression, String> {
+        let first = part(self)?;
+        if !self.is_at(&[sign]) {
+            return Ok(first);
+        }
+        let mut parts = vec![first];
+        while self.takes(sign) {
+            parts.push(part(self)?);
+        }
+        Ok(joined(parts))
+    }
+
+    fn comparison(&mut self) -> Result<Expression, String> {
+        let left = self.chain("..", Expression::Joined, Self::operand)?;
+        let is_negated = self.takes("~=");
+        if !(is_negated || self.takes("==")) {
+            return Ok(left);
+        }
+        let right = self.chain("..", Expression::Joined, Self::operand)?;
+        let equal = Expression::Equal(left.into(), right.into());
+        Ok(if is_negated { Expression::Not(equal.into()) } else { equal })
+    }
+
+    fn operand(&mut self) -> Result<Expression, String> {
+        if let Some(Token::Text(text)) = self.tokens.pop_if(|of| matches!(of, Token::Text(_))) {
+            return Ok(Expression::Text(text));
+        }
+        if self.takes("{") {
+            return self.table();
+        }
+        let value = if self.takes("(") {
+            let value = self.value()?;
+            self.needs(")").map(|()| value)?
+        } else {
+            match self.name()? {
+                "not" => return Ok(Expression::Not(self.deeper(Self::operand)?.into())),
+                "nil" => return Ok(Expression::Nil),
+                word @ ("true" | "false") => return Ok(Expression::Flag(word == "true")),
+                name => match self.arguments()? {
+                    Some(arguments) => Expression::Call { function: name.to_owned(), arguments },
+                    None => Expression::Variable(name.to_owned()),
+                },
+            }
+        };
+        self.fields_of(value)
+    }
+
+    fn fields_of(&mut self, table: Expression) -> Result<Expression, String> {
+        if self.takes(":") {
+            let function = format!("string.{}", self.name()?);
+            let more = self.arguments()?.ok_or_else(|| self.unexpected())?;
+            let arguments = [table].into_iter().chain(more).collect();
+            return self
+                .deeper(|parser| parser.fields_of(Expression::Call { function, arguments }));
+        }
+        let key = if self.takes(".") {
+            Expression::Text(self.name()?.to_owned())
+        } else if self.takes("[") {
+            let key = self.value()?;
+            self.needs("]").map(|()| key)?
+        } else {
+            return Ok(table);
+        };
+        if let (Expression::Variable(table), Expression::Text(key)) = (&table, &key)
+            && let Some(arguments) = self.arguments()?
+        {
+            return Ok(Expression::Call { function: format!("{table}.{key}"), arguments });
+        }
+        let field = Expression::Field { table: table.into(), key: key.into() };
+        self.deeper(|parser| parser.fields_of(field))
+    }
+
+    /// Those of a call, if one follows; a single table or text needs no brackets.
+    fn arguments(&mut self) -> Result<Option<Vec<Expression>>, String> {
+        if self.is_at(&["{"]) || matches!(self.tokens.last(), Some(Token::Text(_))) {
+            return Ok(Some(vec![self.operand()?]));
+        }
+        if !self.takes("(") {
+            return Ok(None);
+        }
+        let mut arguments = Vec::new();
+        while !self.takes(")") {
+            if !arguments.is_empty() {
+                self.needs(",")?;
+            }
+            arguments.push(self.value()?);
+        }
+        Ok(Some(arguments))
+    }
+
+    fn table(&mut self) -> Result<Expression, String> {
+        let mut entries = Vec::new();
+        while !self.takes("}") {
+            let key = if self.takes("[") {
+                let key = self.value()?;
+                self.needs("]").map(|()| Some(key))?
+            } else if matches!(self.tokens.as_slice(), [.., Token::Word("="), Token::Word(_)]) {
+                Some(Expression::Text(self.name()?.to_owned()))
+            } else {
+                None
+            };
+            if key.is_some() {
+                self.needs("=")?;
+            }
+            entries.push((key, self.value()?));
+            if !(self.takes(",") || self.takes(";") || self.is_at(&["}"])) {
+                return Err(self.unexpected());
+            }
+        }
+        Ok(Expression::Table(entries))
+    }
+}

@@ -1,0 +1,104 @@
+//! What Lua expressions come to.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) enum Value {
+    #[default]
+    Nil,
+    Flag(bool),
+    Text(Rc<str>),
+    Table(Rc<Table>),
+    /// What `countryCode()` and its like give: known only by what it is compared with.
+    Code(Attribute),
+    Picked(Rc<Picked>),
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Table {
+    pub(super) list: Vec<Value>,
+    pub(super) fields: BTreeMap<Rc<str>, Value>,
+    /// How many values it holds, with those of the tables in it.
+    pub(super) size: usize,
+    pub(super) depth: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Attribute {
+    Continent,
+    Country,
+    Region,
+    Asn,
+    Netmask,
+}
+
+/// What a record answers one kind of clients with.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(in crate::powerdns) struct Picked {
+    /// The first set with something that is up counts.
+    pub(in crate::powerdns) sets: Vec<Vec<Item>>,
+    pub(in crate::powerdns) selector: Selector,
+    pub(in crate::powerdns) check: Option<Check>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::powerdns) struct Item {
+    pub(in crate::powerdns) data: String,
+    pub(in crate::powerdns) weight: u32,
+    /// Where `ifurlextup` checks it: a host, with or without a port.
+    pub(in crate::powerdns) probe: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(in crate::powerdns) enum Selector {
+    #[default]
+    All,
+    Random(u32),
+    Hashed,
+    Closest,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(in crate::powerdns) struct Check {
+    /// `tcp`, `http` or `https`.
+    pub(in crate::powerdns) kind: String,
+    pub(in crate::powerdns) host: Option<String>,
+    pub(in crate::powerdns) port: Option<u16>,
+    pub(in crate::powerdns) path: String,
+    pub(in crate::powerdns) options: BTreeMap<String, String>,
+    pub(in crate::powerdns) headers: Vec<String>,
+}
+
+impl Value {
+    pub(super) fn is_true(&self) -> bool {
+        !matches!(self, Self::Nil | Self::Flag(false))
+    }
+
+    pub(super) fn text(&self) -> Result<&str, String> {
+        match self {
+            Self::Text(text) => Ok(text),
+            Self::Code(_) => Err("the place of the client is used as a text".to_owned()),
+            Self::Nil => Err("a value is missing, or a variable is not set".to_owned()),
+            _ => Err("expected a text or a number".to_owned()),
+        }
+    }
+
+    pub(super) fn number<N: std::str::FromStr>(&self) -> Result<N, String> {
+        let text = self.text()?;
+        text.parse().map_err(|_| format!("{text:?} is no number that fits here"))
+    }
+
+    /// The values of a table, or itself.
+    pub(super) fn list(&self) -> &[Self] {
+        match self {
+            Self::Table(table) => &table.list,
+            one => std::slice::from_ref(one),
+        }
+    }
+
+    pub(super) fn fields(&self) -> impl Iterator<Item = (&str, &Self)> {
+        let table = if let Self::Table(table) = self { Some(table) } else { None };
+        table.into_iter().flat_map(|table| &table.fields).map(|(key, value)| (&**key, value))
+    }
+}

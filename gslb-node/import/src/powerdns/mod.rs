@@ -1,0 +1,69 @@
+//! PowerDNS: zones with LUA records, and the YAML of the geoip backend.
+//!
+//! ```text
+//! pdns.conf --settings--> named.conf --> zone files --> LUA records --lua--+
+//!           '--> geoip YAML --> records and services ----------------------+--> branches: an answer for each kind of
+//!                                                                               clients --> names
+//! ```
+
+mod branches;
+mod geoip;
+mod lua;
+mod names;
+mod services;
+mod settings;
+
+use crate::daemon::{Dialect, DynamicLine, Sources, read_zone};
+use crate::draft::Steered;
+use crate::input::fault_in;
+use crate::{Draft, Input};
+use gslb_model::{DnsName, Fault};
+use lua::Scripts;
+use names::Names;
+use settings::{Settings, ZoneFile};
+use std::collections::BTreeMap;
+
+/// The second is LUA as servers write it that do not know the type.
+const DIALECT: Dialect =
+    Dialect { dynamic_types: &["LUA", "TYPE65402"], ttl: 3600, keeps_last_ttl: true };
+
+pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
+    let Some(first) = input.paths.first() else { return Ok(()) };
+    let main = if input.files.list(first).is_some() { format!("{first}/") } else { first.clone() };
+    let sources = Sources::new(input, &main);
+    let settings = Settings::read(input, &sources, draft)?;
+    if settings.zones.is_empty() && settings.geoip_files.is_empty() {
+        let what = "it leads to no zone. For zones in a database, name files that `pdnsutil list-zone ZONE` wrote";
+        return Err(fault_in(first, None, what));
+    }
+    let names = Names::new(&settings, input.files);
+    for ZoneFile { path, origin } in &settings.zones {
+        let (apex, lines) = read_zone(path, origin, &DIALECT, &sources, draft)?;
+        let mut scripts = Scripts::new(&apex);
+        let mut by_owner: BTreeMap<&DnsName, &DynamicLine> = BTreeMap::new();
+        for line in &lines {
+            let added = match line.rtype {
+                "LUA" => scripts.add(&line.owner, &line.words),
+                _ => Err(
+                    "a LUA record in the generic form: export the zone with `pdnsutil list-zone`"
+                        .to_owned(),
+                ),
+            };
+            match added {
+                Ok(true) => drop(by_owner.entry(&line.owner).or_insert(line)),
+                Ok(false) => {}
+                Err(why) => draft.left_out(&line.at.origin(format!("{} LUA", line.owner)), why),
+            }
+        }
+        for (owner, line) in by_owner {
+            let origin = line.at.origin(format!("{owner} LUA"));
+            scripts.drop_failing(owner, &origin, draft);
+            let steered = Steered { ttl: line.ttl, ..Steered::new(owner.clone(), origin) };
+            names.add(&apex, steered, Vec::new(), &|client| scripts.run(owner, client), draft);
+        }
+    }
+    settings.geoip_files.iter().try_for_each(|path| geoip::read(path, &sources, &names, draft))
+}
+
+#[cfg(test)]
+mod tests;

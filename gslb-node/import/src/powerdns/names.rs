@@ -1,0 +1,254 @@
+//! From what a name answers each kind of clients to a steered name, or to static records if it is always the same.
+
+use super::branches::{Client, explore, mixes_networks_and_places};
+use super::lua::{Check, Decision, Item, Picked, Selector};
+use super::settings::Settings;
+use crate::daemon::{Answer, Clients, Pick, Views, note_client_subnets, steer_views, strings};
+use crate::draft::{AllDown, Endpoint, Monitor, Steered};
+use crate::{Draft, Files};
+use geo::PlaceTable;
+use gslb_model::limits::RISE_FALL_MAX;
+use gslb_model::{DnsName, Target};
+use std::cell::OnceCell;
+
+const ADDRESS_TYPES: [&str; 3] = ["A", "AAAA", "CNAME"];
+/// Options of checks that are carried over, or change nothing here.
+const KNOWN_OPTIONS: [&str; 8] = [
+    "timeout",
+    "interval",
+    "minimumFailures",
+    "stringmatch",
+    "httpcode",
+    "useragent",
+    "backupSelector",
+    "byteslimit",
+];
+
+pub(super) struct Names<'n> {
+    settings: &'n Settings,
+    files: &'n dyn Files,
+    /// Loaded for the first `pickclosest`; with whether it is the data of PowerDNS.
+    places: OnceCell<(PlaceTable, bool)>,
+}
+
+impl<'n> Names<'n> {
+    pub(super) fn new(settings: &'n Settings, files: &'n dyn Files) -> Self {
+        Self { settings, files, places: OnceCell::new() }
+    }
+
+    /// `known` are clients that `decide` tells apart without asking about them.
+    pub(super) fn add(
+        &self,
+        apex: &DnsName,
+        steered: Steered,
+        known: Vec<Clients>,
+        decide: &dyn Fn(&Client) -> Result<Decision, String>,
+        draft: &mut Draft,
+    ) {
+        let origin = steered.origin.clone();
+        if let Err(why) = self.try_add(apex, steered, known, decide, draft) {
+            draft.left_out(&origin, why);
+        }
+    }
+
+    fn try_add(
+        &self,
+        apex: &DnsName,
+        mut steered: Steered,
+        known: Vec<Clients>,
+        decide: &dyn Fn(&Client) -> Result<Decision, String>,
+        draft: &mut Draft,
+    ) -> Result<(), String> {
+        let mut branches = explore(known, decide)?;
+        let origin = steered.origin.clone();
+        if mixes_networks_and_places(&branches, decide) {
+            draft.guess(
+                &origin,
+                "it goes by network and by place: where both match, the network counts",
+            );
+        }
+        let is_same = |(clients, own): &(&Clients, &Decision)| {
+            clients.wider().is_some_and(|wider| branches.get(&wider) == Some(*own))
+        };
+        let same: Vec<Clients> = branches.iter().filter(is_same).map(|of| of.0.clone()).collect();
+        same.iter().for_each(|clients| drop(branches.remove(clients)));
+        let all = || branches.values().flatten();
+        if branches.len() == 1 && all().all(|(_, picked)| is_fixed(picked)) {
+            for (rtype, picked) in all() {
+                for item in picked.sets.iter().flatten() {
+                    let text = format!("{rtype} {}", data(rtype, &item.data));
+                    draft.record(&origin, apex, &steered.name, steered.ttl, &text);
+                }
+            }
+            return Ok(());
+        }
+        let mut views = Views::new();
+        for (clients, decision) in &branches {
+            views.insert(clients.clone(), self.answer(decision, &mut steered, draft)?);
+        }
+        let has_choice = |(rtype, picked): &&(String, Picked)| {
+            ADDRESS_TYPES.contains(&rtype.as_str()) && picked.sets.iter().any(|set| set.len() > 1)
+        };
+        let mut selectors = all().filter(has_choice).map(|(_, picked)| picked.selector);
+        let selector = selectors.next().unwrap_or_default();
+        if selectors.any(|other| other != selector) {
+            draft.guess(
+                &origin,
+                "it picks among addresses in several ways: the first counts for all",
+            );
+        }
+        if let Some(off) = self.settings.ignores_subnets.as_ref().filter(|_| views.len() > 1) {
+            note_client_subnets(draft, off);
+        }
+        let pick = match selector {
+            Selector::All => Pick::All,
+            Selector::Random(count) => Pick::Random(count),
+            Selector::Hashed => {
+                draft.guess(&origin, "each client keeps one address, but not the one that it had");
+                Pick::Sticky
+            }
+            Selector::Closest => Pick::Closest(self.places(&steered, draft)),
+        };
+        steer_views(draft, steered, views, pick);
+        Ok(())
+    }
+
+    /// The first sets of A, AAAA and CNAME together are one set, and so on.
+    fn answer(
+        &self,
+        decision: &Decision,
+        steered: &mut Steered,
+        draft: &mut Draft,
+    ) -> Result<Answer, String> {
+        let mut answer = Answer::default();
+        for (rtype, picked) in decision {
+            if !ADDRESS_TYPES.contains(&rtype.as_str()) {
+                if !is_fixed(picked) {
+                    draft.left_out(
+                        &steered.origin,
+                        format!(
+                            "its {rtype} records: only addresses and CNAMEs can be drawn or checked"
+                        ),
+                    );
+                    continue;
+                }
+                for item in picked.sets.iter().flatten() {
+                    answer.records.entry(rtype.clone()).or_default().push(data(rtype, &item.data));
+                }
+                continue;
+            }
+            let monitor = picked
+                .check
+                .as_ref()
+                .map(|check| self.monitor(check, steered, draft))
+                .transpose()?;
+            answer.sets.resize(answer.sets.len().max(picked.sets.len()), Vec::new());
+            for (items, set) in picked.sets.iter().zip(&mut answer.sets) {
+                let is_even = items.iter().all(|item| item.weight == 1);
+                for item in items.iter().filter(|item| item.weight > 0) {
+                    let weight = (!is_even).then_some(item.weight.into());
+                    set.push(Endpoint {
+                        weight,
+                        monitor: monitor.clone(),
+                        ..endpoint(rtype, item)?
+                    });
+                }
+            }
+        }
+        Ok(answer)
+    }
+
+    fn monitor(
+        &self,
+        check: &Check,
+        steered: &mut Steered,
+        draft: &mut Draft,
+    ) -> Result<Monitor, String> {
+        let option = |key: &str| check.options.get(key).map(String::as_str);
+        let number = |key: &str, usual: u32| match option(key) {
+            Some(text) => text.parse().map_err(|_| format!("{key} = {text:?} is no whole number")),
+            None => Ok(usual),
+        };
+        for key in check.options.keys().filter(|key| !KNOWN_OPTIONS.contains(&key.as_str())) {
+            draft.left_out(
+                &steered.origin,
+                format!("the option {key} of its health check has no equivalent"),
+            );
+        }
+        if option("backupSelector") == Some("empty") {
+            steered.all_down = AllDown::Nodata;
+        }
+        let monitor = match check.kind.as_str() {
+            "tcp" => Monitor::new("tcp"),
+            kind => {
+                let agent = option("useragent").map(|agent| format!("user-agent: {agent}"));
+                let headers: Vec<String> = check.headers.iter().cloned().chain(agent).collect();
+                // PowerDNS accepts any certificate.
+                if kind == "https" {
+                    Monitor::new("https").with("verify", false)
+                } else {
+                    Monitor::new("http")
+                }
+                .with("path", check.path.as_str())
+                .with("status", vec![option("httpcode").unwrap_or("200")])
+                .with_some("host", check.host.as_deref())
+                .with_some("body", option("stringmatch"))
+                .with_some("headers", Some(headers).filter(|all| !all.is_empty()))
+            }
+        };
+        let interval_ms = u64::from(number("interval", self.settings.check_interval)?) * 1000;
+        Ok(monitor
+            .with_some("port", check.port.map(u32::from))
+            .with_ms("interval", interval_ms)
+            .with_ms("recheck", interval_ms)
+            .with_ms("timeout", interval_ms.min(u64::from(number("timeout", 2)?) * 1000))
+            .with_ms("cooldown", 0)
+            .with("fall", number("minimumFailures", 1)?.min(RISE_FALL_MAX.into()))
+            .with("rise", 1))
+    }
+
+    fn places(&self, steered: &Steered, draft: &mut Draft) -> &PlaceTable {
+        let (places, is_own) = self.places.get_or_init(|| {
+            let read = |path: &'n String| Some((path.as_str(), self.files.read(path).ok()?));
+            let files: Vec<(&str, Vec<u8>)> =
+                self.settings.databases.iter().filter_map(read).collect();
+            let files: Vec<(&str, &[u8])> =
+                files.iter().map(|(path, of)| (*path, of.as_slice())).collect();
+            let own = PlaceTable::from_bytes(&files).ok().filter(|_| !files.is_empty());
+            own.map_or_else(|| (PlaceTable::builtin(), false), |own| (own, true))
+        });
+        if !is_own {
+            let what = "its regions are placed by the countries of their addresses: name the .mmdb file of \
+                        PowerDNS among the files, or correct their `location`";
+            draft.guess(&steered.origin, what);
+        }
+        places
+    }
+}
+
+fn is_fixed(picked: &Picked) -> bool {
+    let count = picked.sets.iter().flatten().count();
+    picked.check.is_none() && (picked.selector == Selector::All || count <= 1)
+}
+
+fn endpoint(rtype: &str, item: &Item) -> Result<Endpoint, String> {
+    let target = Endpoint::target_of(&item.data)?;
+    let fits = match target {
+        Target::Address(address) => rtype == if address.is_ipv4() { "A" } else { "AAAA" },
+        Target::Alias(_) => rtype == "CNAME",
+    };
+    if !fits {
+        return Err(format!("{:?} cannot stand in a record of type {rtype}", item.data));
+    }
+    let probe =
+        item.probe.as_ref().map(|at| at.parse().map_err(|_| format!("{at:?} is no host to probe")));
+    Ok(Endpoint { probe: probe.transpose()?, ..Endpoint::new("", target) })
+}
+
+/// As in a zone file: PowerDNS puts the quotes around a text itself.
+fn data(rtype: &str, content: &str) -> String {
+    match ["TXT", "SPF"].contains(&rtype) && !content.starts_with('"') {
+        true => strings(&content.replace('\\', "\\\\").replace('"', "\\034")),
+        false => content.to_owned(),
+    }
+}

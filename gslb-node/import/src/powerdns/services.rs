@@ -1,0 +1,216 @@
+//! Services of the geoip backend: names with placeholders such as `%co.%cn.www.example.com`, tried in turn.
+//!
+//! The names of the records say which clients a service tells apart: `de.eu.www.example.com` stands for Germany.
+
+use super::branches::Client;
+use crate::daemon::Clients;
+use crate::yaml::Node;
+use geo::{Continent, Country, Selector};
+use gslb_model::DnsName;
+use std::collections::{BTreeSet, HashMap};
+use std::rc::Rc;
+
+/// Continent, country (twice), subdivision, city, network, and what `custom_mapping` makes of these.
+const PLACEHOLDERS: [&str; 7] = ["cn", "co", "cc", "re", "ci", "as", "mp"];
+/// Those of the address, its provider and position, and of the time.
+const OTHERS: [&str; 11] = ["af", "na", "ip", "lat", "lon", "loc", "hh", "yy", "dd", "wd", "mo"];
+/// Stands for any country, say, that no name is about.
+const OTHER: &str = "any--other";
+
+/// What the services of a zone have in common.
+pub(super) struct Formats<'f> {
+    /// The names of records, by each of their words.
+    by_word: HashMap<String, Vec<Rc<str>>>,
+    lookups: Vec<&'f str>,
+    mapping: HashMap<&'f str, &'f str>,
+}
+
+#[derive(Default)]
+pub(super) struct Service<'f> {
+    /// The narrowest network first.
+    networks: Vec<(Clients, Vec<&'f str>)>,
+    pub(super) clients: Vec<Clients>,
+    pub(super) guesses: BTreeSet<&'static str>,
+    /// `%co` has three letters with the old databases of MaxMind.
+    long_codes: HashMap<Country, String>,
+}
+
+fn words(name: &str) -> impl Iterator<Item = &str> {
+    name.split(['.', '-']).filter(|word| !word.is_empty())
+}
+
+impl<'f> Formats<'f> {
+    pub(super) fn new<'n>(
+        names: impl Iterator<Item = &'n DnsName>,
+        lookups: &'f Node,
+        mapping: &'f Node,
+    ) -> Self {
+        let mut by_word: HashMap<String, Vec<_>> = HashMap::new();
+        for name in names {
+            let name: Rc<str> = name.to_string().trim_end_matches('.').replace("\\032", " ").into();
+            words(&name)
+                .for_each(|word| by_word.entry(word.to_owned()).or_default().push(name.clone()));
+        }
+        let lookups = lookups.list().iter().filter_map(Node::as_text).collect();
+        let mapping =
+            mapping.entries().filter_map(|(key, to)| Some((key, to.as_text()?))).collect();
+        Self { by_word, lookups, mapping }
+    }
+
+    pub(super) fn has_placeholder(text: &str) -> bool {
+        text.split('%')
+            .skip(1)
+            .any(|rest| PLACEHOLDERS.iter().chain(&OTHERS).any(|of| rest.starts_with(of)))
+    }
+
+    /// Those that have the rarest word of a format.
+    fn names_like(&self, format: &str) -> Vec<&str> {
+        let fixed = words(format).filter(|word| !word.contains('%'));
+        let lists = fixed.map(|word| self.by_word.get(word).map_or(&[][..], Vec::as_slice));
+        match lists.min_by_key(|names| names.len()) {
+            Some(names) => names.iter().map(|name| &**name).collect(),
+            None => self.by_word.values().flatten().map(|name| &**name).collect(),
+        }
+    }
+}
+
+/// What the placeholders of a format stand for in a text, if it has that form.
+fn values<'t>(format: &'t str, text: &'t str) -> Option<HashMap<&'t str, &'t str>> {
+    let mut parts = format.split('%');
+    let (mut rest, mut values) = (text.strip_prefix(parts.next()?)?, HashMap::new());
+    let mut parts = parts.peekable();
+    while let Some(part) = parts.next() {
+        let (placeholder, fixed) = part.split_at_checked(2)?;
+        let (value, after) = match parts.peek() {
+            None => (rest.strip_suffix(fixed)?, ""),
+            Some(_) if fixed.is_empty() => rest.split_at_checked(2)?,
+            Some(_) => rest.split_once(fixed)?,
+        };
+        if !["unknown", "*"].contains(&value) {
+            values.insert(placeholder, value);
+        }
+        rest = after;
+    }
+    Some(values)
+}
+
+impl<'f> Service<'f> {
+    pub(super) fn read(node: &'f Node, formats: &Formats<'f>) -> Result<Self, String> {
+        let mut service = Self::default();
+        let by_network =
+            if node.is_map() { node.entries().collect() } else { vec![("default", node)] };
+        for (network, list) in by_network {
+            let clients =
+                if network == "default" { Clients::ALL } else { Clients::network(network)? };
+            let list: Vec<&str> = list.list().iter().filter_map(Node::as_text).collect();
+            for format in &list {
+                let format = format.trim_end_matches('.').to_ascii_lowercase();
+                service.learn(&format, &formats.names_like(&format))?;
+                for lookup in formats.lookups.iter().filter(|_| format.contains("%mp")) {
+                    service.learn(lookup, &formats.mapping.keys().copied().collect::<Vec<_>>())?;
+                }
+            }
+            service.networks.push((clients, list));
+        }
+        let length =
+            |of: &Clients| if let Clients::Network(of) = of { Some(of.length()) } else { None };
+        service.networks.sort_by_key(|(clients, _)| std::cmp::Reverse(length(clients)));
+        service.clients.extend(Continent::ALL.map(|of| Clients::Place(Selector::Continent(of))));
+        Ok(service)
+    }
+
+    /// Notes the clients that these texts are about, as far as they have the format.
+    fn learn(&mut self, format: &str, texts: &[&str]) -> Result<(), String> {
+        let is_known = |rest: &&str| PLACEHOLDERS.iter().any(|of| rest.starts_with(of));
+        if let Some(rest) = format.split('%').skip(1).find(|rest| !is_known(rest)) {
+            let placeholder: String =
+                rest.chars().take_while(char::is_ascii_alphanumeric).collect();
+            return Err(format!(
+                "%{placeholder} has no equivalent: clients are told apart by place and network"
+            ));
+        }
+        for values in texts.iter().filter_map(|text| values(format, text)) {
+            let code = values.get("co").or(values.get("cc"));
+            let mut country = code.and_then(|code| Country::named(code));
+            if let Some((country, code)) =
+                country.zip(values.get("co").filter(|code| code.len() == 3))
+            {
+                self.long_codes.insert(country, (*code).to_owned());
+            }
+            let part = values.get("re").and_then(|part| part.parse().ok());
+            if code.is_none() && part.is_some() {
+                self.guesses.insert("%re without a country: it is taken for a state of the US");
+                country = Country::named("US");
+            }
+            self.clients
+                .extend(values.get("as").and_then(|asn| asn.parse().ok()).map(Clients::Asn));
+            self.clients.extend(
+                match (country, part, values.get("ci")) {
+                    (Some(country), _, Some(city)) => {
+                        Some(Selector::City(country, (*city).to_owned()))
+                    }
+                    (None, _, Some(_)) => {
+                        return Err("%ci needs the country in the same name".to_owned());
+                    }
+                    (Some(country), Some(part), None) => Some(Selector::Subdivision(country, part)),
+                    (country, _, None) => country.map(Selector::Country),
+                }
+                .map(Clients::Place),
+            );
+        }
+        Ok(())
+    }
+
+    /// The first name that `exists`, or the last one.
+    pub(super) fn target(
+        &self,
+        client: &Client,
+        formats: &Formats<'_>,
+        exists: &dyn Fn(&DnsName) -> bool,
+    ) -> Option<DnsName> {
+        let (_, list) =
+            self.networks.iter().find(|(clients, _)| client.is_among(clients.clone()))?;
+        let mut last = None;
+        for format in list {
+            last = self.filled(format, client, Some(formats)).replace(' ', "\\032").parse().ok();
+            if last.as_ref().is_some_and(exists) {
+                break;
+            }
+        }
+        last
+    }
+
+    /// Whether a name differs from client to client, although they are of one kind.
+    pub(super) fn is_vague(name: &DnsName) -> bool {
+        name.to_string().contains(OTHER)
+    }
+
+    fn filled(&self, format: &str, client: &Client, formats: Option<&Formats<'_>>) -> String {
+        let place = &client.place;
+        let mut parts = format.split('%');
+        let mut text = parts.next().unwrap_or_default().to_owned();
+        for (placeholder, fixed) in parts.filter_map(|part| part.split_at_checked(2)) {
+            let long = place
+                .country
+                .and_then(|of| self.long_codes.get(&of))
+                .filter(|_| placeholder == "co");
+            let value = match placeholder {
+                "cn" => place.continent.map(|of| of.to_string()),
+                "co" | "cc" => long.cloned().or(place.country.map(|of| of.to_string())),
+                "re" => place.subdivision.map(|of| of.to_string()),
+                "ci" => place.city.as_deref().map(str::to_owned),
+                "as" => place.asn.map(|of| of.to_string()),
+                _ => formats.map(|formats| {
+                    let mapped = |lookup: &&str| {
+                        formats.mapping.get(self.filled(lookup, client, None).as_str())
+                    };
+                    formats.lookups.iter().find_map(mapped).map_or("unknown", |to| to).to_owned()
+                }),
+            };
+            let missing = if place.continent.is_some() { OTHER } else { "unknown" };
+            text += &value.map_or(missing.to_owned(), |value| value.to_lowercase());
+            text += fixed;
+        }
+        text
+    }
+}

@@ -1,0 +1,204 @@
+//! Which files make up a PowerDNS server: pdns.conf, the named.conf of its bind backend, and what these name.
+
+use crate::daemon::{At, Sources, note_database};
+use crate::{Draft, Input, Origin};
+use gslb_model::{DnsName, Fault};
+use std::collections::BTreeMap;
+
+pub(super) struct ZoneFile {
+    pub(super) path: String,
+    /// For names in it that are relative.
+    pub(super) origin: DnsName,
+}
+
+pub(super) struct Settings {
+    pub(super) zones: Vec<ZoneFile>,
+    pub(super) geoip_files: Vec<String>,
+    pub(super) databases: Vec<String>,
+    /// Seconds.
+    pub(super) check_interval: u32,
+    /// The pdns.conf that does not turn client subnets on.
+    pub(super) ignores_subnets: Option<Origin>,
+}
+
+/// The last value of each setting.
+type Values = BTreeMap<String, (At, String)>;
+
+impl Settings {
+    /// A folder stands for its pdns.conf or, without one, for all of its files. Files are told apart by their names.
+    pub(super) fn read(
+        input: &Input<'_>,
+        sources: &Sources<'_>,
+        draft: &mut Draft,
+    ) -> Result<Self, Fault> {
+        let (zones, geoip_files, databases) = Default::default();
+        let mut settings =
+            Self { zones, geoip_files, databases, check_interval: 5, ignores_subnets: None };
+        for named in input.paths {
+            let mut paths = sources.matching(named);
+            if let Some(main) = paths.iter().find(|path| path.ends_with("/pdns.conf")) {
+                paths = vec![main.clone()];
+            }
+            for path in &paths {
+                let name = path.rsplit('/').next().unwrap_or(path).to_ascii_lowercase();
+                match name.rsplit('.').next().unwrap_or_default() {
+                    "yaml" | "yml" => settings.geoip_files.push(path.clone()),
+                    "mmdb" => settings.databases.push(path.clone()),
+                    _ if name.starts_with("named.conf") => {
+                        settings.named_conf(path, None, sources, draft)?
+                    }
+                    "conf" => settings.pdns_conf(path, sources, draft)?,
+                    _ => settings
+                        .zones
+                        .push(ZoneFile { path: path.clone(), origin: origin_of(&name, input) }),
+                }
+            }
+        }
+        Ok(settings)
+    }
+
+    fn pdns_conf(
+        &mut self,
+        path: &str,
+        sources: &Sources<'_>,
+        draft: &mut Draft,
+    ) -> Result<(), Fault> {
+        let mut values = Values::new();
+        read_values(path, sources, &mut values)?;
+        if let Some((_, folder)) = values.get("include-dir").filter(|of| !of.1.is_empty()).cloned()
+        {
+            let more = sources.locate(path, &format!("{}/*.conf", folder.trim_end_matches('/')));
+            sources
+                .matching(&more)
+                .iter()
+                .try_for_each(|path| read_values(path, sources, &mut values))?;
+        }
+        let subnets = values.get("edns-subnet-processing");
+        if subnets.is_none_or(|(_, value)| ["no", "off", "false"].contains(&value.as_str())) {
+            self.ignores_subnets = Some(Origin::new(path, None, "edns-subnet-processing is off"));
+        }
+        for (key, (at, value)) in &values {
+            let words = value.split([',', ' ', '\t']).filter(|word| !word.is_empty());
+            let is =
+                |backend, end| key.starts_with(backend) && key.ends_with(end) && !value.is_empty();
+            if key == "launch" {
+                for backend in
+                    words.filter(|of| !of.starts_with("bind") && !of.starts_with("geoip"))
+                {
+                    let what = "its zones, unless files of them are named too: write each with `pdnsutil list-zone ZONE`";
+                    draft.left_out(&at.origin(format!("backend {backend}")), what);
+                }
+            } else if key == "lua-health-checks-interval" {
+                self.check_interval = value.parse().map_err(|_| at.fault("expected seconds"))?;
+            } else if is("bind", "-config") && !key.contains("master") && !key.contains("primary") {
+                self.named_conf(&sources.locate(path, value), Some(at), sources, draft)?;
+            } else if is("geoip", "-zones-file") {
+                self.geoip_files.push(sources.locate(path, value));
+            } else if is("geoip", "-database-files") {
+                for file in words {
+                    let file = file.trim_start_matches("mmdb:").split(';').next().unwrap_or(file);
+                    self.databases.push(sources.locate(path, file));
+                    note_database(draft, &at.origin(key), &sources.locate(path, file));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn named_conf(
+        &mut self,
+        path: &str,
+        from: Option<&At>,
+        sources: &Sources<'_>,
+        draft: &mut Draft,
+    ) -> Result<(), Fault> {
+        sources.within(path, from, |text| {
+            let (mut zone, mut directory) = (None::<DnsName>, String::new());
+            for pair in bind_words(text).windows(2) {
+                let &[(_, key), (line, value)] = pair else { continue };
+                let at = At { line, ..At::start_of(path) };
+                let Some(value) = value.strip_prefix('"') else {
+                    if let (Some(zone), "type", "slave" | "secondary") = (&zone, key, value) {
+                        let what = "its primaries: to go on transferring it, set `primaries` instead of `file`";
+                        draft.left_out(&at.origin(format!("zone {zone}")), what);
+                    }
+                    continue;
+                };
+                let file = || {
+                    let directory = if value.starts_with('/') { "" } else { &directory };
+                    sources.locate(path, &format!("{directory}{value}"))
+                };
+                match (key, &zone) {
+                    ("include", _) if sources.exists(&file()) => self.named_conf(&file(), Some(&at), sources, draft)?,
+                    ("file", Some(origin)) if sources.exists(&file()) => {
+                        self.zones.push(ZoneFile { path: file(), origin: origin.clone() });
+                    }
+                    ("include" | "file", _) => {
+                        draft.left_out(&at.origin(value), "the file is not at its path, or beside the first one named");
+                    }
+                    ("directory", _) => directory = format!("{}/", value.trim_end_matches('/')),
+                    ("zone", _) => zone = Some(value.parse().map_err(|why| at.fault(format!("{value}: {why}")))?),
+                    _ => {}
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
+/// The one zone that the operator named, or the name of the file without what is usual around it.
+fn origin_of(file: &str, input: &Input<'_>) -> DnsName {
+    if let [zone] = input.options.zones.as_slice() {
+        return zone.clone();
+    }
+    let name =
+        [".zone", ".db", ".txt"].iter().find_map(|end| file.strip_suffix(end)).unwrap_or(file);
+    name.strip_prefix("db.").unwrap_or(name).parse().unwrap_or_else(|_| DnsName::root())
+}
+
+fn read_values(path: &str, sources: &Sources<'_>, values: &mut Values) -> Result<(), Fault> {
+    sources.within(path, None, |text| {
+        let (mut at, mut whole) = (At::start_of(path), String::new());
+        for (line, number) in text.lines().zip(1..) {
+            whole += line.split('#').next().unwrap_or_default().trim();
+            if whole.ends_with('\\') {
+                whole.pop();
+                continue;
+            }
+            at.line = number;
+            let line = std::mem::take(&mut whole);
+            let (key, value) = line.split_once('=').unwrap_or((&line, "yes"));
+            let (_, all) = values
+                .entry(key.trim_end_matches(['+', ' ']).to_owned())
+                .and_modify(|of| of.0 = at.clone())
+                .or_insert((at.clone(), String::new()));
+            let before = if key.ends_with('+') { all.as_str() } else { "" };
+            *all = format!("{before} {}", value.trim()).trim().to_owned();
+        }
+        Ok(())
+    })
+}
+
+/// The words of a named.conf with their lines; one in quotes keeps the first of them.
+fn bind_words(mut rest: &str) -> Vec<(usize, &str)> {
+    let (mut words, mut line) = (Vec::new(), 1);
+    while let Some(first) = rest.chars().next() {
+        let until =
+            |start: usize, end: &str| rest.get(start..)?.find(end).map(|at| start + at + end.len());
+        let length = match first {
+            '"' => until(1, "\""),
+            '#' => until(1, "\n"),
+            '/' if rest.starts_with("//") => until(2, "\n"),
+            '/' if rest.starts_with("/*") => until(2, "*/"),
+            c if c.is_alphanumeric() => rest.find(|c: char| !(c.is_alphanumeric() || c == '-')),
+            c => Some(c.len_utf8()),
+        };
+        let (word, after) = rest.split_at(length.unwrap_or(rest.len()));
+        if first == '"' || first.is_alphanumeric() {
+            words.push((line, word.strip_suffix('"').unwrap_or(word)));
+        }
+        line += word.matches('\n').count();
+        rest = after;
+    }
+    words
+}

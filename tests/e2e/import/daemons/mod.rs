@@ -1,0 +1,175 @@
+//! Configurations of gdnsd, Knot and PowerDNS are imported, and run beside the daemons themselves: both must answer alike.
+
+mod gdnsd;
+mod knot;
+mod powerdns;
+
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::process::Process;
+use gslb_tests::{loopback, programs, tree, wait};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::process::Command;
+
+/// Where the endpoints are probed.
+const PORT: u16 = 5380;
+
+/// Numbers of the lab's places: cities of six continents, a country, no place at all, and a continent.
+const CITIES: std::ops::RangeInclusive<u8> = 1..=36;
+const VAGUE: [u8; 3] = [40, 42, 44];
+const FRANKFURT: u8 = 1;
+
+/// A daemon and one node with its configuration.
+struct Pair {
+    cluster: Cluster,
+    daemon: Option<Process>,
+    address: SocketAddr,
+    /// By what stands for them in files, as `<fra>`; the server is gone while one is down.
+    endpoints: BTreeMap<&'static str, (IpAddr, Option<Endpoint>)>,
+}
+
+impl Pair {
+    fn new(endpoints: &[&'static str]) -> Self {
+        let places = ["city", "asn"].map(|kind| tree::data(&format!("place/lab/lab-{kind}.mmdb")));
+        let mut cluster =
+            Cluster::init(&["n1"], &Setup { places: places.into(), ..Setup::default() });
+        // Names of other zones are looked up nowhere else.
+        let resolvers = format!("[dns]\nresolvers = [\"{}\"]\n", cluster.nodes[0].dns());
+        cluster.nodes[0].edit_config(|text| text.replace("[dns]\n", &resolvers));
+        cluster.start();
+        let address = SocketAddr::new(loopback::fresh(), 5300);
+        let mut pair = Self { cluster, daemon: None, address, endpoints: BTreeMap::new() };
+        endpoints.iter().for_each(|name| pair.add_endpoint(name, loopback::fresh()));
+        pair
+    }
+
+    fn add_endpoint(&mut self, name: &'static str, address: IpAddr) {
+        self.endpoints.insert(name, (address, Some(Endpoint::start_at((address, PORT).into()))));
+    }
+
+    /// These are down from now on, and all others up.
+    fn set_down(&mut self, down: &[&str]) {
+        for (name, (address, server)) in &mut self.endpoints {
+            if down.contains(name) {
+                *server = None;
+            } else if server.is_none() {
+                *server = Some(Endpoint::start_at((*address, PORT).into()));
+            }
+        }
+    }
+
+    fn filled(&self, text: &str) -> String {
+        let known = [
+            ("folder", self.cluster.folder().join("old").display().to_string()),
+            ("lab", tree::data("place/lab").display().to_string()),
+            ("listen", self.address.ip().to_string()),
+            ("port", PORT.to_string()),
+        ];
+        let endpoints =
+            self.endpoints.iter().map(|(name, (address, _))| (*name, address.to_string()));
+        let all = known.into_iter().chain(endpoints);
+        all.fold(text.to_owned(), |text, (name, value)| text.replace(&format!("<{name}>"), &value))
+    }
+
+    /// Writes the files of the daemon, starts it, and imports and applies the folder. Returns the traffic file.
+    fn start(&mut self, format: &str, files: &[(&str, &str)], command: &str) -> String {
+        let [old, new] = ["old", "new"].map(|name| self.cluster.folder().join(name));
+        for (path, text) in files {
+            std::fs::create_dir_all(old.join(path).parent().unwrap()).unwrap();
+            std::fs::write(old.join(path), self.filled(text)).unwrap();
+        }
+        let mut words = command.split(' ');
+        let mut daemon = Command::new(programs::find(words.next().unwrap()).unwrap());
+        // With a proxy in its environment, PowerDNS would probe through that.
+        daemon.env_clear().args(words.map(|word| self.filled(word)));
+        self.daemon =
+            Some(Process::start(format, &mut daemon, &self.cluster.folder().join("daemon.log")));
+        let [old, out, file] =
+            [old, new.clone(), new.join("traffic.toml")].map(|of| of.display().to_string());
+        self.cluster.operator.run("import", &[format, &old, "--out", &out]);
+        self.cluster.operator.run("apply --wait -f", &[&file]);
+        Query::new("example.com.", "SOA").until(self.address, |answer| answer.authoritative);
+        std::fs::read_to_string(file).unwrap()
+    }
+
+    fn servers(&self) -> [SocketAddr; 2] {
+        [self.address, self.cluster.nodes[0].dns()]
+    }
+
+    /// Waits until both give a client of that place these data: what is compared next is of the state that is meant.
+    #[track_caller]
+    fn expect(&self, name: &str, place: u8, data: &[&str]) {
+        let mut data: Vec<String> = data.iter().map(|one| self.filled(one)).collect();
+        data.sort();
+        let query = query(name, "A").subnet(&format!("198.18.{place}.0/24"));
+        self.servers().iter().for_each(|server| drop(query.until(*server, |of| of.data() == data)));
+    }
+
+    /// Both give the same records, with the same TTL, to the clients of every place.
+    #[track_caller]
+    fn same_everywhere(&self, names: &[&str], types: &[&str]) {
+        let places = || CITIES.chain(VAGUE);
+        let ipv4 = places().map(|n| format!("198.18.{n}.0/24"));
+        let subnets: Vec<String> =
+            ipv4.chain(places().map(|n| format!("2001:db8:{n:x}::/56"))).collect();
+        self.same_for(&subnets, names, types);
+    }
+
+    #[track_caller]
+    fn same_for(&self, subnets: &[impl AsRef<str>], names: &[&str], types: &[&str]) {
+        for (name, rtype) in names.iter().flat_map(|name| types.iter().map(move |of| (name, of))) {
+            wait::until(&format!("the same {rtype} records of {name}"), || {
+                subnets.iter().map(AsRef::as_ref).try_for_each(|subnet| {
+                    let [old, new] = self.servers().map(|server| {
+                        let mut answer = query(name, rtype).subnet(subnet).ask(server);
+                        answer.answers.sort();
+                        (answer.rcode, answer.answers)
+                    });
+                    (old == new).then_some(()).ok_or(format!("{subnet}: {old:?}, but here {new:?}"))
+                })
+            });
+        }
+    }
+
+    /// Both draw from `count` answers, and give each to about as many of 512 networks.
+    #[track_caller]
+    fn same_shares(&self, name: &str, rtype: &str, count: usize) {
+        let shares = |server| {
+            let mut shares = BTreeMap::<Vec<String>, usize>::new();
+            for n in 0..512 {
+                let subnet = format!("198.{}.{}.0/24", 18 + n / 256, n % 256);
+                *shares
+                    .entry(query(name, rtype).subnet(&subnet).ask(server).data())
+                    .or_default() += 1;
+            }
+            shares
+        };
+        // The difference of two counts has a standard deviation of 16 at most.
+        let are_close = |[old, new]: &[BTreeMap<_, usize>; 2]| {
+            old.len() == count
+                && old.keys().eq(new.keys())
+                && old.values().zip(new.values()).all(|(old, new)| old.abs_diff(*new) <= 88)
+        };
+        wait::until_fits(
+            &format!("the same shares of {name}"),
+            || self.servers().map(shares),
+            are_close,
+        );
+    }
+}
+
+fn query(name: &str, rtype: &str) -> Query {
+    let name = if name == "@" { String::new() } else { format!("{name}.") };
+    Query::new(&format!("{name}example.com."), rtype)
+}
+
+impl Drop for Pair {
+    fn drop(&mut self) {
+        if let Some(daemon) = self.daemon.as_ref().filter(|_| std::thread::panicking()) {
+            let file = std::fs::read_to_string(self.cluster.folder().join("new/traffic.toml"));
+            eprintln!("----- the daemon\n{}\n{}", daemon.log(), file.unwrap_or_default());
+        }
+    }
+}
