@@ -50,8 +50,8 @@ fn a_user_may_do_what_its_role_says(cluster: &Cluster) -> Operator {
     assert_eq!(refused.code, 1, "{refused:?}");
     let error: serde_json::Value = serde_json::from_str(&refused.err).unwrap();
     assert_eq!(error["code"], "forbidden", "{error}");
-    let needed = "region iad is outside";
-    assert!(error["message"].as_str().unwrap().contains(needed), "{error}");
+    let needed = "region iad is outside of that: it needs the role operator of region iad";
+    assert!(error["message"].as_str().unwrap().ends_with(needed), "{error}");
     assert_eq!(bo.attempt("node remove n2", &[]).code, 1);
     bo.run("status", &[]);
     let twice = cluster.operator.attempt("user add bo --role admin", &[]);

@@ -8,7 +8,8 @@
 use super::{Grant, Role};
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
-use crate::{Envelope, Proof, Proposal, Reply, State};
+use crate::{Envelope, Generation, Proof, Proposal, Reply, State};
+use gslb_model::RegionId;
 
 impl State {
     /// What a caller may do at all; nodes may do everything, for each of them holds the state itself.
@@ -61,9 +62,14 @@ impl State {
         if grant.role > Role::Operator || !grant.is_limited() {
             return Ok(());
         }
-        let Some(what) = grant.lacks(&command.scope(self)) else { return Ok(()) };
+        let Some(Lack { what, needs }) = grant.lacks(&command.scope(self)) else { return Ok(()) };
         let what = what.unwrap_or_else(|| proposal.summary_in(self.generation));
-        refuse!(Forbidden, "{who} is {grant}; {what} is outside of that: ask an admin")
+        // All members must word a refusal alike.
+        let remedy = match self.generation >= Generation::FOURTEENTH {
+            true => format!("it needs the role operator {needs}"),
+            false => "ask an admin".to_owned(),
+        };
+        refuse!(Forbidden, "{who} is {grant}; {what} is outside of that: {remedy}")
     }
 
     /// The role by which a command of the log is allowed; empty for the cluster's own.
@@ -81,17 +87,42 @@ impl State {
     }
 }
 
+/// Something outside of what an operator is limited to.
+struct Lack {
+    /// None: the whole cluster.
+    what: Option<String>,
+    /// The limit of a role that has it, as `of region fra`.
+    needs: String,
+}
+
 impl Grant {
-    /// The first thing outside of what an operator is limited to; it has no name if it is the whole cluster.
-    fn lacks(&self, scope: &Scope) -> Option<Option<String>> {
-        let region = |id| (!self.regions.contains(id)).then(|| Some(format!("region {id}")));
+    /// The first such thing.
+    fn lacks(&self, scope: &Scope) -> Option<Lack> {
+        const UNLIMITED: &str = "without --zone or --region";
+        let region = |id| {
+            let lack =
+                || Lack { what: Some(format!("region {id}")), needs: format!("of region {id}") };
+            (!self.regions.contains(id)).then(lack)
+        };
         match scope {
             Scope::Traffic(id, _) | Scope::Within(id, _) => region(id),
             Scope::Regions(regions) => regions.iter().find_map(region),
             Scope::Objects(objects) => {
-                objects.iter().find(|object| !self.covers(object)).map(|object| Some(object.path()))
+                let object = objects.iter().find(|object| !self.covers(object))?;
+                let needs = match object {
+                    ChangedObject::Zone(zone) | ChangedObject::Name(_, Some(zone)) => {
+                        format!("of zone {zone}")
+                    }
+                    ChangedObject::Region(id) => format!("of region {id}"),
+                    ChangedObject::Endpoints(_, regions) => {
+                        let ids: Vec<&str> = regions.iter().map(RegionId::as_str).collect();
+                        format!("of region {}", ids.join(" and "))
+                    }
+                    ChangedObject::Name(_, None) | ChangedObject::Other(_) => UNLIMITED.to_owned(),
+                };
+                Some(Lack { what: Some(object.path()), needs })
             }
-            Scope::Cluster => Some(None),
+            Scope::Cluster => Some(Lack { what: None, needs: UNLIMITED.to_owned() }),
         }
     }
 
