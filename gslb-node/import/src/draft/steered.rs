@@ -147,7 +147,9 @@ impl Steered {
         let family = |of: &Self| of.endpoints.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
         let is_same = |a: &Endpoint| other.endpoints.iter().any(|b| a == b);
         if self.endpoints.len() == other.endpoints.len() && self.endpoints.iter().all(is_same) {
-            return Ok(None);
+            let is_alike = (&self.filters, &self.weights, &self.all_down)
+                == (&other.filters, &other.weights, &other.all_down);
+            return Ok((!is_alike).then_some(UNALIKE));
         }
         if !family(self).is_disjoint(&family(&other)) {
             return Err("the name is declared twice; the first one is kept");
@@ -172,7 +174,7 @@ impl Steered {
         self.weights.extend(other.weights);
         self.records.extend(other.records);
         self.ttl = self.ttl.min(other.ttl);
-        Ok(is_guess.then_some("A and AAAA are steered differently: both follow the first of them"))
+        Ok(is_guess.then_some(UNALIKE))
     }
 
     fn separate(&mut self, other: &mut Self) {
@@ -187,6 +189,8 @@ impl Steered {
         self.filters.splice(..0, ordering);
     }
 }
+
+const UNALIKE: &str = "A and AAAA are steered differently: both follow the first of them";
 
 /// What regions end in that [`Steered::add_family`] set apart; they are where their namesakes are.
 pub(crate) const V4: &str = "-ipv4";

@@ -181,8 +181,15 @@ impl Draft {
                 self.guess(&origin, why);
             }
             old.into_iter().for_each(|record| self.add_record(&apex, record));
-            for server in &servers {
-                self.record(&origin, &apex, &apex, 3600, &format!("NS {}", server.name));
+            // Where the parent is imported too, its delegation would still lead to the old servers.
+            let parent = apex.parent().and_then(|above| self.zone_of(&above));
+            let parent = parent.filter(|parent| {
+                !servers.is_empty() && !self.take_from(parent, &apex, rtype::NS).is_empty()
+            });
+            for zone in parent.iter().chain([&apex]) {
+                for server in &servers {
+                    self.record(&origin, zone, &apex, 3600, &format!("NS {}", server.name));
+                }
             }
             self.complete_soa(&apex, servers.first());
         }

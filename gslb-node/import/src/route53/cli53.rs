@@ -6,9 +6,9 @@
 
 use super::record_set::{Data, RecordSet, Routing};
 use crate::{Draft, Origin, Text};
-use gslb_model::zone::read::{ZoneText, read_all};
+use gslb_model::zone::read::{ReadZone, ZoneText, read_all};
 use gslb_model::zone::write::presentation;
-use gslb_model::{DnsName, Fault, RecordRef, Zone};
+use gslb_model::{DnsName, Fault, RecordRef};
 use std::collections::HashMap;
 
 pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fault> {
@@ -39,7 +39,20 @@ pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fau
         }
         plain.push('\n');
     }
-    for record in zone_of(&apex, &plain, Some(&text.path))?.records.iter() {
+    let read = zone_of(&apex, &plain, Some(&text.path))?;
+    for Fault { line, path, message, .. } in read.warnings {
+        let object = if path.is_empty() { apex.to_string() } else { path };
+        draft.left_out(&Origin::new(&text.path, line.map(|of| of as usize), object), message);
+    }
+    for line in read.aliases {
+        draft.alias(
+            &Origin::new(&text.path, None, &line.owner),
+            &line.owner,
+            line.ttl,
+            line.target,
+        );
+    }
+    for record in read.zone.records.iter() {
         let origin = Origin::new(&text.path, None, record.owner_name());
         add(&mut sets, set_of(record, &apex, origin));
     }
@@ -68,11 +81,10 @@ fn apex_of(text: &Text) -> Option<DnsName> {
     })
 }
 
-fn zone_of(apex: &DnsName, text: &str, file: Option<&str>) -> Result<Zone, Fault> {
+fn zone_of(apex: &DnsName, text: &str, file: Option<&str>) -> Result<ReadZone, Fault> {
     let sources = &|_: &str| Err("cli53 writes no includes".to_owned());
     let read = read_all(apex, &ZoneText { bytes: text.as_bytes(), file, sources });
-    read.map(|read| read.zone)
-        .map_err(|faults| faults.0.into_iter().next().unwrap_or(Fault::new("", "not a zone file")))
+    read.map_err(|faults| faults.0.into_iter().next().unwrap_or(Fault::new("", "not a zone file")))
 }
 
 fn set_of(record: RecordRef<'_>, apex: &DnsName, origin: Origin) -> RecordSet {
@@ -97,7 +109,7 @@ fn routed(
     origin: &Origin,
 ) -> Result<RecordSet, String> {
     let one = |line: &str| {
-        let zone = zone_of(apex, line, None).map_err(|fault| fault.message)?;
+        let zone = zone_of(apex, line, None).map_err(|fault| fault.message)?.zone;
         let first = zone.records.iter().next().map(|record| set_of(record, apex, origin.clone()));
         first.ok_or_else(|| format!("it is outside {apex}"))
     };

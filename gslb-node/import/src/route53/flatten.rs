@@ -9,7 +9,7 @@ use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Rule, Site, Steered};
 use crate::{Draft, cloud};
 use geo::Selector;
 use gslb_model::Target;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What the choices at one depth ask for.
 #[derive(Default)]
@@ -113,13 +113,8 @@ impl Flat<'_> {
             branches.iter().find(|of| of.routings == [Routing::Failover { is_primary }])
         };
         let (Some(primary), Some(secondary)) = (role(true), role(false)) else { return false };
-        let types = |of: &Branch| {
-            of.tree
-                .endpoints()
-                .iter()
-                .map(|of| of.rtype())
-                .collect::<std::collections::BTreeSet<_>>()
-        };
+        let types =
+            |of: &Branch| of.tree.endpoints().iter().map(|of| of.rtype()).collect::<BTreeSet<_>>();
         let Tree::Answer { endpoints, ttl } = &secondary.tree else { return false };
         if secondary.tree.is_checked()
             || !primary.tree.is_checked()
@@ -166,7 +161,7 @@ impl Flat<'_> {
         let has_default = routings.iter().any(|of| of.preference() > 0);
         let origin = &self.steered.origin;
         match routings.first() {
-            Some(Routing::Weighted(_)) => return self.weighted_choices += 1,
+            Some(Routing::Weighted(_)) => return self.note_weights(branches, way),
             Some(Routing::Geolocation(_) | Routing::Cidr(_)) if !has_default => {
                 self.draft.guess(
                     origin,
@@ -183,6 +178,23 @@ impl Flat<'_> {
             let why = "routing below weighted records is applied before the weights: when a region fails, its clients go to the other weighted records first";
             self.draft.guess(origin, why);
         }
+    }
+
+    /// Weights are drawn once, among all regions that are left, which shows only when one of them fails.
+    fn note_weights(&mut self, branches: &[Branch], way: &Way) {
+        self.weighted_choices += 1;
+        let zeros = branches.iter().filter(|of| of.routings == [Routing::Weighted(0)]).count();
+        let why = match way.share {
+            _ if !branches.iter().any(|of| of.tree.is_checked()) => return,
+            Some(_) => {
+                "nested weights are multiplied: when a region fails, all others share its clients, not only those below the same alias"
+            }
+            None if way.depth > 0 && (1..branches.len()).contains(&zeros) => {
+                "a record of weight 0 below other routing answers only when all other regions of the name are down, not just those beside it"
+            }
+            None => return,
+        };
+        self.draft.guess(&self.steered.origin, why);
     }
 
     fn region(&mut self, endpoints: &[Endpoint], way: &Way) -> String {
@@ -208,6 +220,7 @@ impl Flat<'_> {
 
     fn finish(self) {
         let Self { draft, mut steered, levels, ways, weighted_choices } = self;
+        drop_own_hosts(&mut steered, draft);
         for level in levels {
             level.write(&mut steered.filters);
         }
@@ -299,6 +312,17 @@ impl Level {
             filters.push(Filter::Subnet(self.subnets));
         }
         filters.extend(self.by_distance);
+    }
+}
+
+/// A pool has one monitor, and the Host header of one endpoint would fail just the others.
+fn drop_own_hosts(steered: &mut Steered, draft: &mut Draft) {
+    let hosts = steered.endpoints.iter().filter_map(|of| of.monitor.as_ref()?.fields.get("host"));
+    if hosts.collect::<BTreeSet<_>>().len() > 1 {
+        let monitors = steered.endpoints.iter_mut().filter_map(|of| of.monitor.as_mut());
+        monitors.for_each(|monitor| drop(monitor.fields.remove("host")));
+        let why = "its health checks each sent their own host name, and now send none: set `host` of the monitor to one that all endpoints serve";
+        draft.guess(&steered.origin, why);
     }
 }
 

@@ -58,13 +58,10 @@ impl HealthCheck {
             let path = config
                 .text("ResourcePath")
                 .map(|path| format!("/{}", path.trim_start_matches('/')));
-            monitor = monitor
-                .with_some("path", path)
-                .with_some("host", name.clone().filter(|_| address.is_some()))
-                .with_some(
-                    "body",
-                    config.text("SearchString").filter(|_| kind.ends_with("_STR_MATCH")),
-                );
+            monitor = monitor.with_some("path", path).with_some("host", name.clone()).with_some(
+                "body",
+                config.text("SearchString").filter(|_| kind.ends_with("_STR_MATCH")),
+            );
         }
         let threshold = config.parsed::<i64>("FailureThreshold")?.unwrap_or(3);
         let monitor = monitor
@@ -92,6 +89,11 @@ pub(super) fn probe(
 ) -> Option<Probe> {
     let why = match checks.get(id) {
         Some(HealthCheck::Endpoint(probe)) => return Some(probe.clone()),
+        Some(HealthCheck::Calculated { children, need, .. })
+            if need.is_some_and(|need| !(1..=children.len()).contains(&need)) =>
+        {
+            "its threshold makes it always pass or always fail: use gslbctl force"
+        }
         Some(HealthCheck::Calculated { children, need, is_inverted }) => {
             let is_plain =
                 |id: &&String| !matches!(checks.get(*id), Some(HealthCheck::Calculated { .. }));
@@ -100,7 +102,13 @@ pub(super) fn probe(
                 .filter(is_plain)
                 .filter_map(|id| probe(checks, id, origin, draft))
                 .collect();
-            let host = parts.first()?.host.clone();
+            let Some(host) = parts.first().map(|part| part.host.clone()) else {
+                draft.left_out(
+                    origin,
+                    "a calculated health check: it has no direct check of a host",
+                );
+                return None;
+            };
             let same: Vec<Monitor> = parts
                 .into_iter()
                 .filter(|part| part.host == host)

@@ -11,12 +11,13 @@ mod json;
 mod record_set;
 mod tree;
 
+use crate::input::fault_in;
 use crate::{Draft, Input, Origin};
 use geo::Prefix;
 use gslb_model::{DnsName, Fault};
 use health::HealthCheck;
 use record_set::{Data, RecordSet, Routing};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// What all files say together.
 #[derive(Default)]
@@ -37,13 +38,47 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         }
     }
     input.options.zones.iter().for_each(|apex| draft.zone(apex));
-    sets.iter().filter(|set| set.rtype == "SOA").for_each(|set| draft.zone(&set.name));
+    let exported = exported_zones(&sets)?;
+    exported.iter().for_each(|apex| draft.zone(apex));
     guess_zones(&sets, draft);
+    let (sets, of_parents): (Vec<_>, Vec<_>) =
+        sets.into_iter().partition(|set| !is_of_parent(set, &exported));
     sets.into_iter().for_each(|set| account.add(set, draft));
+    of_parents.iter().for_each(|set| account.keep_in_parent(set, draft));
     for sets in account.sets.values() {
         account.carry_over(sets, draft);
     }
     Ok(())
+}
+
+/// Two zones of one name are refused: joined, they would publish the records of a private zone.
+fn exported_zones(sets: &[RecordSet]) -> Result<BTreeSet<DnsName>, Fault> {
+    let mut zones: BTreeMap<DnsName, &RecordSet> = BTreeMap::new();
+    let primary = |set: &RecordSet| match &set.data {
+        Data::Values(values) => values.concat().split(' ').next().map(str::to_lowercase),
+        Data::Alias { .. } => None,
+    };
+    for set in sets.iter().filter(|set| set.rtype == "SOA") {
+        let first = *zones.entry(set.name.clone()).or_insert(set);
+        if primary(first) != primary(set) {
+            let [file, other] = [set, first].map(|of| of.origin.file.as_deref().unwrap_or("-"));
+            let why = format!(
+                "{other} has another hosted zone {}: import one of them; a private zone of the same name needs a cluster of its own",
+                set.name
+            );
+            return Err(fault_in(file, None, why));
+        }
+    }
+    Ok(zones.into_keys().collect())
+}
+
+/// Whether it stands in the export of one zone, at or below the apex of another one.
+fn is_of_parent(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
+    let mut above = std::iter::successors(Some(set.name.clone()), DnsName::parent);
+    let closest = above.find(|apex| exported.contains(apex));
+    set.zone
+        .as_ref()
+        .is_some_and(|zone| set.name.is_in(zone) && closest.is_some_and(|of| of != *zone))
 }
 
 /// An export that was filtered has no SOA record. Its zone is taken to be the last two labels of its names.
@@ -61,17 +96,26 @@ fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
 
 impl Account {
     fn add(&mut self, set: RecordSet, draft: &mut Draft) {
-        // A delegation and the apex of the zone below it have NS records of the same name.
-        let is_twin =
-            |of: &&RecordSet| of.id == set.id && (of.rtype != "NS" || of.zone == set.zone);
         let others = self.sets.entry((set.name.clone(), set.rtype.clone())).or_default();
-        match others.iter().find(is_twin) {
+        match others.iter().find(|of| of.id == set.id) {
             None => others.push(set),
-            Some(first) if first.data == set.data => {}
-            Some(_) => draft.left_out(
+            Some(first) if first.data == set.data && first.routing == set.routing => {}
+            Some(_) => draft
+                .left_out(&set.origin, "it is listed twice with different data: the first is kept"),
+        }
+    }
+
+    /// A delegation, its glue, or what a zone kept when the one below it was split off.
+    fn keep_in_parent(&self, set: &RecordSet, draft: &mut Draft) {
+        let is_cut = ["NS", "DS"].contains(&set.rtype.as_str());
+        let below = self.sets.get(&(set.name.clone(), set.rtype.clone()));
+        if !is_cut && !below.is_some_and(|all| all.iter().any(|of| of.data == set.data)) {
+            draft.left_out(
                 &set.origin,
-                "an earlier file has other data for it; a private zone of the same name needs a cluster of its own",
-            ),
+                "a zone below this one hides it: move it there if it is needed",
+            );
+        } else if let (Some(apex), Routing::Simple) = (&set.zone, &set.routing) {
+            add_values(set, set, apex, draft);
         }
     }
 
@@ -79,10 +123,13 @@ impl Account {
     fn carry_over(&self, sets: &[RecordSet], draft: &mut Draft) {
         let Some(first) = sets.first() else { return };
         if let Some(plain) = self.plain(first) {
-            let own = sets.iter().map(|set| {
-                (set, if set.id == first.id && set.zone == first.zone { plain } else { set })
-            });
-            return own.for_each(|(set, source)| add_records(set, source, draft));
+            for set in sets.iter().skip(1) {
+                draft.left_out(
+                    &set.origin,
+                    format!("the record set {:?}: the name also has one without routing", set.id),
+                );
+            }
+            return add_records(first, plain, draft);
         }
         if ["A", "AAAA", "CNAME"].contains(&first.rtype.as_str()) {
             return match tree::Tree::of(self, sets, draft) {
@@ -131,19 +178,21 @@ impl Account {
 
 /// Gives the name of `set` the values of `source`.
 fn add_records(set: &RecordSet, source: &RecordSet, draft: &mut Draft) {
-    let zone = set.zone.clone().filter(|zone| set.name.is_in(zone));
-    let (Some(apex), Data::Values(values)) =
-        (zone.or_else(|| draft.zone_of(&set.name)), &source.data)
-    else {
+    let Some(apex) = draft.zone_of(&set.name) else {
         return draft.left_out(&set.origin, "it is in none of the zones");
     };
     if set.name != source.name {
         draft
             .guess(&set.origin, "an alias of plain records became a copy: change both from now on");
     }
+    add_values(set, source, &apex, draft);
+}
+
+fn add_values(set: &RecordSet, source: &RecordSet, apex: &DnsName, draft: &mut Draft) {
+    let Data::Values(values) = &source.data else { return };
     for value in values {
         let ttl = source.ttl.unwrap_or(record_set::ALIAS_TTL);
-        draft.record(&set.origin, &apex, &set.name, ttl, &format!("{} {value}", set.rtype));
+        draft.record(&set.origin, apex, &set.name, ttl, &format!("{} {value}", set.rtype));
     }
 }
 

@@ -1,4 +1,4 @@
-use crate::testing::{damaged, import, seeded, try_import};
+use crate::testing::{assert_has, damaged, import, seeded, try_import};
 use crate::{Imported, NoteKind};
 use serde_json::{Value, json};
 
@@ -29,6 +29,8 @@ fn checks() -> String {
         https("fra", "192.0.2.1"), https("iad", "198.51.100.1"), https("nrt", "203.0.113.1"),
         {"Id": "tcp", "HealthCheckConfig": {"Type": "TCP", "IPAddress": "192.0.2.1", "Port": 5432}},
         {"Id": "both", "HealthCheckConfig": {"Type": "CALCULATED", "ChildHealthChecks": ["fra", "tcp"], "HealthThreshold": 2}},
+        {"Id": "nested", "HealthCheckConfig": {"Type": "CALCULATED", "ChildHealthChecks": ["both"]}},
+        {"Id": "never", "HealthCheckConfig": {"Type": "CALCULATED", "ChildHealthChecks": ["fra"], "HealthThreshold": 2}},
         {"Id": "alarm", "HealthCheckConfig": {"Type": "CLOUDWATCH_METRIC"}},
     ]});
     format!(
@@ -178,6 +180,94 @@ fn what_cannot_be_carried_over_is_named() {
     let refused = |text| try_import("route53", &["r"], &[("r", text)]).unwrap_err().to_string();
     assert!(refused("{\n\"a\": [,").starts_with("r:2: not JSON"));
     assert!(refused("RESOURCERECORDSETS\texample.com.").contains("--output json"));
+}
+
+fn cli53(apex: &str, server: &str, records: &str) -> String {
+    format!("$ORIGIN {apex}.\n@ 60 SOA {server}. h 1 9 9 9 9\n@ 60 NS {server}.\n{records}")
+}
+
+#[test]
+fn a_zone_and_the_one_below_it_keep_their_own_records() {
+    let above = "dev 60 NS old.example.org.\nsame.dev 60 A 192.0.2.1\nstale.dev 60 A 192.0.2.2\n\
+                 moved.dev 60 A 192.0.2.3\nx.example.org. 60 A 192.0.2.9\n";
+    let above = cli53("example.com", "a.example.org", above);
+    let below =
+        cli53("dev.example.com", "old.example.org", "same 60 A 192.0.2.1\nmoved 60 A 192.0.2.4\n");
+    let done = import("route53", &[("above", &above), ("below", &below)]);
+    assert_eq!(
+        ["same", "stale", "moved"]
+            .map(|of| done.records(&format!("{of}.dev.example.com")).concat()),
+        ["60 A 192.0.2.1", "", "60 A 192.0.2.4"]
+    );
+    assert_has(&done.files[1].text, &["\ndev.example.com. 3600 IN NS ns1.example.net."]);
+    assert!(!done.files[1].text.contains("old.example.org"));
+    assert_has(
+        &done.noted(NoteKind::LeftOut),
+        &[
+            "stale.dev.example.com. (above): a zone below",
+            "x.example.org. (above:8): this name is outside",
+        ],
+    );
+
+    let private = cli53("example.com", "b.example.org", "db 60 A 10.0.0.1\n");
+    let refused = try_import("route53", &["a", "b"], &[("a", &above), ("b", &private)]);
+    assert_has(&refused.unwrap_err().to_string(), &["b: a has another hosted zone example.com."]);
+}
+
+#[test]
+fn what_differs_only_when_something_fails_is_noted() {
+    let records = r#"
+w 60 A 192.0.2.1 ; AWS routing="WEIGHTED" weight=1 healthCheckId="fra" identifier="blue"
+w 60 A 192.0.2.2 ; AWS routing="WEIGHTED" weight=0 healthCheckId="iad" identifier="green"
+zero 60 AWS ALIAS A w $self true ; AWS routing="FAILOVER" failover="PRIMARY" healthCheckId="tcp" identifier="p"
+zero 60 A 192.0.2.3 ; AWS routing="FAILOVER" failover="SECONDARY" healthCheckId="nrt" identifier="s"
+nest 60 AWS ALIAS A w $self true ; AWS routing="WEIGHTED" weight=1 identifier="a"
+calc 60 A 192.0.2.1 ; AWS routing="WEIGHTED" weight=1 healthCheckId="nested" identifier="a"
+calc 60 A 192.0.2.2 ; AWS routing="WEIGHTED" weight=1 healthCheckId="never" identifier="b"
+two 60 AWS ALIAS A lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=1 identifier="a"
+two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2 identifier="a"
+"#;
+    let done = imported(&cli53("example.com", "a.example.org", records));
+    // Route 53 would give 192.0.2.2.
+    assert_eq!(done.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.3");
+    let guesses = done.noted(NoteKind::Guess);
+    assert_has(
+        &guesses,
+        &[
+            "zero (records:7): a record of weight 0",
+            "nest (records:9): nested weights",
+            "two (records:13): A and AAAA",
+        ],
+    );
+    assert!(!guesses.contains("w (records:5)"), "{guesses}");
+    assert_has(
+        &done.noted(NoteKind::LeftOut),
+        &[
+            "zero (records:7): the health check of an alias",
+            "it has no direct check",
+            "its threshold makes it",
+        ],
+    );
+}
+
+#[test]
+fn a_check_of_a_host_name_sends_that_name_or_says_why_not() {
+    let check = |id: &str| json!({"Id": id, "HealthCheckConfig": {"Type": "HTTPS", "FullyQualifiedDomainName": format!("{id}.example.net")}});
+    let set = |name: &str, id: &str| json!({"Name": name, "Type": "A", "SetIdentifier": id, "Weight": 1, "HealthCheckId": id, "ResourceRecords": ["192.0.2.1"]});
+    let all = json!([
+        check("a"),
+        check("b"),
+        set("one.example.com", "a"),
+        set("two.example.com", "a"),
+        set("two.example.com", "b")
+    ]);
+    let done = imported(&all.to_string());
+    assert_eq!(done.files[0].text.matches("host = \"a.example.net\"").count(), 1);
+    assert_eq!(done.config.monitors.len(), 2);
+    assert_has(
+        &done.noted(NoteKind::Guess),
+        &["two.example.com A (records): its health checks each sent"],
+    );
 }
 
 proptest::proptest! {

@@ -128,6 +128,10 @@ impl Builder<'_> {
             .check
             .as_ref()
             .and_then(|id| probe(&self.account.checks, id, self.origin, self.draft));
+        if own.as_ref().zip(above).is_some_and(|(own, above)| own != above) {
+            let why = "the health check of an alias: its target has checks of its own, and only these count";
+            self.draft.left_out(self.origin, why);
+        }
         let mut check = own.or(above.cloned());
         let is_routed = set.routing != Routing::Simple;
         let targets = match &set.data {
