@@ -22,12 +22,14 @@ pub(super) enum Column {
     Zone,
     Latitude,
     Longitude,
+    /// Of the record, in exports of whole zones.
+    Type,
     /// For people.
     Comment,
 }
 
 /// Headings in lower case without signs; the first of each is the one in the manual.
-const HEADINGS: [(Column, &str); 14] = [
+const HEADINGS: [(Column, &str); 15] = [
     (
         Column::Name,
         "name hostname fqdn dnsname domain domainname record recordname wideip host service",
@@ -50,7 +52,8 @@ const HEADINGS: [(Column, &str); 14] = [
     (Column::Zone, "zone"),
     (Column::Latitude, "lat latitude"),
     (Column::Longitude, "lon long lng longitude"),
-    (Column::Comment, "comment comments note notes description owner type"),
+    (Column::Type, "type recordtype rrtype"),
+    (Column::Comment, "comment comments note notes description owner"),
 ];
 
 /// Titles and empty rows may stand above the heading.
@@ -99,7 +102,17 @@ impl Columns {
                 let is_comment = cells.get(0).is_some_and(|first| first.starts_with('#'));
                 !cells.iter().all(is_rule) && !is_comment && *cells != heading
             };
-            return Ok((columns, records.filter(|(_, cells)| is_row(cells)).collect()));
+            let mut lines: Lines = records.collect();
+            // The reader takes the rest of the file for the cell.
+            let is_open = |cells: &StringRecord| {
+                cells.iter().next_back().is_some_and(|last| last.contains('\n'))
+                    && !plain.trim_end().ends_with('"')
+            };
+            if let Some((line, _)) = lines.last().filter(|(_, cells)| is_open(cells)) {
+                return Err(text.fault(Some(*line), "a quotation mark in this row is never closed"));
+            }
+            lines.retain(|(_, cells)| is_row(cells));
+            return Ok((columns, lines));
         }
         let why = "no heading found: the first row must name the columns, such as name,region,address,weight";
         Err(text.fault(Some(1), why))
@@ -117,6 +130,11 @@ impl Columns {
         }
         let has_addresses = columns.has(Column::Address) || columns.has(Column::Ipv6);
         (columns.has(Column::Name) && has_addresses).then_some(columns)
+    }
+
+    /// The first cell to the right of the last column.
+    pub(super) fn surplus<'r>(&self, cells: &'r StringRecord) -> Option<&'r str> {
+        cells.iter().skip(self.meanings.len()).find(|cell| !cell.is_empty())
     }
 
     fn has(&self, column: Column) -> bool {

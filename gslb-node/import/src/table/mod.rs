@@ -13,7 +13,7 @@ use crate::{Draft, Input, Origin, Text};
 use columns::{Column, Columns};
 use geo::Selector;
 use gslb_model::{DnsName, Fault};
-use row::Row;
+use row::{NO_REGION, Row};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
@@ -23,7 +23,8 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
             names.entry(row.name.clone()).or_default().push(row);
         }
     }
-    for rows in names.into_values() {
+    for mut rows in names.into_values() {
+        set_apart(&mut rows, draft);
         if let Some(steered) = steered(&rows, draft) {
             draft.name(steered);
         }
@@ -53,12 +54,37 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
             _ => cell(column),
         };
         let origin = Origin::new(&text.path, Some(line), &above[0]);
+        if let Some(cell) = columns.surplus(&cells) {
+            let why = format!("{cell:?} is in no column: put a cell that has commas in quotes");
+            draft.left_out(&origin, why);
+        }
         match Row::read(&origin, &filled, draft) {
             Ok(row) => rows.push(row),
             Err(why) => draft.left_out(&origin, format!("this row: {why}")),
         }
     }
     Ok(rows)
+}
+
+/// Weights, priorities and clients choose between regions, so a row without a region that has any becomes one.
+fn set_apart(rows: &mut [Row], draft: &mut Draft) {
+    let is_chosen = rows.iter().any(|row| row.policy.is_some_and(|of| of != "all"));
+    let mut number = 0;
+    for row in rows.iter_mut().filter(|row| row.region == NO_REGION) {
+        let has_own = row.weight.or(row.priority).is_some() || !row.clients.is_empty();
+        number += usize::from(is_chosen || has_own);
+        if number > 0 {
+            row.region = format!("group-{number}");
+            row.endpoints.iter_mut().for_each(|endpoint| endpoint.region.clone_from(&row.region));
+        }
+    }
+    let mut priorities = BTreeMap::new();
+    for row in rows.iter() {
+        if row.priority.is_some_and(|own| *priorities.entry(&row.region).or_insert(own) != own) {
+            let why = "rows of one region have different priorities, and are answered together: give each a region of its own";
+            draft.guess(&row.origin, why);
+        }
+    }
 }
 
 fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
@@ -68,6 +94,9 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
     steered.ttl = ttls.first().copied().unwrap_or(steered.ttl);
     if ttls.len() > 1 {
         draft.guess(&first.origin, "its rows have different TTLs: the shortest is used");
+    }
+    if rows.iter().filter_map(|row| row.policy).collect::<BTreeSet<_>>().len() > 1 {
+        draft.guess(&first.origin, "its rows have different policies: the first is used");
     }
     // What holds for a name is often written in its first row alone.
     let monitor = rows.iter().find_map(|row| row.monitor.clone());

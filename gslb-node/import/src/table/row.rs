@@ -8,6 +8,8 @@ use crate::{Draft, Origin};
 use geo::{Continent, Country, Point, Selector};
 use gslb_model::DnsName;
 use gslb_model::document::units::parse_ms;
+use gslb_model::record::rtype;
+use gslb_model::zone::type_number;
 
 const CONTINENTS: [(&str, Continent); 6] = [
     ("africa", Continent::Africa),
@@ -17,6 +19,8 @@ const CONTINENTS: [(&str, Continent); 6] = [
     ("oceania", Continent::Oceania),
     ("south-america", Continent::SouthAmerica),
 ];
+
+pub(super) const NO_REGION: &str = "default";
 
 pub(super) struct Row {
     pub(super) origin: Origin,
@@ -39,8 +43,12 @@ impl Row {
         draft: &mut Draft,
     ) -> Result<Self, String> {
         let given = |column| Some(cell(column)).filter(|text| !text.is_empty());
+        let rtype = type_number(cell(Column::Type));
+        if rtype.is_some_and(|of| ![rtype::A, rtype::AAAA, rtype::CNAME].contains(&of)) {
+            return Err("only addresses and aliases are read: add it to the zone file".to_owned());
+        }
         let name = name_of(cell(Column::Name), cell(Column::Zone), draft)?;
-        let mut region = given(Column::Region).unwrap_or("default").to_lowercase();
+        let mut region = given(Column::Region).unwrap_or(NO_REGION).to_lowercase();
         if let (Some(lat), Some(lon)) = (given(Column::Latitude), given(Column::Longitude)) {
             let point =
                 number(lat).zip(number(lon)).and_then(|(lat, lon)| Point::from_degrees(lat, lon));

@@ -1,5 +1,5 @@
 use crate::NoteKind;
-use crate::testing::{damaged, import, seeded, try_import};
+use crate::testing::{assert_has, damaged, import, seeded, try_import};
 
 const CLEAN: &str = "\
 name,region,address,weight,priority,clients,check,ttl
@@ -64,6 +64,48 @@ fn a_bad_row_is_reported_with_its_line_and_the_others_are_kept() {
     assert_eq!(done.config.names.len(), 1);
     let headless = try_import("table", &["t"], &[("t", "www.example.com,192.0.2.1\n")]);
     assert!(headless.unwrap_err().to_string().starts_with("t:1: no heading found"));
+}
+
+#[test]
+fn rows_without_a_region_keep_their_weights_priorities_and_clients() {
+    let text = "name,ip,weight,role,clients,policy,check\n\
+        w.example.com,192.0.2.1,3\n,192.0.2.2\n,192.0.2.3,1\n\
+        p.example.com,192.0.2.1,,standby,,,ping\n,192.0.2.2,,primary\n\
+        c.example.com,192.0.2.1,,,DE\n,192.0.2.2,,,*\n\
+        f.example.com,192.0.2.1,,,,failover,ping\n,192.0.2.2\n\
+        all.example.com,192.0.2.1\n,192.0.2.2\n";
+    let done = import("table", &[("t.csv", text)]);
+    assert_eq!(
+        ["w", "p", "c", "f", "all"].map(|of| done.answer(&format!("{of}.example.com"), "DE", &[])),
+        [
+            "192.0.2.1 192.0.2.2 75%, 192.0.2.3 25%",
+            "192.0.2.2",
+            "192.0.2.1",
+            "192.0.2.1",
+            "192.0.2.1 192.0.2.2"
+        ]
+    );
+}
+
+#[test]
+fn nothing_in_a_table_is_lost_or_misread_without_a_note() {
+    let text = "name,type,region,priority,policy,value\n\
+        a.example.com,A,fra,1,sticky,192.0.2.1,192.0.2.7\n\
+        a.example.com,a,fra,2,all,192.0.2.2\n\
+        a.example.com,mx,,,,mail.example.com\n";
+    let done = import("table", &[("t", text)]);
+    assert_eq!(done.config.endpoints().count(), 2);
+    assert_has(
+        &done.noted(NoteKind::LeftOut),
+        &["(t:2): \"192.0.2.7\" is in no column", "(t:4): this row: only addresses"],
+    );
+    assert_has(
+        &done.noted(NoteKind::Guess),
+        &["(t:3): rows of one region have different priorities", "different policies"],
+    );
+    let open = "name,ip,note\na.example.com,192.0.2.1,\"old\nb.example.com,192.0.2.2,new\n";
+    let refused = try_import("table", &["t"], &[("t", open)]).unwrap_err().to_string();
+    assert!(refused.starts_with("t:2: a quotation mark"), "{refused}");
 }
 
 proptest::proptest! {
