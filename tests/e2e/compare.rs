@@ -26,6 +26,7 @@ all 300 A 192.0.2.1
 all 300 A 192.0.2.2
 flat 300 A 192.0.2.53
 long 300 TXT "Text"
+xml 300 CNAME ns1
 """
 "#;
 
@@ -153,8 +154,12 @@ impl OldServer {
             ("all.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 1 + luck as u8 % 2)))),
             ("flat.", _) => (60, Some(RData::CNAME(CNAME(host("ns1.shop.example."))))),
             ("long.", RecordType::TXT) => (300, Some(RData::TXT(TXT::new(vec!["Text".into()])))),
+            ("xml.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 53)))),
+            ("xml.", RecordType::TXT) if differs => {
+                (9, Some(RData::TXT(TXT::new(vec!["x".into()]))))
+            }
             ("forgotten.", RecordType::A) => (300, region(9)),
-            ("" | "ns1." | "all." | "long.", _) => (0, None),
+            ("" | "ns1." | "all." | "long." | "xml.", _) => (0, None),
             _ => return None,
         })
     }
@@ -218,6 +223,7 @@ fn differences_are_named_with_place_and_shares(cluster: &Cluster) {
         "answer near. [A]",
         "answer near. [AAAA]",
         "answer www. [MX]",
+        "answer xml. [TXT]",
         "shares shares. [A]",
         "shares shares. [AAAA]",
         "ttl www. [A,AAAA]",
@@ -229,7 +235,7 @@ fn differences_are_named_with_place_and_shares(cluster: &Cluster) {
         [&near["old"], &near["new"]],
         [&json!({ "198.51.100.2": 1.0 }), &json!({ "198.51.100.3": 1.0 })]
     );
-    let shares = &report["findings"][4];
+    let shares = &report["findings"][5];
     let of = |side: &str, address: &str| shares[side][address].as_f64().unwrap();
     assert!(of("old", "198.51.100.3") > of("new", "198.51.100.3"), "{shares}");
 

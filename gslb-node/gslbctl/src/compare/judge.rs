@@ -64,6 +64,13 @@ impl Judge<'_> {
 impl Asking<'_> {
     async fn compare(&self, findings: &mut Vec<Finding>) -> Result<(), String> {
         let Self { judge, question, .. } = *self;
+        if question.is_beside_alias {
+            let answer = judge.servers.old.ask(&question.name, question.rtype, None).await?;
+            let old = Outcome::of(&answer, &question.name);
+            if old.ttl.is_none() || old.alias.is_some() {
+                return Ok(());
+            }
+        }
         let mut first = Shares::default();
         let of_family = |v4| judge.clients.iter().find(|of| of.prefix.address().is_ipv4() == v4);
         let families = if question.steering.is_some() { 2 } else { 1 };

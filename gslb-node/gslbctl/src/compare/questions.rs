@@ -25,6 +25,8 @@ pub(super) struct Question {
     pub(super) zone: DnsName,
     /// None: the cluster gives everybody the same answer.
     pub(super) steering: Option<Steering>,
+    /// The cluster has a CNAME, so it only matters whether the old servers have records of this type.
+    pub(super) is_beside_alias: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,9 +108,8 @@ impl Names {
             let steered = config.names.get(&owner);
             let pool = steered.and_then(|of| config.pools.get(&of.pool));
             let is_alias = pool.is_some_and(|pool| pool.families(None).alias);
-            // An alias is the answer to every type.
             let is_alias = types.remove(&CNAME) || (is_alias && !flattened.contains(&owner));
-            types.extend(if is_alias { &[A, AAAA][..] } else { &COMMON });
+            types.extend(COMMON);
             let policy = steered.and_then(|of| config.policies.get(of.policy.as_ref()?));
             let filters = policy.map_or(&[][..], |policy| &policy.filters);
             let steering = Steering {
@@ -125,6 +126,7 @@ impl Names {
                 rtype,
                 zone: zone.name.clone(),
                 steering: is_steered(rtype).then_some(steering),
+                is_beside_alias: is_alias && !matches!(rtype, A | AAAA),
             }));
         }
         if questions.is_empty() {
@@ -154,7 +156,7 @@ mod tests {
             names = [{ name = "*.app.a.example", pool = "web" }]
             [[zones]]
             name = "a.example"
-            records = "@ 60 SOA ns h 1 9 9 9 9\n@ 60 NS ns\nns 60 A 192.0.2.53\nftp 60 CNAME ns""#;
+            records = "@ 60 SOA ns h 1 9 9 9 9\n@ 60 NS ns\nns 60 A 192.0.2.53""#;
         document::read(text, None, &|_| Err(String::new())).unwrap()
     }
 
@@ -168,10 +170,8 @@ mod tests {
     }
 
     #[test]
-    fn wildcards_are_asked_by_a_name_below_them_and_aliases_for_addresses_only() {
-        let names = || declared(&config(), &[]);
-        assert_eq!(asked(names(), "ftp.a.example"), "ftp.A ftp.AAAA");
-        let below = asked(names(), "app.a.example");
+    fn wildcards_are_asked_by_a_name_below_them() {
+        let below = asked(declared(&config(), &[]), "app.a.example");
         assert!(below.contains("gslb-compare.app.A* gslb-compare.app.MX "), "{below}");
     }
 
