@@ -7,8 +7,9 @@ use gslb_tests::operator::{Operator, find, list};
 use gslb_tests::process::Process;
 use gslb_tests::{programs, tree, wait};
 use serde_json::{Value, json};
+use std::io::Write;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// Frankfurt, Ashburn and Singapore in the lab's place data.
 const PLACES: [u8; 3] = [1, 11, 27];
@@ -110,4 +111,16 @@ fn a_replay_gives_what_the_node_gave_and_says_what_a_candidate_changes() {
     assert!(said.contains("! the nodes have other place data"), "{said}");
     let said = nobody.attempt(&format!("replay {same} {candidate} --alone"), &[]);
     assert!(said.code == 1 && said.err.contains("no query was found"), "{said:?}");
+    it_ends_when_nobody_reads_its_lines(&same, &logged);
+}
+
+fn it_ends_when_nobody_reads_its_lines(file: &str, log: &str) {
+    let mut command = Command::new(programs::gslbctl());
+    command.args(["replay", "-", "--alone", "--each", "-f", file]);
+    let mut replay = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    drop(replay.stdout.take());
+    let mut input = replay.stdin.take().unwrap();
+    let has_stopped = (0..1_000).any(|_| input.write_all(log.as_bytes()).is_err());
+    drop(input);
+    assert!(replay.wait().unwrap().success() && has_stopped);
 }

@@ -4,8 +4,11 @@ use super::table::{Screen, Table, View};
 use super::text::{plain, wrap};
 use crate::{CtlError, Result};
 use serde::Serialize;
-use std::io::{IsTerminal, Write};
+use std::io::{ErrorKind, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
+
+static IS_READER_GONE: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
@@ -128,8 +131,17 @@ impl Output {
         match self.page {
             Some(page) => page.add(text),
             // A reader that has gone away, such as `head`, is no fault.
-            None => drop(std::io::stdout().lock().write_all(text.as_bytes())),
+            None => {
+                let written = std::io::stdout().lock().write_all(text.as_bytes());
+                let is_gone = written.is_err_and(|error| error.kind() == ErrorKind::BrokenPipe);
+                IS_READER_GONE.fetch_or(is_gone, Relaxed);
+            }
         }
+    }
+
+    /// Whether nobody reads standard output any more.
+    pub fn is_reader_gone() -> bool {
+        IS_READER_GONE.load(Relaxed)
     }
 
     /// Says what takes its time, to who sits at a terminal.

@@ -7,7 +7,7 @@ use crate::config::apply::agreed;
 use crate::config::read_config;
 use crate::geo::place_table;
 use crate::message::query;
-use crate::print::count;
+use crate::print::{Output, count};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use geo::PlaceTable;
@@ -93,6 +93,9 @@ impl Replay {
                     output.progress(&format!("{} queries", count(replayed as usize)));
                 }
             })?;
+            if Output::is_reader_gone() {
+                return Ok(());
+            }
             if replayed == before {
                 warnings.push(format!("{} has no queries", file.display()));
             }

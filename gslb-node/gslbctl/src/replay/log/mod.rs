@@ -15,7 +15,7 @@ mod packet;
 mod tests;
 
 use crate::message::subnet_option;
-use crate::print::count;
+use crate::print::{Output, count};
 use crate::{CtlError, Result};
 use flate2::bufread::MultiGzDecoder;
 use geo::Prefix;
@@ -100,7 +100,20 @@ pub(super) fn read(file: &Path, skipped: &mut Skipped, each: &mut dyn FnMut(Logg
         "-" => Box::new(io::stdin()),
         _ => Box::new(File::open(file).map_err(failed)?),
     };
-    read_from(source, &mut Sink { file: &shown, skipped, each, has_queries: false }).map_err(failed)
+    read_from(
+        Box::new(WhileWanted(source)),
+        &mut Sink { file: &shown, skipped, each, has_queries: false },
+    )
+    .map_err(failed)
+}
+
+/// Ends early behind `| head`.
+struct WhileWanted(Box<dyn Read>);
+
+impl Read for WhileWanted {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if Output::is_reader_gone() { Ok(0) } else { self.0.read(buffer) }
+    }
 }
 
 fn read_from(source: Box<dyn Read>, sink: &mut Sink<'_>) -> io::Result<()> {
