@@ -200,7 +200,9 @@ fn name_in(text: &str, zone: &DnsName) -> Answer<DnsName> {
 
 fn regions_of(text: &str) -> Answer<Vec<Region>> {
     // Some have spaces in their names: West Europe.
-    let has_commas = text.contains([',', ';']) || cloud::find(text).is_some();
+    let place = text.split_once('=').filter(|(name, _)| !name.trim().contains(' '));
+    let is_one = cloud::find(place.map_or(text, |(_, place)| place)).is_some();
+    let has_commas = text.contains([',', ';']) || is_one;
     let items = text.split(|c: char| if has_commas { ",;".contains(c) } else { c.is_whitespace() });
     let mut regions: Vec<Region> = Vec::new();
     for item in items.map(str::trim).filter(|item| !item.is_empty()) {
@@ -274,6 +276,7 @@ mod tests {
             read("a=Hong Kong; b = 1.5/-3, c"),
             Ok(vec![located("a"), located("b"), ("c".to_owned(), false)])
         );
+        assert_eq!(read("dc1=Hong Kong"), Ok(vec![located("dc1")]));
         assert!(read("a=Atlantis").unwrap_err().contains("a=50.11/8.68"));
         assert!(read("a A").is_err() && read(" ").is_err());
     }

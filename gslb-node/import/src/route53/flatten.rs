@@ -7,7 +7,7 @@ use super::record_set::{RecordSet, Routing};
 use super::tree::{Branch, Tree};
 use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Rule, Site, Steered};
 use crate::{Draft, cloud};
-use geo::Selector;
+use geo::{Point, Selector};
 use gslb_model::Target;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,18 +40,31 @@ struct Flat<'a> {
     levels: Vec<Level>,
     ways: BTreeMap<String, Way>,
     weighted_choices: usize,
+    is_by_distance: bool,
 }
 
 pub(super) fn add(tree: &Tree, first: &RecordSet, draft: &mut Draft) {
     let steered =
         Steered { ttl: u32::MAX, ..Steered::new(first.name.clone(), first.origin.clone()) };
-    let mut flat =
-        Flat { draft, steered, levels: Vec::new(), ways: BTreeMap::new(), weighted_choices: 0 };
+    let mut flat = Flat {
+        draft,
+        steered,
+        levels: Vec::new(),
+        ways: BTreeMap::new(),
+        weighted_choices: 0,
+        is_by_distance: is_by_distance(tree),
+    };
     let start = Way { depth: 0, label: String::new(), site: None, share: None, weight: 0 };
     if !flat.as_orders(tree, &start) && !flat.as_fallback(tree, &start) {
         flat.walk(tree, &start);
     }
     flat.finish();
+}
+
+fn is_by_distance(tree: &Tree) -> bool {
+    let Tree::Choice(branches) = tree else { return false };
+    let is_own = |of: &Routing| matches!(of, Routing::Latency(_) | Routing::Geoproximity { .. });
+    branches.iter().any(|of| of.routings.iter().any(is_own) || is_by_distance(&of.tree))
 }
 
 /// The answers of a tree that has nothing but failover, best first, with the identifiers of their sets.
@@ -199,10 +212,19 @@ impl Flat<'_> {
 
     fn region(&mut self, endpoints: &[Endpoint], way: &Way) -> String {
         let label = aws_region(endpoints).filter(|_| way.site.is_none()).unwrap_or(&way.label);
-        let label = if label.is_empty() { "default".to_owned() } else { label.to_lowercase() };
+        let mut label = if label.is_empty() { "default".to_owned() } else { label.to_lowercase() };
+        let mut site = way.site;
+        // The filter by distance acts on all regions. It leaves those tied that are at one place.
+        if site.is_none() && self.is_by_distance {
+            label.push_str("-anywhere");
+            site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
+            let why = "records beside latency or geoproximity routing became regions ending in -anywhere, \
+                       at the South Pole, so that distance does not choose among them";
+            self.draft.guess(&self.steered.origin, why);
+        }
         let (mut region, mut number) = (label.clone(), 1);
         loop {
-            if let Some(site) = way.site {
+            if let Some(site) = site {
                 region = self.draft.region(&region, site);
             }
             if !self.ways.contains_key(&region) {
@@ -219,7 +241,7 @@ impl Flat<'_> {
     }
 
     fn finish(self) {
-        let Self { draft, mut steered, levels, ways, weighted_choices } = self;
+        let Self { draft, mut steered, levels, ways, weighted_choices, .. } = self;
         drop_own_hosts(&mut steered, draft);
         for level in levels {
             level.write(&mut steered.filters);

@@ -251,6 +251,22 @@ two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2
 }
 
 #[test]
+fn latency_below_geolocation_chooses_only_among_its_own_records() {
+    let records = r#"
+fast 60 A 192.0.2.1 ; AWS routing="LATENCY" region="eu-central-1" identifier="a"
+fast 60 A 192.0.2.2 ; AWS routing="LATENCY" region="ap-northeast-1" identifier="b"
+even 60 A 192.0.2.3 ; AWS routing="WEIGHTED" weight=1 identifier="east"
+even 60 A 192.0.2.4 ; AWS routing="WEIGHTED" weight=3 identifier="west"
+www 60 AWS ALIAS A even $self true ; AWS routing="GEOLOCATION" countryCode="BR" identifier="br"
+www 60 AWS ALIAS A fast $self true ; AWS routing="GEOLOCATION" countryCode="*" identifier="rest"
+"#;
+    let done = imported(&cli53("example.com", "a.example.org", records));
+    let answers = ["DE", "JP", "BR"].map(|client| done.answer("www.example.com", client, &[]));
+    assert_eq!(answers, ["192.0.2.1", "192.0.2.2", "192.0.2.3 25%, 192.0.2.4 75%"]);
+    assert_eq!(done.noted(NoteKind::LeftOut), "");
+}
+
+#[test]
 fn a_check_of_a_host_name_sends_that_name_or_says_why_not() {
     let check = |id: &str| json!({"Id": id, "HealthCheckConfig": {"Type": "HTTPS", "FullyQualifiedDomainName": format!("{id}.example.net")}});
     let set = |name: &str, id: &str| json!({"Name": name, "Type": "A", "SetIdentifier": id, "Weight": 1, "HealthCheckId": id, "ResourceRecords": ["192.0.2.1"]});
