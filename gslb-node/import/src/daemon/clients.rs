@@ -1,11 +1,9 @@
-//! Who a rule is about.
+//! The clients that a rule matches.
 
-use geo::{Continent, Country, OverlayError, Place, Prefix, Selector};
-use std::collections::HashMap;
-use std::net::IpAddr;
-use std::sync::LazyLock;
+use crate::ranks;
+use geo::{Country, Place, Prefix, Selector};
 
-/// The later kinds go before the earlier ones.
+/// A network takes precedence over an AS, and an AS over a place.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Clients {
     Place(Selector),
@@ -18,20 +16,22 @@ impl Clients {
 
     /// An address or a prefix. As in the daemons, bits past the length do not count.
     pub(crate) fn network(text: &str) -> Result<Self, String> {
-        let (address, length) = text.trim().split_once('/').unwrap_or((text.trim(), ""));
-        let prefix = address.parse::<IpAddr>().ok().and_then(|address| match length {
-            "" => Some(Prefix::host(address)),
-            _ => Prefix::containing(address, length.parse().ok()?),
-        });
-        let prefix =
-            prefix.ok_or_else(|| format!("{text:?} is no network such as 192.0.2.0/24"))?;
-        OverlayError::of(prefix).map_or(Ok(Self::Network(prefix)), |error| Err(error.to_string()))
+        match ranks::Clients::subnet(text.trim())? {
+            ranks::Clients::Subnet(prefix) => Ok(Self::Network(prefix)),
+            // In the daemons, a /0 is a network like any other.
+            ranks::Clients::Place(_) => {
+                text.trim().parse().map(Self::Network).map_err(|why| format!("{text}: {why}"))
+            }
+        }
     }
 
-    /// What is known of all of them.
+    /// The location data that all of them share.
     pub(crate) fn place(&self) -> Place {
         let of = |country: &Country| Place {
-            continent: continent_of(*country),
+            continent: match enclosing(Selector::Country(*country)) {
+                Some(Selector::Continent(continent)) => Some(continent),
+                _ => None,
+            },
             country: Some(*country),
             ..Place::default()
         };
@@ -51,14 +51,12 @@ impl Clients {
         }
     }
 
-    /// The one place around them; a city lies in a subdivision that is not known here.
+    /// The enclosing place. A city has none: its subdivision is not known here.
     pub(crate) fn wider(&self) -> Option<Self> {
-        Some(Self::Place(match self {
-            Self::Place(Selector::Continent(_)) => Selector::Anywhere,
-            Self::Place(Selector::Country(country)) => Selector::Continent(continent_of(*country)?),
-            Self::Place(Selector::Subdivision(country, _)) => Selector::Country(*country),
-            _ => return None,
-        }))
+        match self {
+            Self::Place(Selector::City(..)) | Self::Asn(_) | Self::Network(_) => None,
+            Self::Place(place) => enclosing(place.clone()).map(Self::Place),
+        }
     }
 
     /// A name for the region that serves them.
@@ -77,9 +75,9 @@ impl Clients {
     }
 }
 
-fn continent_of(country: Country) -> Option<Continent> {
-    static ALL: LazyLock<HashMap<Country, Continent>> = LazyLock::new(|| {
-        geo::country::all().iter().filter_map(|of| of.country.zip(of.continent)).collect()
-    });
-    ALL.get(&country).copied()
+fn enclosing(place: Selector) -> Option<Selector> {
+    match ranks::Clients::Place(place).and_wider().nth(1)? {
+        ranks::Clients::Place(wider) => Some(wider),
+        ranks::Clients::Subnet(_) => None,
+    }
 }

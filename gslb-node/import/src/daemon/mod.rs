@@ -21,13 +21,14 @@ pub(crate) use zone_words::{absolute, seconds, strings, unescaped, words_of};
 
 use crate::{Draft, Origin};
 
-/// Notes a database of places: it is handed to the cluster, and stands in no traffic file.
+/// A GeoIP database is rolled out to the cluster; the traffic file does not name it.
 pub(crate) fn note_database(draft: &mut Draft, origin: &Origin, file: &str) {
-    let what = format!("its GeoIP data: give the nodes the same with `gslbctl geo rollout {file}`");
+    let what =
+        format!("its GeoIP database: load it into the nodes with `gslbctl geo rollout {file}`");
     draft.left_out(origin, what);
 }
 
 pub(crate) fn note_client_subnets(draft: &mut Draft, origin: &Origin) {
-    let what = "it goes by the address of the resolver; the nodes go by the client subnet if a query has one";
+    let what = "it ignores EDNS Client Subnet; the nodes use it if a query has it";
     draft.guess(origin, what);
 }

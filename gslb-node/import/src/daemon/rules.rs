@@ -1,4 +1,6 @@
 //! From an order of regions for each kind of clients to filters.
+//!
+//! Unlike in `ranks`, the regions are given, a rule may leave some out, and clients may be matched by AS.
 
 use super::Clients;
 use crate::Draft;
@@ -24,15 +26,26 @@ pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
     let count = steered.regions().len();
     let is_checked = steered.endpoints.iter().any(|endpoint| endpoint.monitor.is_some());
     let mut filters = Vec::new();
-    if is_checked && rules.values().any(|tiers| is_short(tiers, count)) {
+    if is_checked && rules.values().any(|tiers| omits_regions(tiers, count)) {
         filters.extend(fence(&steered.endpoints, rules, count));
-        let is_free = |(clients, tiers): (&Clients, &Tiers)| {
-            is_short(tiers, count) && (filters.is_empty() || !matches!(clients, Clients::Place(_)))
+        let is_unfenced = |(clients, tiers): (&Clients, &Tiers)| {
+            omits_regions(tiers, count)
+                && (filters.is_empty() || !matches!(clients, Clients::Place(_)))
         };
-        if rules.iter().any(is_free) {
+        if rules.iter().any(is_unfenced) {
             let what = "while all regions of their rule are down, some clients get another region that is up";
             draft.guess(&steered.origin, what);
         }
+    }
+    let is_cut = |(clients, tiers): (&Clients, &Tiers)| {
+        !matches!(clients, Clients::Place(_))
+            && tiers.len().min(count.saturating_sub(1)) > NETWORK_CHOICES_MAX
+    };
+    if rules.iter().any(is_cut) {
+        draft.guess(
+            &steered.origin,
+            "after their sixth choice, networks follow the order of other clients",
+        );
     }
     let prefix =
         |of: &Clients| if let Clients::Network(prefix) = of { Some(*prefix) } else { None };
@@ -51,7 +64,7 @@ pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
     steered.is_brake_off = is_checked;
 }
 
-fn is_short(tiers: &Tiers, regions: usize) -> bool {
+fn omits_regions(tiers: &Tiers, regions: usize) -> bool {
     tiers.iter().map(Vec::len).sum::<usize>() < regions
 }
 
@@ -95,7 +108,7 @@ fn fence(endpoints: &[Endpoint], rules: &Rules, count: usize) -> Option<Filter> 
         }
         _ => None,
     };
-    let short = || rules.iter().filter(|(_, tiers)| is_short(tiers, count)).filter_map(place);
+    let short = || rules.iter().filter(|(_, tiers)| omits_regions(tiers, count)).filter_map(place);
     let widest = short().map(|rule| rule.places.narrowness()).min()?;
     let types = |regions: Option<&[String]>| -> BTreeSet<u16> {
         let is_there = |of: &&Endpoint| regions.is_none_or(|regions| regions.contains(&of.region));

@@ -1,4 +1,4 @@
-//! Files that include each other, and places in them.
+//! Files that include each other, and positions in them.
 
 use crate::input::{beside, fault_in};
 use crate::{Input, Origin};
@@ -11,7 +11,7 @@ use std::rc::Rc;
 
 /// All files together, each as often as it is included.
 const BYTES_MAX: usize = 256 << 20;
-/// What a file counts at least: small ones can include each other very often.
+/// The least that a file counts for, which also bounds the number of includes.
 const FILE_BYTES_MIN: usize = 4 << 10;
 
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use gslb_model::Target;
 use gslb_model::record::rtype;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Within a region, answers are drawn from 64 lots.
+/// Shares within a region are multiples of 1/64, so one below 1/32 is noticeably off.
 const SHARE_MIN: u64 = 32;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -118,7 +118,6 @@ fn pairs(set: &[Endpoint], records: &BTreeMap<String, Vec<String>>) -> Vec<(u64,
     pairs.into_iter().map(answer).collect()
 }
 
-/// Those of one name.
 #[derive(Default)]
 struct Regions<'v> {
     all: BTreeMap<String, (Vec<Endpoint>, &'v Answer)>,

@@ -45,7 +45,7 @@ struct Reader<'r> {
     /// The owner of the SOA record, once that was seen.
     apex: DnsName,
     has_soa: bool,
-    /// Each stands by itself: a line with `$ORIGIN`, and one with the record.
+    /// Two lines each, `$ORIGIN` and the record, so that the line of a fault gives the index.
     records: Vec<(At, String)>,
     dynamic: Vec<DynamicLine>,
 }
@@ -72,7 +72,7 @@ pub(crate) fn read_zone(
         return Err(crate::input::fault_in(
             path,
             None,
-            "this is no zone file: it has no SOA record",
+            "it has no SOA record: name only complete zone files, not those that they include",
         ));
     }
     loop {
@@ -98,7 +98,14 @@ pub(crate) fn read_zone(
             draft.left_out(&at.origin(format!("a record of {apex}")), &fault.message);
         }
         if !has_changed || faults.len() >= gslb_model::limits::FAULTS_MAX {
-            return Err(crate::input::fault_in(path, None, "too much of this zone cannot be read"));
+            let Some(first) = faults.first() else {
+                return Err(At::start_of(path).fault("cannot read this zone"));
+            };
+            let at = records.get(index(first)).map_or(At::start_of(path), |(at, _)| at.clone());
+            return Err(at.fault(format!(
+                "{}. Too many records fail to leave them out: correct the file",
+                first.message
+            )));
         }
     }
 }

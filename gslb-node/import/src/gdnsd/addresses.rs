@@ -41,8 +41,15 @@ impl<'c> Family<'c> {
 }
 
 pub(super) fn target(node: &Node) -> Result<Target, String> {
-    Endpoint::target_of(node.text().unwrap_or_default())
-        .map_err(|why| format!("{}: {why}", node.at))
+    let text = node.text().unwrap_or_default();
+    match Endpoint::target_of(text).map_err(|why| format!("{}: {why}", node.at))? {
+        // gdnsd 2 appended the origin of the DYNC record.
+        Target::Alias(_) if !text.ends_with('.') => Err(format!(
+            "{}: {text:?} is a relative name: write it in full, with a final dot",
+            node.at
+        )),
+        target => Ok(target),
+    }
 }
 
 fn weighted_target(node: &Node) -> Result<(Target, u64), String> {
@@ -92,7 +99,7 @@ impl<'c> Addresses<'_, 'c> {
                 self.threshold(&family)?;
                 if family.is_set("ignore_health") && family.service.monitor.is_some() {
                     self.resolved.guess(
-                        "ignore_health: addresses that are down leave the answers all the same",
+                        "ignore_health: addresses that are down are still taken out of the answers",
                     );
                 }
             }
@@ -156,6 +163,9 @@ impl<'c> Addresses<'_, 'c> {
         family: &Family<'_>,
         groups: Vec<Vec<(Target, u64)>>,
     ) {
+        if family.service.monitor.is_some() && groups.iter().flatten().count() > 1 {
+            self.resolved.guess("up_thresh does not apply: addresses that are down stay out of the answers while any is up");
+        }
         let before = tier.clone();
         for (position, group) in groups.into_iter().enumerate() {
             let total: u64 = group.iter().map(|(_, weight)| weight).sum();
@@ -190,11 +200,11 @@ impl<'c> Addresses<'_, 'c> {
         let is_multi = family.is_set("multi");
         if groups.iter().any(|group| group.len() > 1) {
             self.resolved
-                .guess("its groups are dissolved: addresses are drawn by their own weights");
+                .guess("its groups are flattened: addresses are picked by their own weights");
         }
         if is_multi && totals.iter().any(|weight| *weight != most) {
             self.resolved.guess(
-                "with `multi`, answers differed in size: all have the average one, drawn by weight",
+                "with `multi`, answers differed in size: now all have the average size, picked by weight",
             );
         }
         if totals.iter().any(|weight| weight * 32 < total) {

@@ -8,6 +8,11 @@ use geo::{Country, Point, Selector};
 use gslb_model::Fault;
 use std::collections::BTreeMap;
 
+const MAP_KEYS: [&str; 7] =
+    ["geoip2_db", "datacenters", "map", "nets", "ignore_ecs", "auto_dc_coords", "auto_dc_limit"];
+/// The default of gdnsd.
+const AUTO_DC_LIMIT: usize = 3;
+
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Order {
     Listed(Vec<String>),
@@ -63,6 +68,21 @@ impl Map {
             let point = point.ok_or_else(|| pair.at.fault("expected [latitude, longitude]"))?;
             reader.map.coordinates.insert(datacenter.to_owned(), point);
             reader.map.orders.insert(Clients::ALL, Order::Auto);
+        }
+        let limit =
+            node.get("auto_dc_limit").and_then(|of| of.number().ok()).unwrap_or(AUTO_DC_LIMIT);
+        if (1..reader.map.coordinates.len()).contains(&limit) {
+            reader.draft.guess(
+                &origin,
+                "auto_dc_limit does not apply: clients fail over to all data centres",
+            );
+        }
+        for (key, value) in node.entries().filter(|(key, _)| !MAP_KEYS.contains(key)) {
+            let origin = value.at.origin(format!("{key} in map {name}"));
+            reader.draft.left_out(
+                &origin,
+                "this is not a map setting of gdnsd 3; the nodes read GeoIP data from .mmdb files",
+            );
         }
         if let Some(places) = node.get("map") {
             reader.places(Some(&Selector::Anywhere), None, places);
@@ -121,7 +141,7 @@ impl Reader<'_> {
                     .to_owned()
             }
             Ok(ref clients) if *clients != Clients::ALL && is_taken(clients) => {
-                "there is another rule for the same clients, which counts".to_owned()
+                "an earlier rule for the same clients takes precedence".to_owned()
             }
             Ok(clients) => return drop(self.map.orders.insert(clients, order)),
             Err(why) => why,

@@ -19,7 +19,7 @@ use gslb_model::{DnsName, Fault};
 use resources::Plugins;
 use syntax::{Node, Value};
 
-/// Those that the import goes by; the others say how the daemon runs.
+/// The other options only say how the daemon runs.
 const READ_OPTIONS: [&str; 4] = ["zones_default_ttl", "edns_client_subnet", "state_dir", "run_dir"];
 
 /// The first path is the folder or its `config`. Further ones are zone files or their folders, instead of `zones/`.
@@ -63,7 +63,8 @@ fn note_options(config: &Node, sources: &Sources<'_>, draft: &mut Draft) {
     let keys = options.into_iter().flat_map(Node::entries).map(|(key, _)| key);
     let keys: Vec<&str> = keys.filter(|key| !READ_OPTIONS.contains(key)).collect();
     if let Some(options) = options.filter(|_| !keys.is_empty()) {
-        let what = format!("{}: how a node runs is set in its node.toml", keys.join(", "));
+        let what =
+            format!("{}: server settings belong in the node.toml of each node", keys.join(", "));
         draft.left_out(&options.at.origin("options"), what);
     }
     if let Some(off) = option("edns_client_subnet").filter(|of| !of.is_true()) {
@@ -74,8 +75,7 @@ fn note_options(config: &Node, sources: &Sources<'_>, draft: &mut Draft) {
     if !sources.exists(&path) {
         return;
     }
-    let remedy =
-        "states that operators forced: after `apply`, use `gslbctl drain` or `gslbctl force`";
+    let remedy = "a forced state: after `apply`, use `gslbctl drain` or `gslbctl force`";
     match syntax::read(&path, sources) {
         Ok(states) => states.entries().for_each(|(what, state)| {
             let object = format!("{what} => {}", state.text().unwrap_or_default());

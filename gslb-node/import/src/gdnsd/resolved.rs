@@ -1,4 +1,4 @@
-//! What a resource comes to, and the steered name of it.
+//! A resource with its references resolved, and the steered name that it becomes.
 
 use super::services::Service;
 use crate::Draft;
@@ -61,9 +61,12 @@ impl Resolved {
         for tiers in rules.values_mut() {
             tiers.sort_by_key(|tier| tier.iter().all(|region| self.always_down.contains(region)));
         }
+        for region in &self.always_down {
+            self.guesses.insert(format!("{region} is always down in gdnsd, but may be answered here: remove it, or use `gslbctl drain`"));
+        }
         if self.sizes.len() > 1 {
             self.guess(
-                "its data centres differ in how many addresses an answer has: all give the fewest",
+                "its data centres or address families differ in the number of addresses per answer: all now give the fewest",
             );
         }
         if self.thresholds.len() > 1 {
@@ -86,7 +89,7 @@ impl Resolved {
                 let known = self.locations.iter().find(|(of, _)| of == region).map(|of| of.1);
                 if known.is_none() {
                     let what = format!(
-                        "{region} has no coordinates and stands at 0, 0: no rule chooses it by distance"
+                        "{region} has no coordinates and is put at 0, 0: no rule chooses it by distance"
                     );
                     self.guesses.insert(what);
                 }

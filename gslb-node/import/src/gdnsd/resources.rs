@@ -107,7 +107,7 @@ struct Walk<'w, 'c> {
     resolved: Resolved,
     depth: usize,
     count: usize,
-    /// The first one that was used.
+    /// The first map used gives the policy its name.
     map: Option<&'c str>,
 }
 

@@ -81,10 +81,15 @@ fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String
     };
     let (interval, fall, rise) =
         (number("interval", 10)?, number("down_thresh", 10)?, number("up_thresh", 20)?);
-    let most = u32::from(RISE_FALL_MAX);
+    let (most, origin) = (u32::from(RISE_FALL_MAX), node.at.origin(format!("service type {name}")));
     if fall.max(rise) > most {
-        let origin = node.at.origin(format!("service type {name}"));
-        draft.guess(&origin, format!("its thresholds are cut to {most} probes in a row"));
+        draft.guess(&origin, format!("its thresholds are capped at {most} probes in a row"));
+    }
+    if node.get("ok_thresh").is_some() {
+        draft.guess(
+            &origin,
+            "ok_thresh does not apply: one successful probe resets the count of failures",
+        );
     }
     let interval_ms = u64::from(interval) * 1000;
     let timeout = node.get("timeout").map(Node::number::<u16>).transpose()?;

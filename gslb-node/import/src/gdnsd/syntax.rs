@@ -1,10 +1,10 @@
-//! The syntax of gdnsd's configuration: texts, lists and tables, with `$include{}`.
+//! The syntax of gdnsd's configuration: scalars, arrays and hashes, with `$include{}`.
 
 use crate::daemon::{At, Sources, unescaped};
 use gslb_model::Fault;
 use std::collections::HashSet;
 
-/// Tables and lists in one another, through all files.
+/// Nesting of hashes and arrays, across included files.
 const DEPTH_MAX: usize = 32;
 
 #[derive(Debug)]
@@ -53,7 +53,9 @@ impl Node {
 
     pub(super) fn number<N: std::str::FromStr>(&self) -> Result<N, String> {
         let number = self.text().and_then(|text| text.parse().ok());
-        number.ok_or_else(|| format!("{}: expected a number that fits here", self.at))
+        number.ok_or_else(|| {
+            format!("{}: expected a number within the range of this setting", self.at)
+        })
     }
 }
 
@@ -140,7 +142,7 @@ impl<'p> Parser<'p> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(
-                at.fault(format!("tables and lists can be nested at most {DEPTH_MAX} deep"))
+                at.fault(format!("hashes and arrays can be nested at most {DEPTH_MAX} deep"))
             );
         }
         let node = if self.takes("{") {
@@ -170,7 +172,9 @@ impl<'p> Parser<'p> {
             if self.takes("$include{") {
                 for node in self.included()? {
                     let Value::Table(more) = node.value else {
-                        return Err(node.at.fault("this is included in a table, and is none"));
+                        return Err(node
+                            .at
+                            .fault("this file is included in a hash, but holds an array"));
                     };
                     entries.extend(more);
                 }
@@ -189,7 +193,7 @@ impl<'p> Parser<'p> {
         }
         let mut keys = HashSet::new();
         if let Some((key, node)) = entries.iter().find(|(key, _)| !keys.insert(key)) {
-            return Err(node.at.fault(format!("{key:?} stands twice in this table")));
+            return Err(node.at.fault(format!("{key:?} appears twice in this hash")));
         }
         Ok(Value::Table(entries))
     }

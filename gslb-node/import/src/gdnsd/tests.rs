@@ -71,7 +71,7 @@ fn what_has_no_equivalent_is_reported_with_its_line() {
     let imported = import(CONFIG, ZONE, &[("etc/admin_state", "geoip/world/a => DOWN")]).unwrap();
     let left_out = imported.noted(LeftOut);
     for what in [
-        "options (etc/config:2): listen: how a node runs",
+        "options (etc/config:2): listen: server settings",
         "service type script (etc/config:5): endpoints count as up without it: nodes run no programs",
         "gslbctl geo rollout etc/geoip/City.mmdb",
         "EU in map world (etc/config:14): places are",
@@ -87,7 +87,7 @@ fn what_has_no_equivalent_is_reported_with_its_line() {
         assert!(left_out.contains(what), "{what}\n{left_out}");
     }
     let guesses = imported.noted(Guess);
-    for what in ["cut to 20 probes", "ref reflects", "c has no coordinates"] {
+    for what in ["capped at 20 probes", "ref reflects", "c has no coordinates"] {
         assert!(guesses.contains(what), "{what}\n{guesses}");
     }
 }
@@ -113,15 +113,53 @@ fn files_that_cannot_be_read_are_refused_with_the_cause() {
     for (config, zone, fault) in [
         ("\na => { b => c", HEAD, "etc/config:2: a '{' is not closed"),
         ("a b", HEAD, "expected `=>` after \"a\", not 'b'"),
-        ("a => 1\na => 2", HEAD, "etc/config:2: \"a\" stands twice"),
+        ("a => 1\na => 2", HEAD, "etc/config:2: \"a\" appears twice"),
         ("$include{config}", HEAD, "includes itself"),
         ("$include{./config}", HEAD, "etc/./config: No such file"),
         (&nested(33), HEAD, "at most 32 deep"),
+        (
+            "",
+            &format!("{HEAD}{}", "www A 192.0.2\n".repeat(gslb_model::limits::FAULTS_MAX)),
+            "etc/zones/example.com:3: ",
+        ),
         ("", "www A 192.0.2.1", "it has no SOA record"),
         ("", "\nwww TXT \"open", "example.com:2: a '\"' is not closed"),
     ] {
         let told = import(config, zone, &[]).unwrap_err();
         assert!(told.contains(fault), "{fault}: {told}");
+    }
+}
+
+#[test]
+fn settings_that_act_differently_are_reported() {
+    let config = "
+        service_types => { web => { plugin => tcp_connect, port => 80, ok_thresh => 5 } }
+        plugins => {
+          weighted => { w => { service_types => web, a => [192.0.2.1, 1], b => [192.0.2.2, 2] } }
+          metafo => { resources => { r => { datacenters => x, dcmap => { x => cdn } } } }
+          geoip => {
+            maps => {
+              near => { geoip_db => Old.dat, datacenters => [a, b], auto_dc_limit => 1, auto_dc_coords => { a => [1, 1], b => [2, 2] } }
+              long => { datacenters => [a, b, c, d, e, f, g, h], nets => { 192.0.2.0/24 => [h, g, f, e, d, c, b, a] } }
+            }
+            resources => { g => { map => long, dcmap => {
+              a => 192.0.2.1, b => 192.0.2.2, c => 192.0.2.3, d => 192.0.2.4, e => 192.0.2.5, f => 192.0.2.6, g => 192.0.2.7
+              h => { service_types => down, 1 => 192.0.2.8 } } } }
+          }
+        }";
+    let zone = format!("{HEAD}w DYNA weighted!w\nr DYNC metafo!r\ng DYNA geoip!g");
+    let imported = import(config, &zone, &[]).unwrap();
+    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
+    for what in [
+        "ok_thresh does not apply",
+        "up_thresh does not apply",
+        "etc/config:5: \"cdn\" is a relative name",
+        "geoip_db in map near (etc/config:8)",
+        "auto_dc_limit does not apply",
+        "after their sixth choice",
+        "h is always down",
+    ] {
+        assert!(notes.contains(what), "{what}\n{notes}");
     }
 }
 

@@ -50,6 +50,12 @@ impl Module {
                 &sources.locate(&item.at.file, file),
             );
         }
+        if item.all("geodb-key").any(|key| key.starts_with("registered_country")) {
+            draft.guess(
+                &item.at.origin("mod-geoip"),
+                "registered_country is taken for the country where the client is",
+            );
+        }
         let file = item
             .get("config-file")
             .ok_or_else(|| item.at.fault("mod-geoip needs `config-file`"))?;
@@ -86,7 +92,7 @@ impl Module {
                 key if key.ends_with("autonomous_system_number") => {
                     asn = Some(value.parse().map_err(|_| unknown())?);
                 }
-                _ => return Err(format!("clients cannot be told apart by {key}")),
+                _ => return Err(format!("the nodes cannot match clients by {key}")),
             }
         }
         Ok(Clients::Place(match (continent, country, part, city, asn) {
@@ -98,7 +104,7 @@ impl Module {
             (_, Some(country), _, Some(city), None) => Selector::City(country, city),
             _ => {
                 return Err(
-                    "a city or subdivision needs its country, and a network no place".to_owned()
+                    "a city or subdivision needs its country, and an AS number cannot be combined with a place".to_owned()
                 );
             }
         }))
@@ -143,10 +149,15 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
             );
             continue;
         }
-        if position > 0 && module.mode != Mode::Geodb {
+        // Only networks before places is the order that the filters have too.
+        if sections
+            .iter()
+            .take(position)
+            .any(|(earlier, _)| (earlier.mode, module.mode) != (Mode::Subnet, Mode::Geodb))
+        {
             draft.guess(
                 &steered.origin,
-                "several modules have it: the narrowest view counts, whatever their order",
+                "several modules have this name: the most specific view wins, whatever their order",
             );
         }
         for (clients, answer) in answers(name, section, |view| module.clients(view), draft) {
@@ -201,13 +212,31 @@ fn answer<'r>(
                 set.push(Endpoint::new("", Target::Address(address)));
             }
             rtype::CNAME => set.push(Endpoint::new("", Target::Alias(absolute(data, name)?))),
-            _ => others.entry(word.to_ascii_uppercase()).or_default().push(data.to_owned()),
+            _ => {
+                let word = word.to_ascii_uppercase();
+                let data = qualified(&word, data, name)?;
+                others.entry(word).or_default().push(data);
+            }
         }
     }
     Ok(Answer { sets: vec![set], records: others })
 }
 
-/// Takes the records out of the zone that views stand in for. Without an address in any view, the name is not steered.
+/// In a view, a name in record data is relative to the owner of the record.
+fn qualified(rtype: &str, data: &str, owner: &DnsName) -> Result<String, String> {
+    let mut words: Vec<String> = data.split(' ').map(str::to_owned).collect();
+    let target = match rtype {
+        "MX" | "SRV" | "NAPTR" | "NS" | "PTR" | "DNAME" => words.last_mut(),
+        "HTTPS" | "SVCB" => words.iter_mut().filter(|word| !word.is_empty()).nth(1),
+        _ => None,
+    };
+    if let Some(target) = target.filter(|target| !target.ends_with('.')) {
+        *target = absolute(target, owner)?.to_string();
+    }
+    Ok(words.join(" "))
+}
+
+/// Takes the records out of the zone that views replace. Without an address in any view, the name is not steered.
 fn take_from_zone<'v>(
     name: &DnsName,
     views: impl Iterator<Item = &'v Answer>,

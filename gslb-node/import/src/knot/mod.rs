@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use syntax::{Item, Section};
 
 /// Settings of a zone that a traffic file does not have, and what to do instead.
-const ELSEWHERE: [(&str, &str); 4] = [
+const ELSEWHERE: [(&str, &str); 6] = [
     (
         "dnssec-signing",
         "its signing: take the key over with `gslbctl dnssec enable --import` (docs/dnssec.md)",
@@ -22,6 +22,14 @@ const ELSEWHERE: [(&str, &str); 4] = [
         "its primaries: to go on transferring it, set `primaries` instead of `file` (docs/zone-transfers.md)",
     ),
     ("notify", "its secondaries: add them with `gslbctl secondary add` (docs/zone-transfers.md)"),
+    (
+        "catalog-role",
+        "its catalog: only zones that knot.conf lists are imported, so add the members there",
+    ),
+    (
+        "reverse-generate",
+        "its generated PTR records: run `knotc zone-flush`, and check that its file has them",
+    ),
     ("acl", "who may transfer and update it (docs/zone-transfers.md, docs/records.md)"),
 ];
 
@@ -48,7 +56,7 @@ fn items<'s>(sections: &'s [Section], name: &'s str) -> impl Iterator<Item = &'s
 }
 
 fn is_off(value: &str) -> bool {
-    ["off", "false", ""].iter().any(|word| value.eq_ignore_ascii_case(word))
+    ["off", "false", "none", ""].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) -> Result<(), Fault> {
@@ -85,7 +93,7 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
         if !sources.exists(&path) {
             draft.left_out(
                 &origin,
-                "the whole zone: its file is not at its path, or beside knot.conf",
+                format!("the whole zone: {path} is missing. Run `knotc zone-flush`, or copy the file beside knot.conf"),
             );
             continue;
         }

@@ -67,11 +67,11 @@ fn a_copied_configuration_is_read_and_the_zone_answers_clients_without_a_view() 
         "zone example.com. (k/knot.conf:15): its signing",
         "its module mod-stats",
         "zone example.org. (k/knot.conf:18): the whole zone",
-        "(k/geo.conf:8): clients cannot be told apart by isp",
+        "(k/geo.conf:8): the nodes cannot match clients by isp",
         "its MX records: only some clients had any",
         "text.example.com. (k/geo.conf:10): it has no address",
         "cdn.example.com. (k/geo.conf:13): some clients got no address",
-        "it goes by the address of the resolver",
+        "it ignores EDNS Client Subnet",
     ] {
         assert!(notes.contains(what), "{what}\n{notes}");
     }
@@ -87,6 +87,28 @@ fn files_that_cannot_be_read_are_refused_with_the_cause() {
     ] {
         let told = import(config, VIEWS).unwrap_err();
         assert!(told.contains(fault), "{fault}: {told}");
+    }
+}
+
+#[test]
+fn names_in_the_data_of_a_view_are_relative_to_its_owner() {
+    let views =
+        "eu.example.com:\n  - geo: DE\n    A: 192.0.2.1\n    MX: 10 mail\n    TXT: \"two\\ words\"";
+    let mut records = import(CONFIG, views).unwrap().records("eu.example.com");
+    records.sort();
+    assert_eq!(records, ["60 MX 10 mail.eu.example.com.", "60 TXT \"two words\""]);
+}
+
+#[test]
+fn settings_that_act_differently_are_reported() {
+    let config = CONFIG.replace("country/iso_code", "registered_country/iso_code").replace(
+        "mod-stats]",
+        "mod-geoip/geo]\n    catalog-role: interpret\n    reverse-generate: example.org",
+    );
+    let imported = import(&config, VIEWS).unwrap();
+    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
+    for what in ["registered_country is", "several modules", "its catalog", "its generated PTR"] {
+        assert!(notes.contains(what), "{what}\n{notes}");
     }
 }
 

@@ -38,7 +38,7 @@ pub(super) fn read(
         return Err(fault_in(
             path,
             None,
-            "this is no file of the geoip backend: it has no `domains`",
+            "this is not a zones file of the geoip backend: it has no `domains`",
         ));
     }
     for domain in top.items("domains") {
@@ -111,7 +111,9 @@ impl Zone {
         record: &Node,
         records: &mut Records,
     ) -> Result<(), String> {
-        let Some(mut content) = record.as_text().or(record.text("content")) else { return Ok(()) };
+        let Some(mut content) = record.as_text().or(record.text("content")) else {
+            return Err(format!("its {rtype} record: expected one value, or `content`"));
+        };
         if rtype == "LUA" {
             return self.scripts.add(name, &words_of(&mut content)?).map(drop);
         }
@@ -122,7 +124,7 @@ impl Zone {
         }
         let number = |key| {
             let text = record.text(key)?;
-            Some(text.parse::<u32>().map_err(|_| format!("{key}: {text:?} is no whole number")))
+            Some(text.parse::<u32>().map_err(|_| format!("{key}: {text:?} is not a whole number")))
         };
         let (ttl, weight) = (number("ttl").unwrap_or(Ok(self.ttl))?, number("weight").transpose()?);
         let empty = || (ttl, Picked { sets: vec![Vec::new()], ..Picked::default() });

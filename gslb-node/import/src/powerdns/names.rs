@@ -64,7 +64,7 @@ impl<'n> Names<'n> {
         if mixes_networks_and_places(&branches, decide) {
             draft.guess(
                 &origin,
-                "it goes by network and by place: where both match, the network counts",
+                "it tests both network and location: where both match, the network wins",
             );
         }
         let is_same = |(clients, own): &(&Clients, &Decision)| {
@@ -94,7 +94,7 @@ impl<'n> Names<'n> {
         if selectors.any(|other| other != selector) {
             draft.guess(
                 &origin,
-                "it picks among addresses in several ways: the first counts for all",
+                "it picks among addresses in several ways: the first is used for all",
             );
         }
         if let Some(off) = self.settings.ignores_subnets.as_ref().filter(|_| views.len() > 1) {
@@ -121,13 +121,17 @@ impl<'n> Names<'n> {
         draft: &mut Draft,
     ) -> Result<Answer, String> {
         let mut answer = Answer::default();
+        let has_twin = |rtype: &String| decision.iter().filter(|of| of.0 == *rtype).count() > 1;
+        if decision.iter().any(|(rtype, picked)| !is_fixed(picked) && has_twin(rtype)) {
+            draft.guess(&steered.origin, "it has several records of one type: their addresses are merged, and picked from together");
+        }
         for (rtype, picked) in decision {
             if !ADDRESS_TYPES.contains(&rtype.as_str()) {
                 if !is_fixed(picked) {
                     draft.left_out(
                         &steered.origin,
                         format!(
-                            "its {rtype} records: only addresses and CNAMEs can be drawn or checked"
+                            "its {rtype} records: only addresses and CNAMEs can be picked at random or health-checked"
                         ),
                     );
                     continue;
@@ -166,7 +170,9 @@ impl<'n> Names<'n> {
     ) -> Result<Monitor, String> {
         let option = |key: &str| check.options.get(key).map(String::as_str);
         let number = |key: &str, usual: u32| match option(key) {
-            Some(text) => text.parse().map_err(|_| format!("{key} = {text:?} is no whole number")),
+            Some(text) => {
+                text.parse().map_err(|_| format!("{key} = {text:?} is not a whole number"))
+            }
             None => Ok(usual),
         };
         for key in check.options.keys().filter(|key| !KNOWN_OPTIONS.contains(&key.as_str())) {
@@ -175,8 +181,10 @@ impl<'n> Names<'n> {
                 format!("the option {key} of its health check has no equivalent"),
             );
         }
-        if option("backupSelector") == Some("empty") {
-            steered.all_down = AllDown::Nodata;
+        match option("backupSelector") {
+            Some("empty") => steered.all_down = AllDown::Nodata,
+            Some(_) => draft.guess(&steered.origin, "backupSelector does not apply: while all addresses are down, clients get their first set"),
+            None => {}
         }
         let monitor = match check.kind.as_str() {
             "tcp" => Monitor::new("tcp"),
@@ -238,10 +246,12 @@ fn endpoint(rtype: &str, item: &Item) -> Result<Endpoint, String> {
         Target::Alias(_) => rtype == "CNAME",
     };
     if !fits {
-        return Err(format!("{:?} cannot stand in a record of type {rtype}", item.data));
+        return Err(format!("{:?} is not valid in a record of type {rtype}", item.data));
     }
-    let probe =
-        item.probe.as_ref().map(|at| at.parse().map_err(|_| format!("{at:?} is no host to probe")));
+    let probe = item
+        .probe
+        .as_ref()
+        .map(|at| at.parse().map_err(|_| format!("{at:?} is not a host name or address")));
     Ok(Endpoint { probe: probe.transpose()?, ..Endpoint::new("", target) })
 }
 

@@ -126,7 +126,7 @@ impl<'f> Service<'f> {
             let placeholder: String =
                 rest.chars().take_while(char::is_ascii_alphanumeric).collect();
             return Err(format!(
-                "%{placeholder} has no equivalent: clients are told apart by place and network"
+                "%{placeholder} has no equivalent: the nodes match clients by location and network"
             ));
         }
         for values in texts.iter().filter_map(|text| values(format, text)) {

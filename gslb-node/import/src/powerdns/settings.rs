@@ -85,7 +85,7 @@ impl Settings {
                 for backend in
                     words.filter(|of| !of.starts_with("bind") && !of.starts_with("geoip"))
                 {
-                    let what = "its zones, unless files of them are named too: write each with `pdnsutil list-zone ZONE`";
+                    let what = "its zones, unless you named their files too: export each with `pdnsutil list-zone ZONE`";
                     draft.left_out(&at.origin(format!("backend {backend}")), what);
                 }
             } else if key == "lua-health-checks-interval" {
@@ -134,7 +134,7 @@ impl Settings {
                         self.zones.push(ZoneFile { path: file(), origin: origin.clone() });
                     }
                     ("include" | "file", _) => {
-                        draft.left_out(&at.origin(value), "the file is not at its path, or beside the first one named");
+                        draft.left_out(&at.origin(value), "the file is missing: copy it beside pdns.conf or named.conf");
                     }
                     ("directory", _) => directory = format!("{}/", value.trim_end_matches('/')),
                     ("zone", _) => zone = Some(value.parse().map_err(|why| at.fault(format!("{value}: {why}")))?),

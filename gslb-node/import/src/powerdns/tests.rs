@@ -58,7 +58,7 @@ fn scripts_become_rules_and_monitors() {
         "www.example.com. LUA (export.txt:4): its TXT script: latlon() has no equivalent",
         "the option source",
         "taken for a state of the US",
-        "both.example.com. LUA (export.txt:7): it goes by network and by place",
+        "both.example.com. LUA (export.txt:7): it tests both network and location",
         "some clients got no address",
     ] {
         assert!(notes.contains(what), "{what}\n{notes}");
@@ -74,7 +74,7 @@ fn a_script_that_cannot_be_followed_is_left_out_with_the_cause() {
         ("bestwho:toString()".to_owned(), "the variable bestwho"),
         (
             "pickrandom({'2001:db8::1', '192.0.2.1'})".to_owned(),
-            "cannot stand in a record of type A",
+            "is not valid in a record of type A",
         ),
         (";include('lost')".to_owned(), "no such LUA LUA record"),
         ("pickrandom({'192.0.2.1)".to_owned(), "never closed"),
@@ -126,6 +126,24 @@ fn zones_in_a_database_have_to_be_exported() {
     let imported =
         try_import("powerdns", &["p", "z"], &[files[0], files[1], ("z/a", ZONE)]).unwrap();
     assert!(imported.noted(LeftOut).contains("backend gmysql (p/pdns.d/a.conf:1)"));
+}
+
+#[test]
+fn records_that_act_differently_are_reported() {
+    let zone = r#"@ SOA ns1 host 1 2 3 4 5
+www LUA A "ifportup(80, {'192.0.2.1', '192.0.2.2'}, {backupSelector='all'})"
+www LUA A "pickrandom({'192.0.2.3', '192.0.2.4'})""#;
+    let guesses = import("powerdns", &[("example.com.zone", zone)]).noted(Guess);
+    assert!(
+        guesses.contains("backupSelector does not") && guesses.contains("several records"),
+        "{guesses}"
+    );
+    let listed = GEOIP.replace("a: 192.0.2.4", "a: [192.0.2.4, 192.0.2.5]");
+    assert!(
+        import("powerdns", &[("geo.yml", &listed)])
+            .noted(LeftOut)
+            .contains("its A record: expected one value")
+    );
 }
 
 proptest! {

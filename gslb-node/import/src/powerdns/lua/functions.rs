@@ -91,7 +91,7 @@ fn checked_elsewhere(groups: &Value, options: &Value) -> Result<Picked, String> 
 }
 
 fn url(text: &str) -> Result<Check, String> {
-    let fault = || format!("{text:?} is no URL such as https://www.example.com/health");
+    let fault = || format!("{text:?} is not a URL such as https://www.example.com/health");
     let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     let (host, port) = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {

@@ -23,7 +23,7 @@ const STRING_MAX: usize = 255;
 /// What a name answers one kind of clients with, by type.
 pub(super) type Decision = Vec<(String, Picked)>;
 
-/// Those of a zone.
+/// The LUA records of one zone.
 pub(super) struct Scripts {
     apex: DnsName,
     records: HashMap<DnsName, Vec<(String, Vec<Statement>)>>,

@@ -13,7 +13,7 @@ use std::rc::Rc;
 const INCLUDES_MAX: usize = 16;
 /// Bytes of a text, and values in a table with those in it: a few lines can double either again and again.
 const SIZE_MAX: usize = 1 << 16;
-/// Tables in one another.
+/// Nesting depth.
 const TABLES_MAX: usize = 32;
 
 /// Gives the statements of the `LUA LUA` records at a name.
@@ -109,7 +109,7 @@ impl<'r> Run<'r> {
                 for part in parts {
                     text += self.value(part)?.text()?;
                     if text.len() > SIZE_MAX {
-                        return Err(format!("a text has more than {SIZE_MAX} bytes"));
+                        return Err(format!("a string has more than {SIZE_MAX} bytes"));
                     }
                 }
                 Value::Text(text.into())
@@ -143,7 +143,7 @@ impl<'r> Run<'r> {
 
     fn field(&mut self, table: &Value, key: &Value) -> Result<Value, String> {
         if !matches!(table, Value::Table(_)) {
-            return Err("a field is taken of something that is no table".to_owned());
+            return Err("it indexes a value that is not a table".to_owned());
         }
         for (name, value) in table.fields() {
             let is_it = match key {

@@ -1,4 +1,4 @@
-//! The part of Lua that records are written in: assignments, `if`, `return`, calls, tables and texts.
+//! The part of Lua that records are written in: assignments, `if`, `return`, calls, tables and strings.
 
 /// Brackets and blocks within one another.
 pub(super) const DEPTH_MAX: usize = 32;
@@ -42,7 +42,7 @@ enum Token<'t> {
     Text(String),
 }
 
-/// Those of more than one character.
+/// Operators of more than one character.
 const SIGNS: [&str; 3] = ["==", "~=", ".."];
 const ENDS: [&str; 3] = ["end", "else", "elseif"];
 const UNSUPPORTED: [&str; 7] = ["for", "while", "repeat", "function", "goto", "do", "break"];
@@ -96,7 +96,7 @@ fn quoted(rest: &str, quote: char) -> Result<(String, &str), String> {
 }
 
 struct Parser<'t> {
-    /// The next one last.
+    /// Reversed, so that `pop` gives the next one.
     tokens: Vec<Token<'t>>,
     depth: usize,
 }
@@ -269,7 +269,7 @@ impl<'t> Parser<'t> {
         self.deeper(|parser| parser.fields_of(field))
     }
 
-    /// Those of a call, if one follows; a single table or text needs no brackets.
+    /// The arguments of a call, if one follows; a single table or string needs no brackets.
     fn arguments(&mut self) -> Result<Option<Vec<Expression>>, String> {
         if self.is_at(&["{"]) || matches!(self.tokens.last(), Some(Token::Text(_))) {
             return Ok(Some(vec![self.operand()?]));

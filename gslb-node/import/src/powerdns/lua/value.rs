@@ -1,4 +1,4 @@
-//! What Lua expressions come to.
+//! The values of Lua expressions.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -78,15 +78,15 @@ impl Value {
     pub(super) fn text(&self) -> Result<&str, String> {
         match self {
             Self::Text(text) => Ok(text),
-            Self::Code(_) => Err("the place of the client is used as a text".to_owned()),
+            Self::Code(_) => Err("the location of the client is used as a string".to_owned()),
             Self::Nil => Err("a value is missing, or a variable is not set".to_owned()),
-            _ => Err("expected a text or a number".to_owned()),
+            _ => Err("expected a string or a number".to_owned()),
         }
     }
 
     pub(super) fn number<N: std::str::FromStr>(&self) -> Result<N, String> {
         let text = self.text()?;
-        text.parse().map_err(|_| format!("{text:?} is no number that fits here"))
+        text.parse().map_err(|_| format!("{text:?} is not a whole number in the valid range"))
     }
 
     /// The values of a table, or itself.
