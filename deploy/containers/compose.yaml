@@ -37,9 +37,9 @@ services:
     restart: "no"
     entrypoint: [gslbctl]
     healthcheck: { disable: true }
-    environment: { GSLBCTL_CONTEXT: /work/lab/ctl.toml }
-    working_dir: /work
-    volumes: [".:/work"]
+    environment: { GSLBCTL_CONTEXT: /project/lab/ctl.toml }
+    working_dir: /project
+    volumes: [".:/project"]
     networks: [nodes]
 
 networks:

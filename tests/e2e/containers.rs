@@ -180,7 +180,7 @@ fn the_services_of_the_compose_file_form_a_cluster() {
         engine.start(&container(host, service), &instruction("CMD"))
     });
     let context = services["gslbctl"]["environment"]["GSLBCTL_CONTEXT"].as_str().unwrap();
-    let operator = Operator::new(Path::new(&context.replace("/work", &here)));
+    let operator = Operator::new(Path::new(&context.replace("/project", &here)));
     // `up --wait` returns before there is a traffic file.
     wait::until_fits("a healthy container", health, |said| said.code == 0);
     engine.assert_cluster(&operator);
