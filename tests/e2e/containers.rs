@@ -86,7 +86,7 @@ impl Engine {
         let (root, program) = (folder.path().join("root"), programs::gslb_node());
         // Unlike that of the image, the program of the tests needs the C library.
         sh(&format!(
-            "umask 022; mkdir {root:?}; cd {root:?}; mkdir -p usr/bin etc proc work var/lib/gslb secrets/gslb-0 \
+            "umask 022; mkdir {root:?}; cd {root:?}; mkdir -p usr/bin etc proc project var/lib/gslb secrets/gslb-0 \
              secrets/gslb-1 secrets/gslb-2; touch usr/bin/gslb-node etc/hosts; ln -s gslb-node usr/bin/gslbctl; \
              for library in $(ldd {program:?} | grep -o '/[^ ]*'); do install -D $library ./$library; done"
         ));
