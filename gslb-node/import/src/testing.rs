@@ -140,6 +140,27 @@ impl Imported {
         let notes = self.notes.iter().filter(|note| note.kind == kind);
         notes.map(|note| format!("{}: {}\n", note.origin, note.text)).collect()
     }
+
+    #[track_caller]
+    pub(crate) fn assert_left_out(&self, parts: &[&str]) {
+        assert_has(&self.noted(NoteKind::LeftOut), parts);
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_guessed(&self, parts: &[&str]) {
+        assert_has(&self.noted(NoteKind::Guess), parts);
+    }
+
+    /// In the traffic file.
+    #[track_caller]
+    pub(crate) fn assert_written(&self, parts: &[&str]) {
+        assert_has(&self.files[0].text, parts);
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_noted(&self, parts: &[&str]) {
+        assert_has(&(self.noted(NoteKind::LeftOut) + &self.noted(NoteKind::Guess)), parts);
+    }
 }
 
 #[track_caller]

@@ -1,5 +1,5 @@
 use crate::Imported;
-use crate::NoteKind::{Guess, LeftOut};
+use crate::NoteKind::LeftOut;
 use crate::testing::{assert_has, damaged, import, seeded, try_import};
 use proptest::prelude::*;
 
@@ -89,14 +89,8 @@ fn global_availability_follows_the_member_order_also_within_a_data_centre() {
         "",
     );
     assert_eq!(imported.preference(WWW, "DE", 4), [FRA, IAD, FRA_2, "203.0.113.99"]);
-    assert_has(
-        &imported.files[0].text,
-        &["ttl = 45", "max_answers = 1", "probe = \"192.0.2.2:8443\""],
-    );
-    assert_has(
-        &imported.noted(Guess),
-        &["SITE-part-2", "monitor bigip has no equal", "translation"],
-    );
+    imported.assert_written(&["ttl = 45", "max_answers = 1", "probe = \"192.0.2.2:8443\""]);
+    imported.assert_guessed(&["SITE-part-2", "monitor bigip has no equal", "translation"]);
 }
 
 #[test]
@@ -162,7 +156,7 @@ fn the_first_matching_topology_record_scores_and_the_highest_score_wins() {
         assert_eq!(imported.preference(WWW, client, 3), order, "{client}");
     }
     assert_eq!(imported.answer(WWW, "IN", &[FRA]), format!("{IAD} 50%, {NRT} 50%"));
-    assert_has(&imported.noted(LeftOut), &["state US/Atlantis", "isp Comcast", "`asn` filter"]);
+    imported.assert_left_out(&["state US/Atlantis", "isp Comcast", "`asn` filter"]);
 }
 
 #[test]
@@ -193,7 +187,7 @@ fn a_and_aaaa_keep_their_own_order_also_under_aliases() {
     assert_eq!(imported.answer_v6(WWW, "DE", &[]), "2001:db8::2");
     assert_eq!(imported.answer_v6(WWW, "DE", &["2001:db8::2"]), "2001:db8::1");
     assert_eq!(imported.answer("*.shop.example.com", "DE", &[FRA]), IAD);
-    assert_has(&imported.noted(LeftOut), &["the name www?.example.com"]);
+    imported.assert_left_out(&["the name www?.example.com"]);
 }
 
 #[test]
@@ -211,7 +205,7 @@ fn cname_pools_fixed_addresses_and_persistence() {
         "a.cdn.example.net 80%, b.cdn.example.net 20%"
     );
     assert_eq!(imported.answer("fixed.example.com", "DE", &[]), "192.0.2.77");
-    assert_has(&imported.files[0].text, &["kind = \"sticky\""]);
+    imported.assert_written(&["kind = \"sticky\""]);
 }
 
 #[test]
@@ -226,7 +220,7 @@ fn what_is_disabled_or_has_no_equal_is_reported() {
          gtm wideip naptr sip.example.com { }",
     );
     assert_eq!((imported.answer(WWW, "DE", &[]).as_str(), imported.config.names.len()), (FRA, 1));
-    let expected = [
+    imported.assert_left_out(&[
         "gtm rule /Common/block (partitions/Shop/bigip_gtm.conf:1): iRules",
         "iRule block",
         "member fra:off: its virtual server is disabled",
@@ -237,8 +231,7 @@ fn what_is_disabled_or_has_no_equal_is_reported() {
         "manual-resume of pool web",
         "wide IP off.example.com A",
         "wide IP sip.example.com NAPTR",
-    ];
-    assert_has(&imported.noted(LeftOut), &expected);
+    ]);
 }
 
 const MONITORS: &str = r#"
@@ -291,7 +284,7 @@ fn send_and_receive_strings_become_the_fields_of_a_monitor() {
     ];
     for (rule, expected) in cases {
         let imported = with_pool(&format!("monitor {rule} members {{ iad:one {{ }} }}"), MONITORS);
-        assert_has(&imported.files[0].text, expected);
+        imported.assert_written(expected);
         assert!(!imported.files[0].text.contains("secret"));
     }
 }
@@ -313,7 +306,7 @@ fn a_listing_of_version_11_on_single_lines() {
     assert_eq!(imported.preference(WWW, "DE", 2), [FRA, FRA_2]);
     assert_eq!(imported.answer_v6(WWW, "DE", &[]), "2001:db8::1");
     assert_eq!(imported.answer("old.example.com", "DE", &[]), "sorry.example.net");
-    assert_has(&imported.files[0].text, &["port = 80", "ttl = 20"]);
+    imported.assert_written(&["port = 80", "ttl = 20"]);
     assert_eq!(imported.noted(LeftOut), "");
 }
 
@@ -334,7 +327,7 @@ fn regions_in_a_circle_are_reported() {
          gtm region b { region-members { region a { } } }
          gtm topology ldns: region a server: pool fra { }",
     );
-    assert_has(&imported.noted(LeftOut), &["in a circle"]);
+    imported.assert_left_out(&["in a circle"]);
 }
 
 proptest! {

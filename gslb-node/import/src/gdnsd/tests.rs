@@ -1,6 +1,5 @@
-use crate::NoteKind::{Guess, LeftOut};
-use crate::testing::{damaged, seeded, try_import};
-use crate::{Imported, TRAFFIC_FILE};
+use crate::Imported;
+use crate::testing::{assert_has, damaged, seeded, try_import};
 use proptest::prelude::*;
 
 const HEAD: &str = "@ SOA ns1 hostmaster 1 2 3 4 5\n@ NS ns1.example.net.\n";
@@ -55,22 +54,18 @@ fn maps_lead_through_other_plugins_to_addresses() {
     assert_eq!(imported.answer("parked.example.com", "DE", &[]), "192.0.2.2");
     assert_eq!(imported.records("www.example.com"), ["600 MX 10 example.com."]);
     assert_eq!(imported.records("ok.sub.example.com"), ["3600 TXT \"a;b\""]);
-    let text = &imported.files.iter().find(|file| file.path == TRAFFIC_FILE).unwrap().text;
-    for line in [
+    imported.assert_written(&[
         "ttl = 100\nttl_min = 30",
         "host = \"www.example.com\"",
         "rise = 20",
         "status = [\"200\", \"301\"]",
-    ] {
-        assert!(text.contains(line), "{line}\n{text}");
-    }
+    ]);
 }
 
 #[test]
 fn what_has_no_equivalent_is_reported_with_its_line() {
     let imported = import(CONFIG, ZONE, &[("etc/admin_state", "geoip/world/a => DOWN")]).unwrap();
-    let left_out = imported.noted(LeftOut);
-    for what in [
+    imported.assert_left_out(&[
         "options (etc/config:2): listen: server settings",
         "service type script (etc/config:5): endpoints count as up without it: nodes run no programs",
         "gslbctl geo rollout etc/geoip/City.mmdb",
@@ -83,13 +78,8 @@ fn what_has_no_equivalent_is_reported_with_its_line() {
         "the configuration has no multifo!lost",
         "a record of example.com. (etc/zones/example.com:10)",
         "geoip/world/a => DOWN (etc/admin_state:1)",
-    ] {
-        assert!(left_out.contains(what), "{what}\n{left_out}");
-    }
-    let guesses = imported.noted(Guess);
-    for what in ["capped at 20 probes", "ref reflects", "c has no coordinates"] {
-        assert!(guesses.contains(what), "{what}\n{guesses}");
-    }
+    ]);
+    imported.assert_guessed(&["capped at 20 probes", "ref reflects", "c has no coordinates"]);
 }
 
 #[test]
@@ -125,8 +115,7 @@ fn files_that_cannot_be_read_are_refused_with_the_cause() {
         ("", "www A 192.0.2.1", "it has no SOA record"),
         ("", "\nwww TXT \"open", "example.com:2: a '\"' is not closed"),
     ] {
-        let told = import(config, zone, &[]).unwrap_err();
-        assert!(told.contains(fault), "{fault}: {told}");
+        assert_has(&import(config, zone, &[]).unwrap_err(), &[fault]);
     }
 }
 
@@ -149,8 +138,7 @@ fn settings_that_act_differently_are_reported() {
         }";
     let zone = format!("{HEAD}w DYNA weighted!w\nr DYNC metafo!r\ng DYNA geoip!g");
     let imported = import(config, &zone, &[]).unwrap();
-    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
-    for what in [
+    imported.assert_noted(&[
         "ok_thresh does not apply",
         "up_thresh does not apply",
         "etc/config:5: \"cdn\" is a relative name",
@@ -158,9 +146,7 @@ fn settings_that_act_differently_are_reported() {
         "auto_dc_limit does not apply",
         "after their sixth choice",
         "h is always down",
-    ] {
-        assert!(notes.contains(what), "{what}\n{notes}");
-    }
+    ]);
 }
 
 proptest! {

@@ -38,10 +38,7 @@ fn three_clusters(strategy: &str) -> Imported {
 fn round_robin_answers_with_all_clusters_that_are_up() {
     let imported = three_clusters("{type: roundRobin, dnsTtlSeconds: 15}");
     assert_eq!(imported.answer(APP, "DE", &["198.51.100.1"]), "192.0.2.1 192.0.2.2 203.0.113.1");
-    assert_has(
-        &imported.files[0].text,
-        &["ttl = 15", "kind = \"https\"", "path = \"/shop\"", "GUESS"],
-    );
+    imported.assert_written(&["ttl = 15", "kind = \"https\"", "path = \"/shop\"", "GUESS"]);
     assert_eq!(imported.noted(LeftOut), "");
 }
 
@@ -51,7 +48,7 @@ fn weights_are_shares_of_clusters() {
         "{type: roundRobin, weight: {eu-central-1: 1, us-east-1: 3, ap-northeast-1: 0, za: 5}}",
     );
     assert_eq!(imported.answer(APP, "DE", &[]), "192.0.2.1 192.0.2.2 25%, 198.51.100.1 75%");
-    assert_has(&imported.noted(LeftOut), &["cluster za"]);
+    imported.assert_left_out(&["cluster za"]);
 }
 
 #[test]
@@ -68,7 +65,7 @@ fn geoip_becomes_the_nearest_cluster() {
     let imported = three_clusters("{type: geoip}");
     assert_eq!(imported.preference(APP, "48.9,2.4", 2), ["192.0.2.1 192.0.2.2", "198.51.100.1"]);
     assert_eq!(imported.answer(APP, "37.6,127.0", &[]), "203.0.113.1");
-    assert_has(&imported.noted(Guess), &["GeoIP file"]);
+    imported.assert_guessed(&["GeoIP file"]);
 }
 
 /// An early version: no addresses in the status, percentages as weights.
@@ -111,10 +108,10 @@ fn one_cluster_knows_the_addresses_of_the_others() {
     let imported = import("k8gb", &[("export.yaml", ONE_CLUSTER)]);
     assert_eq!(imported.answer(APP, "DE", &[]), "192.0.2.1 20%, 198.51.100.1 80%");
     assert_eq!(imported.preference("db.cloud.example.com", "DE", 2), ["198.51.100.1", "192.0.2.1"]);
-    assert_has(
-        &imported.noted(LeftOut),
-        &["new.cloud.example.com of Gslb default/fresh (export.yaml:30)", "kubectl"],
-    );
+    imported.assert_left_out(&[
+        "new.cloud.example.com of Gslb default/fresh (export.yaml:30)",
+        "kubectl",
+    ]);
     assert!(!imported.noted(Guess).contains("does not name the zone"));
 }
 
@@ -131,7 +128,7 @@ fn annotated_ingresses_as_json_take_their_cluster_from_the_file_name() {
     let (eu, us) = (ingress("eu.elb.example.net"), ingress("us.elb.example.net"));
     let imported = import("k8gb", &[("dump/eu.json", &eu), ("dump/us.json", &us)]);
     assert_eq!(imported.preference(APP, "DE", 2), ["us.elb.example.net", "eu.elb.example.net"]);
-    assert_has(&imported.noted(Guess), &["called after its file"]);
+    imported.assert_guessed(&["called after its file"]);
 }
 
 #[test]

@@ -1,6 +1,5 @@
 use crate::Imported;
-use crate::NoteKind::{Guess, LeftOut};
-use crate::testing::{damaged, seeded, try_import};
+use crate::testing::{assert_has, damaged, seeded, try_import};
 use proptest::prelude::*;
 
 const CONFIG: &str = r#"
@@ -62,8 +61,7 @@ fn a_copied_configuration_is_read_and_the_zone_answers_clients_without_a_view() 
     assert_eq!(imported.records("text.example.com"), ["3600 TXT \"hello\""]);
     assert_eq!(imported.records("h2.example.com"), ["3600 A 192.0.2.2"]);
     assert_eq!(imported.config.names.len(), 2);
-    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
-    for what in [
+    imported.assert_noted(&[
         "zone example.com. (k/knot.conf:15): its signing",
         "its module mod-stats",
         "zone example.org. (k/knot.conf:18): the whole zone",
@@ -72,9 +70,7 @@ fn a_copied_configuration_is_read_and_the_zone_answers_clients_without_a_view() 
         "text.example.com. (k/geo.conf:10): it has no address",
         "cdn.example.com. (k/geo.conf:13): some clients got no address",
         "it ignores EDNS Client Subnet",
-    ] {
-        assert!(notes.contains(what), "{what}\n{notes}");
-    }
+    ]);
 }
 
 #[test]
@@ -85,8 +81,7 @@ fn files_that_cannot_be_read_are_refused_with_the_cause() {
         ("include: knot.conf", "includes itself"),
         (&CONFIG.replace("geo.conf", "lost.conf"), "k/knot.conf:3: /etc/knot/lost.conf"),
     ] {
-        let told = import(config, VIEWS).unwrap_err();
-        assert!(told.contains(fault), "{fault}: {told}");
+        assert_has(&import(config, VIEWS).unwrap_err(), &[fault]);
     }
 }
 
@@ -106,10 +101,12 @@ fn settings_that_act_differently_are_reported() {
         "mod-geoip/geo]\n    catalog-role: interpret\n    reverse-generate: example.org",
     );
     let imported = import(&config, VIEWS).unwrap();
-    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
-    for what in ["registered_country is", "several modules", "its catalog", "its generated PTR"] {
-        assert!(notes.contains(what), "{what}\n{notes}");
-    }
+    imported.assert_noted(&[
+        "registered_country is",
+        "several modules",
+        "its catalog",
+        "its generated PTR",
+    ]);
 }
 
 proptest! {

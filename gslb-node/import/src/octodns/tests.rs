@@ -53,12 +53,13 @@ fn ordinary_records_keep_their_data() {
     for (label, expected) in cases {
         assert_has(&imported.records(&format!("{label}example.com")).join("\n"), expected);
     }
-    let left_out = imported.noted(LeftOut);
-    assert_has(
-        &left_out,
-        &["go.example.com URLFWD (zones/example.com.yaml:19)", "skip.", "cloudflare", "bad."],
-    );
-    assert_eq!(left_out.lines().count(), 4, "{left_out}");
+    imported.assert_left_out(&[
+        "go.example.com URLFWD (zones/example.com.yaml:19)",
+        "skip.",
+        "cloudflare",
+        "bad.",
+    ]);
+    assert_eq!(imported.noted(LeftOut).lines().count(), 4);
 }
 
 const DYNAMIC: &str = "
@@ -107,14 +108,14 @@ fn rules_choose_a_pool_then_come_its_fallbacks_and_the_default_values() {
     assert_eq!(imported.answer("example.com", "JP", &[]), sfo);
     let all = ["10.0.0.1", "192.0.2.1", "192.0.2.2", iad, sfo, default];
     assert_eq!(imported.answer("www.example.com", "DE", &all), default);
-    let weights =
-        ["\"192.0.2.1\", weight = 3", "\"192.0.2.2\", weight = 1", "max_answers = 1", "ttl = 60"];
-    assert_has(&imported.files[0].text, &weights);
-    assert_has(
-        &imported.files[0].text,
-        &["host = \"www.example.com\"", "path = \"/ready\"", "port = 8443"],
-    );
-    assert_has(&imported.noted(LeftOut), &["192.0.2.3: its status is down"]);
+    imported.assert_written(&[
+        "\"192.0.2.1\", weight = 3",
+        "\"192.0.2.2\", weight = 1",
+        "max_answers = 1",
+        "ttl = 60",
+    ]);
+    imported.assert_written(&["host = \"www.example.com\"", "path = \"/ready\"", "port = 8443"]);
+    imported.assert_left_out(&["192.0.2.3: its status is down"]);
 }
 
 #[test]
@@ -166,7 +167,7 @@ fn zones_are_found_by_the_names_of_files_and_folders() {
     assert_eq!(imported.records("ftp.example.org"), ["9 A 192.0.2.1"]);
     assert_eq!(imported.records("www.sub.example.com"), ["3600 A 192.0.2.2"]);
     assert_eq!(imported.records("a.b.example.net"), ["3600 A 192.0.2.4"]);
-    assert_has(&imported.noted(LeftOut), &["the main configuration", "all.yaml"]);
+    imported.assert_left_out(&["the main configuration", "all.yaml"]);
 }
 
 #[test]
@@ -175,7 +176,7 @@ fn the_main_configuration_gives_ttl_shared_files_and_aliases() {
     assert_eq!(imported.records("www.example.info"), ["300 A 192.0.2.1"]);
     assert_eq!(imported.records("www.sub.example.com"), ["300 A 192.0.2.2"]);
     assert_eq!(imported.records("shared.example.org"), ["300 TXT \"everywhere\""]);
-    assert_has(&imported.noted(LeftOut), &["source cloud"]);
+    imported.assert_left_out(&["source cloud"]);
     assert_eq!(imported.noted(Guess), "");
 }
 

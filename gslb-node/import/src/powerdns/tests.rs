@@ -1,5 +1,4 @@
 use crate::Imported;
-use crate::NoteKind::{Guess, LeftOut};
 use crate::testing::{damaged, import, seeded, try_import};
 use proptest::prelude::*;
 
@@ -47,22 +46,19 @@ fn scripts_become_rules_and_monitors() {
     );
     assert_eq!([www("BR", &["192.0.2.2"]), www("DE", &["192.0.2.1"])], ["192.0.2.1"; 2]);
     assert_eq!(imported.answer("apart.example.com", "DE", &["192.0.2.1", "192.0.2.2"]), "nodata");
-    let text = &imported.files[0].text;
-    for line in
-        ["path = \"/up?x\"", "verify = false", "timeout = \"1s\"", "probe = \"a.example.net.:81\""]
-    {
-        assert!(text.contains(line), "{line}\n{text}");
-    }
-    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
-    for what in [
+    imported.assert_written(&[
+        "path = \"/up?x\"",
+        "verify = false",
+        "timeout = \"1s\"",
+        "probe = \"a.example.net.:81\"",
+    ]);
+    imported.assert_noted(&[
         "www.example.com. LUA (export.txt:4): its TXT script: latlon() has no equivalent",
         "the option source",
         "taken for a state of the US",
         "both.example.com. LUA (export.txt:7): it tests both network and location",
         "some clients got no address",
-    ] {
-        assert!(notes.contains(what), "{what}\n{notes}");
-    }
+    ]);
 }
 
 #[test]
@@ -83,18 +79,14 @@ fn a_script_that_cannot_be_followed_is_left_out_with_the_cause() {
         (doubling("a={a,a} "), "more than 65536 values"),
         (doubling("a={a} "), "32 levels"),
     ] {
-        let left_out = script(&text).noted(LeftOut);
-        assert!(left_out.contains(why), "{why}: {left_out}");
+        script(&text).assert_left_out(&[why]);
     }
 }
 
 #[test]
 fn the_closest_address_is_a_guess_without_the_data_of_powerdns() {
-    let guesses = script("pickclosest({'192.0.2.1', '198.51.100.1'})").noted(Guess);
-    assert!(
-        guesses.contains("name the .mmdb file") && guesses.contains("no location"),
-        "{guesses}"
-    );
+    script("pickclosest({'192.0.2.1', '198.51.100.1'})")
+        .assert_guessed(&["name the .mmdb file", "no location"]);
 }
 
 #[test]
@@ -105,14 +97,11 @@ fn services_go_by_the_names_of_records() {
     assert_eq!(imported.answer("state.example.com", "US-CA", &[]), "192.0.2.4");
     assert!(imported.records("example.com").contains(&"600 MX 10 mail.example.net.".to_owned()));
     assert_eq!(imported.records("me.example.com"), [r#"30 TXT "100% \"sure\"""#]);
-    let notes = imported.noted(LeftOut) + &imported.noted(Guess);
-    for what in [
+    imported.assert_noted(&[
         "(geo.yml:15): %hh has no equivalent",
         "cannot have placeholders",
         "beside addresses, a CNAME",
-    ] {
-        assert!(notes.contains(what), "{what}\n{notes}");
-    }
+    ]);
 }
 
 #[test]
@@ -125,7 +114,7 @@ fn zones_in_a_database_have_to_be_exported() {
     assert!(told.contains("pdnsutil list-zone"), "{told}");
     let imported =
         try_import("powerdns", &["p", "z"], &[files[0], files[1], ("z/a", ZONE)]).unwrap();
-    assert!(imported.noted(LeftOut).contains("backend gmysql (p/pdns.d/a.conf:1)"));
+    imported.assert_left_out(&["backend gmysql (p/pdns.d/a.conf:1)"]);
 }
 
 #[test]
@@ -133,17 +122,11 @@ fn records_that_act_differently_are_reported() {
     let zone = r#"@ SOA ns1 host 1 2 3 4 5
 www LUA A "ifportup(80, {'192.0.2.1', '192.0.2.2'}, {backupSelector='all'})"
 www LUA A "pickrandom({'192.0.2.3', '192.0.2.4'})""#;
-    let guesses = import("powerdns", &[("example.com.zone", zone)]).noted(Guess);
-    assert!(
-        guesses.contains("backupSelector does not") && guesses.contains("several records"),
-        "{guesses}"
-    );
+    import("powerdns", &[("example.com.zone", zone)])
+        .assert_guessed(&["backupSelector does not", "several records"]);
     let listed = GEOIP.replace("a: 192.0.2.4", "a: [192.0.2.4, 192.0.2.5]");
-    assert!(
-        import("powerdns", &[("geo.yml", &listed)])
-            .noted(LeftOut)
-            .contains("its A record: expected one value")
-    );
+    import("powerdns", &[("geo.yml", &listed)])
+        .assert_left_out(&["its A record: expected one value"]);
 }
 
 proptest! {

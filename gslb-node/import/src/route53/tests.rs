@@ -88,20 +88,14 @@ fn each_routing_policy_gives_the_answers_that_route_53_documents() {
         ["300 MX 10 mail.example.com.", "300 TXT \"a@b\" \"c\""]
     );
     assert_eq!(done.noted(NoteKind::LeftOut), "");
-    assert!(
-        done.noted(NoteKind::Guess)
-            .contains("lb.example.com. A (records): only AWS knows the health")
-    );
-    let text = &done.files[0].text;
-    for expected in [
+    done.assert_guessed(&["lb.example.com. A (records): only AWS knows the health"]);
+    done.assert_written(&[
         "probe = \"192.0.2.1\"",
         "path = \"/up\"",
         "verify = false",
         "need = \"2\"",
         "order = [\"europe\", \"world\"]",
-    ] {
-        assert!(text.contains(expected), "{expected}\n{text}");
-    }
+    ]);
 }
 
 #[test]
@@ -165,17 +159,14 @@ fn what_cannot_be_carried_over_is_named() {
         {"Name": "e.example.com.", "Type": "A", "SetIdentifier": "x", "Weight": 1, "HealthCheckId": "gone", "ResourceRecords": ["192.0.2.1"]},
     ]});
     let done = imported(&text.to_string());
-    let notes = done.noted(NoteKind::LeftOut);
-    for expected in [
+    done.assert_left_out(&[
         "a.example.com. A (records): its aliases lead in a circle",
         "b.example.com. A (records): it is made by a traffic policy",
         "c.example.com. TXT (records): the record set \"x\"",
         "d.example.com. A (records): a health check: it follows a CloudWatch alarm",
         "e.example.com. A (records): a health check: it is not in the files",
         "the rest of the list (records): ",
-    ] {
-        assert!(notes.contains(expected), "{expected}\n{notes}");
-    }
+    ]);
     assert_eq!(done.records("c.example.com"), ["5 TXT \"y\""]);
     let refused = |text| try_import("route53", &["r"], &[("r", text)]).unwrap_err().to_string();
     assert!(refused("{\n\"a\": [,").starts_with("r:2: not JSON"));
@@ -201,13 +192,10 @@ fn a_zone_and_the_one_below_it_keep_their_own_records() {
     );
     assert_has(&done.files[1].text, &["\ndev.example.com. 3600 IN NS ns1.example.net."]);
     assert!(!done.files[1].text.contains("old.example.org"));
-    assert_has(
-        &done.noted(NoteKind::LeftOut),
-        &[
-            "stale.dev.example.com. (above): a zone below",
-            "x.example.org. (above:8): this name is outside",
-        ],
-    );
+    done.assert_left_out(&[
+        "stale.dev.example.com. (above): a zone below",
+        "x.example.org. (above:8): this name is outside",
+    ]);
 
     let private = cli53("example.com", "b.example.org", "db 60 A 10.0.0.1\n");
     let refused = try_import("route53", &["a", "b"], &[("a", &above), ("b", &private)]);
@@ -230,24 +218,17 @@ two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2
     let done = imported(&cli53("example.com", "a.example.org", records));
     // Route 53 would give 192.0.2.2.
     assert_eq!(done.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.3");
-    let guesses = done.noted(NoteKind::Guess);
-    assert_has(
-        &guesses,
-        &[
-            "zero (records:7): a record of weight 0",
-            "nest (records:9): nested weights",
-            "two (records:13): A and AAAA",
-        ],
-    );
-    assert!(!guesses.contains("w (records:5)"), "{guesses}");
-    assert_has(
-        &done.noted(NoteKind::LeftOut),
-        &[
-            "zero (records:7): the health check of an alias",
-            "it has no direct check",
-            "its threshold makes it",
-        ],
-    );
+    done.assert_guessed(&[
+        "zero (records:7): a record of weight 0",
+        "nest (records:9): nested weights",
+        "two (records:13): A and AAAA",
+    ]);
+    assert!(!done.noted(NoteKind::Guess).contains("w (records:5)"));
+    done.assert_left_out(&[
+        "zero (records:7): the health check of an alias",
+        "it has no direct check",
+        "its threshold makes it",
+    ]);
 }
 
 #[test]
@@ -280,10 +261,7 @@ fn a_check_of_a_host_name_sends_that_name_or_says_why_not() {
     let done = imported(&all.to_string());
     assert_eq!(done.files[0].text.matches("host = \"a.example.net\"").count(), 1);
     assert_eq!(done.config.monitors.len(), 2);
-    assert_has(
-        &done.noted(NoteKind::Guess),
-        &["two.example.com A (records): its health checks each sent"],
-    );
+    done.assert_guessed(&["two.example.com A (records): its health checks each sent"]);
 }
 
 proptest::proptest! {

@@ -1,5 +1,5 @@
 use crate::NoteKind;
-use crate::testing::{assert_has, damaged, import, seeded, try_import};
+use crate::testing::{damaged, import, seeded, try_import};
 
 const CLEAN: &str = "\
 name,region,address,weight,priority,clients,check,ttl
@@ -52,15 +52,12 @@ fn a_bad_row_is_reported_with_its_line_and_the_others_are_kept() {
     let text = "name\taddress\tweight\tcolour\n\nwww.example.com\t192.0.2.300\nwww\t192.0.2.1\n\
                 a.example.com\t192.0.2.1\t1,000\nb.example.com\t192.0.2.1\n";
     let done = import("table", &[("t.tsv", text)]);
-    let notes = done.noted(NoteKind::LeftOut);
-    for expected in [
+    done.assert_left_out(&[
         "column \"colour\" (t.tsv:1): not one of name, region",
         "(t.tsv:3): this row: \"192.0.2.300\" is not an IP address",
         "(t.tsv:4): this row: the name is not a full one",
         "(t.tsv:5): this row: the weight 1,000 can be read in two ways",
-    ] {
-        assert!(notes.contains(expected), "{expected}\n{notes}");
-    }
+    ]);
     assert_eq!(done.config.names.len(), 1);
     let headless = try_import("table", &["t"], &[("t", "www.example.com,192.0.2.1\n")]);
     assert!(headless.unwrap_err().to_string().starts_with("t:1: no heading found"));
@@ -95,14 +92,14 @@ fn nothing_in_a_table_is_lost_or_misread_without_a_note() {
         a.example.com,mx,,,,mail.example.com\n";
     let done = import("table", &[("t", text)]);
     assert_eq!(done.config.endpoints().count(), 2);
-    assert_has(
-        &done.noted(NoteKind::LeftOut),
-        &["(t:2): \"192.0.2.7\" is in no column", "(t:4): this row: only addresses"],
-    );
-    assert_has(
-        &done.noted(NoteKind::Guess),
-        &["(t:3): rows of one region have different priorities", "different policies"],
-    );
+    done.assert_left_out(&[
+        "(t:2): \"192.0.2.7\" is in no column",
+        "(t:4): this row: only addresses",
+    ]);
+    done.assert_guessed(&[
+        "(t:3): rows of one region have different priorities",
+        "different policies",
+    ]);
     let open = "name,ip,note\na.example.com,192.0.2.1,\"old\nb.example.com,192.0.2.2,new\n";
     let refused = try_import("table", &["t"], &[("t", open)]).unwrap_err().to_string();
     assert!(refused.starts_with("t:2: a quotation mark"), "{refused}");

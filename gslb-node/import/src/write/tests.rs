@@ -29,8 +29,8 @@ fn names_that_are_answered_alike_share_a_pool_in_a_guessed_zone() {
     assert_eq!((done.config.pools.len(), done.config.zones.len()), (1, 1));
     assert_eq!(done.answer("a.b.example.com", "DE", &[]), "192.0.2.2");
     assert_eq!(done.answer("www.example.com", "DE", &["192.0.2.2"]), "192.0.2.1");
-    assert!(done.noted(NoteKind::Guess).contains("zone example.com.: the source does not name"));
-    assert!(done.files[0].text.contains("# Frankfurt, DE"), "{}", done.files[0].text);
+    done.assert_guessed(&["zone example.com.: the source does not name"]);
+    done.assert_written(&["# Frankfurt, DE"]);
     assert_eq!(done.records("example.com")[0], "3600 NS ns1.invalid.");
 }
 
@@ -76,17 +76,14 @@ fn what_apply_would_refuse_is_taken_out_and_reported() {
     slow.endpoints[0].monitor = Some(Monitor::new("http").with("fall", 99).with("path", "/up"));
     slow.filters = vec![Filter::Proximity];
     let done = written([sorry, nowhere, slow]);
-    let notes = done.noted(NoteKind::LeftOut);
-    for expected in [
+    done.assert_left_out(&[
         "sorry.example.com (old:7): its fallback: ",
         "nowhere.example.com (old:7): the whole name: ZZ ",
         "slow.example.com (old:7): fall = 99 of its health check: ",
         "slow.example.com (old:7): steering by proximity: the location of a is not known",
-    ] {
-        assert!(notes.contains(expected), "{expected}\n{notes}");
-    }
+    ]);
     assert_eq!(done.config.names.len(), 2);
-    assert!(done.files[0].text.contains("path = \"/up\""));
+    done.assert_written(&["path = \"/up\""]);
 }
 
 #[test]
@@ -94,7 +91,7 @@ fn endpoints_that_are_checked_at_other_ports_keep_them() {
     let mut name = steered("www.example.com", &[("a", "192.0.2.1"), ("b", "192.0.2.2")]);
     name.endpoints[1].monitor = Some(Monitor::new("tcp").with("port", 8443));
     let done = written([name]);
-    assert!(done.files[0].text.contains("probe = \"192.0.2.2:8443\""), "{}", done.files[0].text);
+    done.assert_written(&["probe = \"192.0.2.2:8443\""]);
     assert!(!done.noted(NoteKind::Guess).contains("health check"));
 }
 
