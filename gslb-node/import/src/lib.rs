@@ -15,6 +15,7 @@ pub mod input;
 pub mod note;
 pub mod shorthand;
 
+mod clients;
 mod daemon;
 mod f5;
 mod formats;

@@ -3,10 +3,10 @@
 //! Endpoints of a site that every client ranks alike become one region. The filters then say no more than they must:
 //! what a rule leaves open is decided by the wider rules.
 
+use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
-use geo::{Continent, Country, OverlayError, Prefix, Selector};
+use geo::{Prefix, Selector};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::LazyLock;
 
 /// Each choice of a subnet takes a filter, and a policy has 16 for both address families.
 const SUBNET_CHOICES_MAX: usize = 6;
@@ -16,52 +16,6 @@ const SPLIT: &str = "endpoints of one site are preferred differently, so they ar
 const SUBNET_TIES: &str =
     "where a subnet has several equal choices, it prefers the one that other clients prefer";
 const SUBNET_DEPTH: &str = "after their sixth choice, subnets follow the order of other clients";
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Clients {
-    Place(Selector),
-    Subnet(Prefix),
-}
-
-impl Clients {
-    pub(crate) const ALL: Self = Self::Place(Selector::Anywhere);
-
-    /// A prefix or an address; bits past the length are ignored.
-    pub(crate) fn subnet(text: &str) -> Result<Self, String> {
-        let prefix = match (text.parse::<Prefix>(), text.parse()) {
-            (Ok(prefix) | Err(geo::prefix::PrefixError::HostBits(prefix)), _) => prefix,
-            (_, Ok(address)) => Prefix::host(address),
-            (Err(error), _) => return Err(format!("{text}: {error}")),
-        };
-        match OverlayError::of(prefix) {
-            _ if prefix.length() == 0 => Ok(Self::ALL),
-            Some(error) => Err(error.to_string()),
-            None => Ok(Self::Subnet(prefix)),
-        }
-    }
-
-    /// These clients and every group that they are a part of, the narrowest first.
-    pub(crate) fn and_wider(&self) -> impl Iterator<Item = Self> {
-        std::iter::successors(Some(self.clone()), |clients| match clients {
-            Self::Subnet(prefix) if prefix.length() > 1 => {
-                Prefix::containing(prefix.address(), prefix.length() - 1).map(Self::Subnet)
-            }
-            Self::Place(Selector::Subdivision(country, _) | Selector::City(country, _)) => {
-                Some(Self::Place(Selector::Country(*country)))
-            }
-            Self::Place(Selector::Country(country)) => {
-                let continent = CONTINENTS.get(country).copied();
-                Some(Self::Place(continent.map_or(Selector::Anywhere, Selector::Continent)))
-            }
-            Self::Place(Selector::Anywhere) => None,
-            Self::Place(Selector::Continent(_)) | Self::Subnet(_) => Some(Self::ALL),
-        })
-    }
-}
-
-static CONTINENTS: LazyLock<HashMap<Country, Continent>> = LazyLock::new(|| {
-    geo::country::all().iter().filter_map(|of| of.country.zip(of.continent)).collect()
-});
 
 /// The rank of each candidate, lowest first, by clients.
 #[derive(Clone, Debug, Default)]
@@ -121,7 +75,7 @@ impl Ranks {
         let others = self.of(&Clients::ALL);
         let mut choices = Vec::new();
         for (clients, ranks) in &self.0 {
-            let Clients::Subnet(prefix) = clients else { continue };
+            let Clients::Network(prefix) = clients else { continue };
             let tiers = leading_tiers(ranks, others);
             let is_split = |tier: &Vec<usize>| self::tiers(others, tier.iter().copied()).len() > 1;
             guesses.extend(tiers.iter().any(is_split).then_some(SUBNET_TIES));
@@ -232,10 +186,10 @@ mod tests {
         let us = "US".parse().unwrap();
         Clients::Place(match rule {
             "*" => Selector::Anywhere,
-            "NA" => Selector::Continent(Continent::NorthAmerica),
+            "NA" => Selector::Continent(geo::Continent::NorthAmerica),
             "US" => Selector::Country(us),
             "US-CA" => Selector::Subdivision(us, "CA".parse().unwrap()),
-            prefix => return Clients::subnet(prefix).unwrap(),
+            prefix => return Clients::network_or_all(prefix).unwrap(),
         })
     }
 

@@ -5,14 +5,12 @@
 //! reader -> views: an answer for each kind of clients -> rules: an order of regions for each -> filters
 //! ```
 
-mod clients;
 mod rules;
 mod sources;
 mod views;
 mod zone_lines;
 mod zone_words;
 
-pub(crate) use clients::Clients;
 pub(crate) use rules::{Rules, Tiers, rule_for, steer};
 pub(crate) use sources::{At, Sources};
 pub(crate) use views::{Answer, Pick, Views, by_weight, steer_views};

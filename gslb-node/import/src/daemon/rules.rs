@@ -2,8 +2,8 @@
 //!
 //! Unlike in `ranks`, the regions are given, a rule may leave some out, and clients may be matched by AS.
 
-use super::Clients;
 use crate::Draft;
+use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
 use geo::Selector;
 use std::collections::{BTreeMap, BTreeSet};

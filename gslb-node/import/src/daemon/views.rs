@@ -1,7 +1,8 @@
 //! From an answer for each kind of clients to regions. Knot and PowerDNS have none: a region is named after its first clients.
 
-use super::{Clients, Rules, Tiers, steer};
+use super::{Rules, Tiers, steer};
 use crate::Draft;
+use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, Site, Steered};
 use geo::{PlaceTable, Point};
 use gslb_model::Target;

@@ -4,7 +4,8 @@
 use super::gtm::{Declared, Gtm, short};
 use super::states::state;
 use crate::Draft;
-use crate::ranks::{Clients, Ranks};
+use crate::clients::Clients;
+use crate::ranks::Ranks;
 use geo::{Country, Selector};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
@@ -141,7 +142,7 @@ impl<'g> Topology<'g> {
     }
 
     fn scores_of(&self, candidate: &Candidate<'g>) -> Vec<Score> {
-        let host = candidate.address.map(|address| Clients::Subnet(geo::Prefix::host(address)));
+        let host = candidate.address.map(|address| Clients::Network(geo::Prefix::host(address)));
         let mut terms: Vec<Term<'g>> =
             host.iter().flat_map(Clients::and_wider).map(Term::Clients).collect();
         terms.extend(candidate.pool.map(Term::Pool));
@@ -155,7 +156,7 @@ impl<'g> Topology<'g> {
     /// Whether some client may match both a record for its subnet and one for its place.
     pub(super) fn mixes_kinds(ranks: &Ranks) -> bool {
         let is_place = |of: &Clients| matches!(of, Clients::Place(_)) && *of != Clients::ALL;
-        ranks.0.keys().any(is_place) && ranks.0.keys().any(|of| matches!(of, Clients::Subnet(_)))
+        ranks.0.keys().any(is_place) && ranks.0.keys().any(|of| matches!(of, Clients::Network(_)))
     }
 }
 
@@ -179,7 +180,9 @@ impl<'g> Sets<'g, '_> {
             ["region", name] => return self.region(short(name), depth),
             ["pool", .., name] => Term::Pool(short(name)),
             ["datacenter", name] => Term::Datacenter(short(name)),
-            ["subnet", prefix] => Term::Clients(Clients::subnet(&without_route_domain(prefix))?),
+            ["subnet", prefix] => {
+                Term::Clients(Clients::network_or_all(&without_route_domain(prefix))?)
+            }
             ["continent", code] => place(code.parse().ok().map(Selector::Continent))?,
             ["country", code] => place(Country::named(code).map(Selector::Country))?,
             ["state", name @ ..] => place(state(&name.join(" ")))?,

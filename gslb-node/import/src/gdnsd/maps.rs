@@ -2,7 +2,8 @@
 
 use super::syntax::{self, Node};
 use crate::Draft;
-use crate::daemon::{Clients, Sources, note_client_subnets, note_database};
+use crate::clients::Clients;
+use crate::daemon::{Sources, note_client_subnets, note_database};
 use crate::input::beside;
 use geo::{Country, Point, Selector};
 use gslb_model::Fault;

@@ -2,7 +2,8 @@
 
 use super::services::Service;
 use crate::Draft;
-use crate::daemon::{Clients, Rules, steer};
+use crate::clients::Clients;
+use crate::daemon::{Rules, steer};
 use crate::draft::{AllDown, Endpoint, Filter, Site, Steered};
 use geo::Point;
 use gslb_model::Target;

@@ -2,7 +2,8 @@
 
 use super::syntax::{self, Item, Section};
 use crate::Draft;
-use crate::daemon::{Answer, Clients, Pick, Sources, Views};
+use crate::clients::Clients;
+use crate::daemon::{Answer, Pick, Sources, Views};
 use crate::daemon::{absolute, by_weight, note_database, seconds, steer_views};
 use crate::draft::{Endpoint, Steered};
 use geo::{Continent, Country, Selector};

@@ -4,8 +4,9 @@
 
 use super::Record;
 use crate::Draft;
+use crate::clients::Clients;
 use crate::draft::{AllDown, Endpoint, Monitor, Steered};
-use crate::ranks::{Clients, Ranks};
+use crate::ranks::Ranks;
 use crate::yaml::Node;
 use geo::{Country, Selector};
 use std::collections::{BTreeMap, HashMap};
@@ -86,7 +87,7 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
         }
         let mut all: Vec<_> = rule
             .texts("subnets")
-            .map(Clients::subnet)
+            .map(Clients::network_or_all)
             .chain(rule.texts("geos").map(place))
             .collect();
         if all.is_empty() {

@@ -2,7 +2,7 @@
 //!
 //! The decision is tried for an unknown client, then for a client of every place and network that it has asked about.
 
-use crate::daemon::Clients;
+use crate::clients::Clients;
 use geo::{Place, Prefix, Selector};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

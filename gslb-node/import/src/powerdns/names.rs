@@ -3,7 +3,8 @@
 use super::branches::{Client, explore, mixes_networks_and_places};
 use super::lua::{Check, Decision, Item, Picked, Selector};
 use super::settings::Settings;
-use crate::daemon::{Answer, Clients, Pick, Views, note_client_subnets, steer_views, strings};
+use crate::clients::Clients;
+use crate::daemon::{Answer, Pick, Views, note_client_subnets, steer_views, strings};
 use crate::draft::{AllDown, Endpoint, Monitor, Steered};
 use crate::{Draft, Files};
 use geo::PlaceTable;

@@ -3,7 +3,7 @@
 //! The names of the records say which clients a service tells apart: `de.eu.www.example.com` stands for Germany.
 
 use super::branches::Client;
-use crate::daemon::Clients;
+use crate::clients::Clients;
 use crate::yaml::Node;
 use geo::{Continent, Country, Selector};
 use gslb_model::DnsName;

@@ -3,7 +3,7 @@
 use super::functions::{items, pick};
 use super::syntax::{Expression, Statement};
 use super::value::{Attribute, Picked, Selector, Table, Value};
-use crate::daemon::Clients;
+use crate::clients::Clients;
 use crate::powerdns::branches::Client;
 use geo::{Country, Selector as Places};
 use std::collections::HashMap;

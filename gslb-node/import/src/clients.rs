@@ -1,0 +1,110 @@
+//! The clients that a rule matches.
+
+use geo::prefix::PrefixError;
+use geo::{Continent, Country, OverlayError, Place, Prefix, Selector};
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+static CONTINENTS: LazyLock<HashMap<Country, Continent>> = LazyLock::new(|| {
+    geo::country::all().iter().filter_map(|of| of.country.zip(of.continent)).collect()
+});
+
+/// A network takes precedence over an AS, and an AS over a place.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(crate) enum Clients {
+    Place(Selector),
+    Asn(u32),
+    Network(Prefix),
+}
+
+impl Clients {
+    pub(crate) const ALL: Self = Self::Place(Selector::Anywhere);
+
+    /// An address or a prefix; bits past the length are ignored. A /0 is a network like any other.
+    pub(crate) fn network(text: &str) -> Result<Self, String> {
+        let text = text.trim();
+        let prefix = match (text.parse::<Prefix>(), text.parse()) {
+            (Ok(prefix) | Err(PrefixError::HostBits(prefix)), _) => prefix,
+            (_, Ok(address)) => Prefix::host(address),
+            (Err(error), _) => return Err(format!("{text}: {error}")),
+        };
+        match OverlayError::of(prefix).filter(|_| prefix.length() > 0) {
+            Some(error) => Err(error.to_string()),
+            None => Ok(Self::Network(prefix)),
+        }
+    }
+
+    /// The same for sources in which a /0 is the default rule, and so does not go before places.
+    pub(crate) fn network_or_all(text: &str) -> Result<Self, String> {
+        Ok(match Self::network(text)? {
+            Self::Network(prefix) if prefix.length() == 0 => Self::ALL,
+            network => network,
+        })
+    }
+
+    /// The location data that all of them share.
+    pub(crate) fn place(&self) -> Place {
+        let of = |country: &Country| Place {
+            continent: CONTINENTS.get(country).copied(),
+            country: Some(*country),
+            ..Place::default()
+        };
+        match self {
+            Self::Place(Selector::Anywhere) | Self::Network(_) => Place::default(),
+            Self::Place(Selector::Continent(continent)) => {
+                Place { continent: Some(*continent), ..Place::default() }
+            }
+            Self::Place(Selector::Country(country)) => of(country),
+            Self::Place(Selector::Subdivision(country, part)) => {
+                Place { subdivision: Some(*part), ..of(country) }
+            }
+            Self::Place(Selector::City(country, city)) => {
+                Place { city: Some(city.as_str().into()), ..of(country) }
+            }
+            Self::Asn(asn) => Place { asn: Some(*asn), ..Place::default() },
+        }
+    }
+
+    /// The enclosing place. A city has none: its subdivision is not known here.
+    pub(crate) fn wider(&self) -> Option<Self> {
+        match self {
+            Self::Place(Selector::City(..)) | Self::Asn(_) | Self::Network(_) => None,
+            Self::Place(_) => self.and_wider().nth(1),
+        }
+    }
+
+    /// These clients and every group that they are known to be a part of, the narrowest first.
+    pub(crate) fn and_wider(&self) -> impl Iterator<Item = Self> {
+        std::iter::successors(Some(self.clone()), |clients| match clients {
+            Self::Network(prefix) if prefix.length() > 1 => {
+                Prefix::containing(prefix.address(), prefix.length() - 1).map(Self::Network)
+            }
+            Self::Place(Selector::Subdivision(country, _) | Selector::City(country, _)) => {
+                Some(Self::Place(Selector::Country(*country)))
+            }
+            Self::Place(Selector::Country(country)) => {
+                let continent = CONTINENTS.get(country).copied();
+                Some(Self::Place(continent.map_or(Selector::Anywhere, Selector::Continent)))
+            }
+            Self::Place(Selector::Anywhere) => None,
+            Self::Place(Selector::Continent(_)) | Self::Asn(_) | Self::Network(_) => {
+                Some(Self::ALL)
+            }
+        })
+    }
+
+    /// A name for the region that serves them.
+    pub(crate) fn label(&self) -> String {
+        match self {
+            Self::Place(Selector::Anywhere) => "default".to_owned(),
+            Self::Place(Selector::Continent(continent)) => {
+                format!("{continent:?}").replace("hAmerica", "h-America")
+            }
+            Self::Place(Selector::Country(country)) => country.to_string(),
+            Self::Place(Selector::Subdivision(country, part)) => format!("{country}-{part}"),
+            Self::Place(Selector::City(country, city)) => format!("{country}-{city}"),
+            Self::Asn(asn) => format!("as{asn}"),
+            Self::Network(_) => "network".to_owned(),
+        }
+    }
+}
