@@ -56,6 +56,7 @@ impl Ranks {
             let part = *parts.entry(site.clone()).and_modify(|part| *part += 1).or_insert(1);
             let region = if part == 1 { site } else { format!("{site}-part-{part}") };
             guesses.extend((part == 2).then_some(SPLIT));
+            guesses.extend(Endpoint::rounding(&endpoints));
             add_region(steered, &region, endpoints);
             rows.iter_mut().zip(column).for_each(|(row, rank)| row.push(rank));
             regions.push(region);
@@ -73,10 +74,17 @@ impl Ranks {
 
     fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
         let others = self.of(&Clients::ALL);
-        let mut choices = Vec::new();
+        // Where its own rule ends, the place of a subnet decides, and that can be any.
+        let of_places = self.0.iter().filter(|(clients, _)| matches!(clients, Clients::Place(_)));
+        let of_places: BTreeSet<&Vec<u64>> = of_places.map(|(_, ranks)| ranks).collect();
+        let (mut choices, mut known) = (Vec::new(), HashMap::new());
         for (clients, ranks) in &self.0 {
             let Clients::Network(prefix) = clients else { continue };
-            let tiers = leading_tiers(ranks, others);
+            let longest = || {
+                let all = of_places.iter().map(|wider| leading_tiers(ranks, wider));
+                all.max_by_key(Vec::len).unwrap_or_default()
+            };
+            let tiers = known.entry(ranks).or_insert_with(longest).clone();
             let is_split = |tier: &Vec<usize>| self::tiers(others, tier.iter().copied()).len() > 1;
             guesses.extend(tiers.iter().any(is_split).then_some(SUBNET_TIES));
             guesses.extend((tiers.len() > SUBNET_CHOICES_MAX).then_some(SUBNET_DEPTH));

@@ -46,6 +46,9 @@ pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlE
         let is_included = event.tag().is_some_and(|tag| tag.suffix() == "include");
         let is_repeated = is_included || event.is_alias();
         let (node, anchor) = match event {
+            Event::SequenceStart { .. } | Event::MappingStart { .. } if is_included => {
+                return Err(error("!include takes the name of one file".into()));
+            }
             Event::SequenceStart { anchor_id, .. } | Event::MappingStart { anchor_id, .. } => {
                 let is_map = matches!(event, Event::MappingStart { .. });
                 open.push(Open { line, anchor: anchor_id, is_map, nodes: Vec::new() });

@@ -9,9 +9,6 @@ use gslb_model::Target;
 use gslb_model::record::rtype;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Shares within a region are multiples of 1/64, so one below 1/32 is noticeably off.
-const SHARE_MIN: u64 = 32;
-
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Answer {
     /// The first set with an endpoint that is up counts. The endpoints have no region yet.
@@ -71,10 +68,7 @@ pub(crate) fn steer_views(
                 Pick::Closest(places) => regions.by_place(draft, &steered, set, answer, places),
                 _ => vec![regions.add(&label, set, answer)],
             });
-            let total: u64 = set.iter().filter_map(|endpoint| endpoint.weight).sum();
-            if set.iter().filter_map(|of| of.weight).any(|weight| weight * SHARE_MIN < total) {
-                draft.guess(&steered.origin, "shares within a region are rounded to 1/64");
-            }
+            Endpoint::rounding(set).into_iter().for_each(|why| draft.guess(&steered.origin, why));
         }
         rules.insert(clients.clone(), tiers);
     }

@@ -10,6 +10,9 @@ use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+/// Shares within a region are multiples of 1/64, so one below 1/32 is noticeably off.
+const SHARE_MIN: u64 = 32;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     pub region: String,
@@ -35,6 +38,14 @@ impl Endpoint {
         let is_host = text.parse::<ProbeAddress>().is_ok_and(|probe| probe.port.is_none());
         let name = text.parse().ok().filter(|_| is_host);
         name.map(Target::Alias).ok_or_else(|| format!("{text:?} is not an IP address or host name"))
+    }
+
+    /// The guess to note if these endpoints of a region cannot get the shares that their weights ask for.
+    pub(crate) fn rounding(region: &[Self]) -> Option<&'static str> {
+        let weights = || region.iter().map(|of| of.weight.unwrap_or(1)).filter(|of| *of > 0);
+        let is_off =
+            weights().min() != weights().max() && weights().min()? * SHARE_MIN < weights().sum();
+        is_off.then_some("shares within a region are rounded to 1/64")
     }
 
     pub fn rtype(&self) -> u16 {

@@ -85,18 +85,25 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
             chain.push(id);
             next = pool.text("fallback");
         }
-        let mut all: Vec<_> = rule
-            .texts("subnets")
-            .map(Clients::network_or_all)
-            .chain(rule.texts("geos").map(place))
-            .collect();
+        let subnets = rule.texts("subnets").map(|text| ("", Clients::network_or_all(text)));
+        let places = rule.texts("geos").map(|code| (code, place(code)));
+        let mut all: Vec<_> = subnets.chain(places).collect();
         if all.is_empty() {
-            all.push(Ok(Clients::ALL));
+            all.push(("", Ok(Clients::ALL)));
         }
-        for clients in all {
+        for (code, clients) in all {
+            // octoDNS has some countries on another continent: a rule for EU does not hide AS-CY.
+            let has_rule = |wider: Clients| match wider {
+                Clients::Place(Selector::Continent(of))
+                    if code.get(..2).and_then(|own| own.parse().ok()) != Some(of) =>
+                {
+                    false
+                }
+                _ => chains.contains_key(&wider),
+            };
             match clients {
                 // An earlier rule has these clients already.
-                Ok(clients) if clients.and_wider().any(|of| chains.contains_key(&of)) => {}
+                Ok(clients) if clients.and_wider().any(has_rule) => {}
                 Ok(clients) => drop(chains.insert(clients, chain.clone())),
                 Err(why) => draft.left_out(&record.origin, why),
             }

@@ -41,6 +41,9 @@ const OLD_DS: &[&str] = &["flags", "protocol", "algorithm", "public_key"];
 pub(super) fn rdata(kind: &str, value: &Node) -> Result<String, String> {
     let text = || value.as_text().ok_or("expected a text as its value");
     let fields = match kind {
+        "A" | "AAAA" if text()?.trim().contains(char::is_whitespace) => {
+            return Err(format!("{:?} is not one IP address", text()?));
+        }
         "A" | "AAAA" | "OPENPGPKEY" => return Ok(word(text()?)),
         "CNAME" | "DNAME" | "NS" | "PTR" | "ALIAS" => return Ok(host(text()?)),
         "TXT" | "SPF" => return Ok(strings(text()?)),

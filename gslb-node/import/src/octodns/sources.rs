@@ -67,7 +67,7 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
     for file in &files {
         let (path, (folder, stem, _)) = (&file.path, parts(&file.path));
         let (folder_name, is_named) = (parts(folder).2, input.paths.contains(path));
-        if file.text.lines().any(|line| line.trim_end() == "providers:") {
+        if file.text.lines().any(|line| line.starts_with("providers:")) {
             let main = load(input, path)?;
             if main.entries_of("providers").any(|(_, provider)| provider.get("class").is_some()) {
                 match is_named {
@@ -98,7 +98,8 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
             ),
         }
     }
-    if sources.is_empty() {
+    // Notes tell more, and an import of nothing fails with them.
+    if sources.is_empty() && draft.notes.is_empty() {
         let what = "no zone found: expected files such as example.com.yaml, or folders such as example.com./";
         return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
     }
@@ -119,6 +120,8 @@ fn zone_named(name: &str) -> Option<DnsName> {
 /// The files of the zones of a main configuration.
 fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> Vec<Source> {
     let zones: HashMap<&str, &Node> = main.entries_of("zones").collect();
+    let providers: HashMap<&str, _> =
+        main.entries_of("providers").map(|(id, of)| (id, Provider::of(input, path, of))).collect();
     let mut sources = Vec::new();
     for (name, settings) in main.entries_of("zones") {
         let origin = Origin::new(path, Some(settings.line), format!("zone {name}"));
@@ -132,13 +135,12 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
         }
         let before = sources.len();
         for id in settings.texts("sources") {
-            let provider = main.get("providers").and_then(|all| all.entry(id));
-            let Some(provider) = provider.and_then(|of| Provider::of(input, path, of)) else {
-                draft.left_out(
-                    &origin,
-                    format!("source {id}: it is not a folder of YAML files here; use octodns-dump"),
-                );
-                continue;
+            let provider = match providers.get(id).unwrap_or(&Err("it is not under `providers`")) {
+                Ok(provider) => provider,
+                Err(why) => {
+                    draft.left_out(&origin, format!("source {id}: {why}"));
+                    continue;
+                }
             };
             // `*` stands for the zones that the sources have and that are not listed by name.
             let is_own = |zone: &String| !zones.contains_key(zone.as_str());
@@ -183,16 +185,24 @@ struct Provider<'p> {
 
 impl<'p> Provider<'p> {
     /// octoDNS goes by the working directory, which is most often that of the configuration or the one above.
-    fn of(input: &Input<'_>, main: &str, settings: &'p Node) -> Option<Self> {
-        let class = settings.text("class").filter(|class| class.ends_with("YamlProvider"))?;
-        let named = settings.text("directory")?.trim_start_matches("./").trim_end_matches('/');
+    fn of(input: &Input<'_>, main: &str, settings: &'p Node) -> Result<Self, &'static str> {
+        let class = settings.text("class").filter(|class| class.ends_with("YamlProvider"));
+        let class = class.ok_or("it is not a folder of YAML files; use octodns-dump")?;
+        let named = settings.text("directory").ok_or("it has no `directory`")?;
+        let named = named.trim_end_matches('/').trim_start_matches("./");
         let folders = [named.to_owned(), beside(main, named), beside(parts(main).0, named)];
-        let (paths, folder) =
-            folders.into_iter().find_map(|of| Some((input.files.list(&of)?, of)))?;
         let old =
             class.ends_with("SplitYamlProvider").then(|| settings.text("extension").unwrap_or("."));
         let split = settings.text("split_extension").filter(|of| *of != "false").or(old);
-        Some(Self { settings, folder, paths: paths.into_iter().collect(), split })
+        let at = |folder: String| {
+            let paths = input.files.list(&folder)?.into_iter().collect();
+            Some(Self { settings, folder, paths, split })
+        };
+        // `.` is found everywhere, so the first that has zones counts.
+        let found = folders.into_iter().filter_map(at).min_by_key(|of| of.zones().is_empty());
+        found.ok_or(
+            "its `directory` is not found: run the import in the folder that octoDNS runs in",
+        )
     }
 
     fn zones(&self) -> BTreeSet<String> {

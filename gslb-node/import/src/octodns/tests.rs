@@ -23,7 +23,7 @@ here:
 go: {type: URLFWD, value: {path: /, target: 'https://example.net', code: 301}}
 skip: {type: A, value: 192.0.2.11, octodns: {ignored: true}}
 cdn: {type: A, value: 192.0.2.12, octodns: {cloudflare: {proxied: true}}}
-bad: {type: A, value: 192.0.2.300}
+bad: {type: A, values: [192.0.2.300, 192.0.2.1 0]}
 "#;
 
 #[test]
@@ -59,7 +59,7 @@ fn ordinary_records_keep_their_data() {
         "cloudflare",
         "bad.",
     ]);
-    assert_eq!(imported.noted(LeftOut).lines().count(), 4);
+    assert_eq!(imported.noted(LeftOut).lines().count(), 5);
 }
 
 const DYNAMIC: &str = "
@@ -119,6 +119,18 @@ fn rules_choose_a_pool_then_come_its_fallbacks_and_the_default_values() {
 }
 
 #[test]
+fn a_narrow_rule_is_not_lost_to_that_of_a_continent() {
+    // Clients with a place have an address in this subnet.
+    let subnet = DYNAMIC.replace("[10.0.0.0/8], pool: office", "[100.128.0.0/24], pool: iad");
+    let imported = import("octodns", &[("example.com.yaml", &subnet)]);
+    assert_eq!(imported.preference("www.example.com", "DE", 2), ["198.51.100.1", "203.0.113.99"]);
+    let cyprus = DYNAMIC.replace("EU-GB", "AS-CY").replace("weight: 3", "weight: 99");
+    let imported = import("octodns", &[("example.com.yaml", &cyprus)]);
+    assert_eq!(imported.answer("www.example.com", "CY", &[]), "203.0.113.1");
+    imported.assert_guessed(&["rounded to 1/64"]);
+}
+
+#[test]
 fn geo_records_fall_back_to_wider_places_and_status_up_is_not_checked() {
     let text = "
 old:
@@ -143,7 +155,7 @@ cdn:
 }
 
 const FOLDER: [(&str, &str); 7] = [
-    ("dns/config/main.yaml", "providers:
+    ("dns/config/main.yaml", "providers: # ours
   files: {class: octodns.provider.yaml.YamlProvider, directory: ./zones, default_ttl: 300, split_extension: ., shared_filename: all.yaml}
   cloud: {class: octodns_route53.Route53Provider}
 zones:
@@ -178,6 +190,17 @@ fn the_main_configuration_gives_ttl_shared_files_and_aliases() {
     assert_eq!(imported.records("shared.example.org"), ["300 TXT \"everywhere\""]);
     imported.assert_left_out(&["source cloud"]);
     assert_eq!(imported.noted(Guess), "");
+    let main = FOLDER[0].1.replace("./zones", "./");
+    let files = [
+        ("d/main.yaml", &*main),
+        ("./x", ""),
+        ("d/./all.yaml", ""),
+        ("d/./example.org.yaml", FOLDER[1].1),
+    ];
+    let beside = try_import("octodns", &["d/main.yaml"], &files).unwrap();
+    assert_eq!(beside.records("shared.example.org").len(), 1);
+    let alone = try_import("octodns", &[FOLDER[0].0], &FOLDER[..1]).unwrap_err();
+    assert_has(&alone.to_string(), &["source files: its `directory` is not found"]);
 }
 
 #[test]
@@ -187,6 +210,7 @@ fn a_broken_file_is_refused_with_its_line() {
     };
     assert_has(&fault("a: 1\nb: [\n"), &["a.test.yaml:", "not YAML"]);
     assert_has(&fault("a: 1\nb: 2\na: 3\n"), &["a.test.yaml:3", "twice"]);
+    assert_has(&fault("a: !include [b.yaml]"), &["one file"]);
     assert_has(&fault("a: !include a.test.yaml"), &["in a circle"]);
     assert_has(&fault("a: 1\nb: !include gone.yaml"), &["a.test.yaml:2", "gone.yaml"]);
     assert_has(&fault(&format!("a: {}{}", "[".repeat(64), "]".repeat(64))), &["more than 64 deep"]);
