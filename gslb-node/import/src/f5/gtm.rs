@@ -38,6 +38,8 @@ pub(super) struct Gtm<'g> {
     pub(super) regions: HashMap<&'g str, Declared<'g>>,
     pub(super) records: Vec<Declared<'g>>,
     pub(super) wide_ips: Vec<Declared<'g>>,
+    /// `global-settings load-balancing`
+    defaults: Option<&'g Block>,
 }
 
 #[derive(Clone, Copy)]
@@ -77,6 +79,7 @@ impl<'g> Gtm<'g> {
             ["gtm", "monitor", kind, _] => drop(self.monitors.insert(name, declared(kind))),
             ["gtm", "region", _] => drop(self.regions.insert(name, declared(""))),
             ["gtm", "topology", ..] => self.records.push(declared("")),
+            ["gtm", "global-settings", "load-balancing"] => self.defaults = Some(body),
             ["gtm", "rule", ..] => left_out("iRules are programs, which do not run here"),
             ["gtm", "link", ..] => left_out("links are not checked, only endpoints"),
             ["gtm", "prober-pool", ..] => left_out("every node probes every endpoint"),
@@ -101,6 +104,11 @@ impl<'g> Gtm<'g> {
             ["gtm", ..] => left_out("objects of this kind are not known"),
             _ => {}
         }
+    }
+
+    /// The wide IP if it turns a setting on, or else the global settings if these do.
+    pub(super) fn enabling(&self, wide_ip: &'g Block, key: &str) -> Option<&'g Block> {
+        [wide_ip].into_iter().chain(self.defaults).find(|body| body.is_on(key))
     }
 
     /// That of a pool member, `SERVER:VIRTUAL`; either name may have colons itself.

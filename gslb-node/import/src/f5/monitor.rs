@@ -72,6 +72,15 @@ impl<'r> Reader<'r> {
         layers: [&'r Block; 4],
     ) {
         let [member, pool, virtual_server, server] = layers.map(rule);
+        if virtual_server.0.is_empty() && !(member.0.is_empty() && pool.0.is_empty()) {
+            let own = if member.0.is_empty() { &pool.0 } else { &member.0 };
+            for name in server.0.iter().filter(|name| !own.contains(name)) {
+                self.guess(format!(
+                    "monitor {} of its servers does not count, only that of the pool",
+                    short(name)
+                ));
+            }
+        }
         let mut rules = vec![if member.0.is_empty() { pool } else { member }, virtual_server];
         rules.retain(|(names, _)| !names.is_empty());
         if rules.is_empty() {
@@ -119,6 +128,9 @@ impl<'r> Reader<'r> {
         if alias.has_unknown_port || alias.port.is_none() && member.has_unknown_port {
             self.guess("a port has a name that is not known: check `port` of the monitor, or import bigip_gtm.conf");
         }
+        if alias.address.is_some() && settings.text("transparent") == Some("enabled") {
+            self.guess(format!("monitor {name} is transparent: here probes go straight to its alias address, not through the member"));
+        }
         let port = alias.port.or(member.port).map(i64::from);
         let monitor = match (settings.kind.as_str(), port) {
             ("none", _) => return None,
@@ -139,7 +151,9 @@ impl<'r> Reader<'r> {
                 let port = port.filter(|_| !OVER_UDP.contains(&kind));
                 let instead =
                     if port.is_some() { "a TCP connection to the member" } else { "a ping" };
-                let why = if declared.is_some() || kind == "bigip" {
+                let why = if ["tcp", "tcp-half-open"].contains(&kind) {
+                    "needs a port, and the virtual server has none"
+                } else if declared.is_some() || kind == "bigip" || OVER_UDP.contains(&kind) {
                     "has no equal here"
                 } else {
                     "is not in these files"

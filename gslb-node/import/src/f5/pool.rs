@@ -24,6 +24,8 @@ pub(super) struct Pool<'g> {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) ranks: Ranks,
     pub(super) is_sticky: bool,
+    /// All of its members are left out, and its fallback IP stands for them.
+    pub(super) is_emptied: bool,
 }
 
 pub(super) fn max_answers(pool: &Block) -> u32 {
@@ -72,6 +74,9 @@ impl<'r> Reader<'r> {
                 candidates.push(candidate);
             }
         }
+        let is_emptied = endpoints.is_empty()
+            && preferred != "fallback-ip"
+            && body.block("members").entries().next().is_some();
         if endpoints.is_empty() {
             endpoints = fallback_ips(body);
         }
@@ -114,7 +119,13 @@ impl<'r> Reader<'r> {
         if matches!(plain, "ratio" | "static-persistence") {
             endpoints.iter_mut().zip(ratios).for_each(|(of, ratio)| of.weight = Some(ratio.max(1)));
         }
-        Some(Pool { declared, endpoints, ranks, is_sticky: mode == "static-persistence" })
+        Some(Pool {
+            declared,
+            endpoints,
+            ranks,
+            is_sticky: mode == "static-persistence",
+            is_emptied,
+        })
     }
 
     fn member(

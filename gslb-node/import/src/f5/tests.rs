@@ -234,6 +234,31 @@ fn what_is_disabled_or_has_no_equal_is_reported() {
     ]);
 }
 
+#[test]
+fn a_pool_with_all_members_disabled_does_not_put_its_fallback_ip_first() {
+    let imported = with_servers(
+        "gtm pool a web { fallback-mode fallback-ip fallback-ip 192.0.2.99 members { fra:off { } } }
+         gtm wideip a www.example.com { pool-lb-mode global-availability pools { web { } iad { order 1 } } }",
+    );
+    assert_eq!(imported.preference(WWW, "DE", 2), [IAD, "192.0.2.99"]);
+}
+
+#[test]
+fn global_settings_count_and_what_acts_differently_is_reported() {
+    let text = "gtm global-settings load-balancing { failure-rcode servfail failure-rcode-response enabled }
+        gtm monitor gateway-icmp uplink { destination 192.0.2.50:* transparent enabled }
+        gtm server any { datacenter Tokyo monitor tcp virtual-servers { one { destination 192.0.2.7:any } } }
+        gtm pool a web { members { any:one { } iad:one { monitor uplink } } }
+        gtm topology ldns: country DE server: pool fra { }
+        gtm wideip a www.example.com { pool-lb-mode topology pools { fra { } web { } } }";
+    let imported = with_servers(text);
+    imported.assert_written(&["all_down = \"servfail\""]);
+    imported.assert_guessed(&["Client Subnet", "its fallback-mode", "bigip of its servers"]);
+    imported.assert_guessed(&["uplink is transparent", "tcp needs a port"]);
+    let text = text.replace("failure-rcode-response", "topology-prefer-edns0-client-subnet");
+    assert!(!with_servers(&text).files[0].text.contains("Client Subnet"));
+}
+
 const MONITORS: &str = r#"
 gtm monitor https /Common/parent {
     defaults-from /Common/https

@@ -71,6 +71,37 @@ impl<'g> Set<'g> {
 /// The number of a set of clients, and their score.
 type Score = (usize, u32);
 
+/// The records of one candidate, each as its position and score. Thousands of them may name a subnet each.
+#[derive(Default)]
+struct Index<'s, 'g> {
+    by_term: HashMap<&'s Term<'g>, (usize, u32)>,
+    with_exceptions: Vec<(&'s Set<'g>, (usize, u32))>,
+}
+
+impl<'s, 'g> Index<'s, 'g> {
+    fn of(scores: &[Score], sets: &'s [Rc<Set<'g>>]) -> Self {
+        let mut index = Self::default();
+        for (position, (set, score)) in scores.iter().enumerate() {
+            let Some(set) = sets.get(*set) else { continue };
+            if !set.is_plain() {
+                index.with_exceptions.push((set, (position, *score)));
+                continue;
+            }
+            for term in &set.terms {
+                index.by_term.entry(term).or_insert((position, *score));
+            }
+        }
+        index
+    }
+
+    /// That of the first record that holds these clients, or 0.
+    fn score(&self, terms: &[Term<'g>]) -> u32 {
+        let listed = terms.iter().filter_map(|term| self.by_term.get(term));
+        let other = self.with_exceptions.iter().find(|(set, _)| set.holds(terms));
+        listed.chain(other.map(|(_, record)| record)).min().map_or(0, |(_, score)| *score)
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Topology<'g> {
     clients: Vec<Rc<Set<'g>>>,
@@ -129,12 +160,10 @@ impl<'g> Topology<'g> {
             let numbers: BTreeSet<usize> = scores.iter().flatten().map(|(set, _)| *set).collect();
             let mut all = BTreeSet::from([Clients::ALL]);
             numbers.iter().filter_map(|at| sets.get(*at)).for_each(|set| set.add_clients(&mut all));
+            let indexes: Vec<_> = scores.iter().map(|own| Index::of(own, sets)).collect();
             let row = |clients: Clients| {
                 let terms: Vec<Term<'_>> = clients.and_wider().map(Term::Clients).collect();
-                let holds = |(set, _): &&Score| sets.get(*set).is_some_and(|set| set.holds(&terms));
-                let score =
-                    |own: &Vec<Score>| own.iter().find(holds).map_or(0, |(_, score)| *score);
-                (clients, scores.iter().map(|own| u64::from(u32::MAX - score(own))).collect())
+                (clients, indexes.iter().map(|of| u64::from(u32::MAX - of.score(&terms))).collect())
             };
             Rc::new(Ranks(all.into_iter().map(row).collect()))
         });

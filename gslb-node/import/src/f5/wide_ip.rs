@@ -6,6 +6,7 @@ use super::pool::{Pool, fallback_ips, in_order, max_answers, modes};
 use super::tmsh::Block;
 use super::topology::{Candidate, Topology};
 use crate::clients::Clients;
+use crate::daemon::note_client_subnets;
 use crate::draft::{AllDown, Endpoint, Filter, Steered};
 use crate::ranks::Ranks;
 use gslb_model::DnsName;
@@ -83,11 +84,7 @@ impl<'r> Reader<'r> {
         let mode = wide_ip.body.word("pool-lb-mode").unwrap_or("round-robin");
         let of_pools = self.pool_ranks(mode, &choices);
         let ranks = member_ranks(&of_pools, &choices);
-        if Topology::mixes_kinds(&ranks) {
-            self.guess(
-                "topology records for subnets go before those for places, whatever their scores",
-            );
-        }
+        self.report_topology(wide_ip.body, mode, &choices, &ranks);
         let has_order =
             |pool: &Pool<'_>| pool.ranks.0.values().any(|row| row.iter().min() != row.iter().max());
         let has_ties = |row: &Vec<u64>| row.iter().collect::<BTreeSet<_>>().len() < row.len();
@@ -127,6 +124,28 @@ impl<'r> Reader<'r> {
         Some(steered)
     }
 
+    fn report_topology(
+        &mut self,
+        wide_ip: &'r Block,
+        mode: &str,
+        choices: &[Choice<'r>],
+        ranks: &Ranks,
+    ) {
+        if Topology::mixes_kinds(ranks) {
+            self.guess(
+                "topology records for subnets go before those for places, whatever their scores",
+            );
+        }
+        let uses_subnets = self.gtm.enabling(wide_ip, "topology-prefer-edns0-client-subnet");
+        if ranks.0.len() > 1 && uses_subnets.is_none() {
+            note_client_subnets(self.draft, &self.origin);
+        }
+        let has_fallback = |of: &Choice<'_>| !matches!(modes(of.pool.declared.body), [.., "none"]);
+        if mode == "topology" && choices.len() > 1 && choices.iter().any(has_fallback) {
+            self.guess("clients of a pool that is down get the next pool; BIG-IP may answer them by its fallback-mode instead");
+        }
+    }
+
     fn choices(&mut self, wide_ip: &Declared<'r>, has_hosts: bool) -> Vec<Choice<'r>> {
         let body = wide_ip.body;
         let mut listed = Vec::new();
@@ -155,9 +174,9 @@ impl<'r> Reader<'r> {
                     self.left_out(format!("pool {name}: it is disabled"))
                 }
                 Some(pool) => choices.extend(self.pool(*pool).map(|pool| Choice {
-                    pool,
                     ratio: settings.and_then(|of| of.number("ratio")).map_or(1, u64::from),
-                    is_last_resort: settings.is_none(),
+                    is_last_resort: settings.is_none() || pool.is_emptied,
+                    pool,
                 })),
             }
         }
@@ -191,7 +210,7 @@ impl<'r> Reader<'r> {
     }
 
     /// `return-to-dns` asks the BIND of the BIG-IP, which has the addresses of all members.
-    fn all_down(&mut self, wide_ip: &Block, choices: &[Choice<'r>]) -> AllDown {
+    fn all_down(&mut self, wide_ip: &'r Block, choices: &[Choice<'r>]) -> AllDown {
         let last_resort = choices.iter().filter(|of| of.is_last_resort);
         for pool in last_resort.chain(choices).map(|of| of.pool.declared.body) {
             let addresses = fallback_ips(pool);
@@ -204,8 +223,10 @@ impl<'r> Reader<'r> {
                 return AllDown::Servfail;
             }
         }
-        match wide_ip.word("failure-rcode").unwrap_or("noerror") {
-            _ if !wide_ip.is_on("failure-rcode-response") => AllDown::All,
+        let Some(settings) = self.gtm.enabling(wide_ip, "failure-rcode-response") else {
+            return AllDown::All;
+        };
+        match settings.word("failure-rcode").unwrap_or("noerror") {
             "noerror" => AllDown::Nodata,
             "servfail" => AllDown::Servfail,
             other => {
