@@ -30,6 +30,20 @@ pub(super) struct Host<'o> {
     pub(super) port: Option<u16>,
 }
 
+impl Host<'_> {
+    /// The name of a file does not tell: one cluster may have several files, and two may have files of one name.
+    fn has_cluster_of<'t>(
+        &self,
+        object: &Object,
+        mut targets: impl Iterator<Item = &'t str>,
+    ) -> bool {
+        match object.is_cluster_guessed {
+            true => !self.clusters.is_empty() && targets.all(|of| self.own_addresses.contains(of)),
+            false => self.clusters.contains_key(&*object.cluster),
+        }
+    }
+}
+
 /// Objects by cluster, namespace, kind, and a label with its value; the name counts as the label without a name.
 type Index<'o> = HashMap<[&'o str; 5], Vec<&'o Object>>;
 
@@ -128,7 +142,8 @@ fn add<'o>(
             strategy: strategy(object),
             ..Host::default()
         });
-        if host.clusters.contains_key(&*object.cluster) && object.kind() != "Gslb" {
+        let targets = || sources.iter().find(|of| !of.is_empty()).into_iter().flatten();
+        if object.kind() != "Gslb" && host.has_cluster_of(object, targets().copied()) {
             continue;
         }
         if host.strategy != strategy(object) {
@@ -137,13 +152,12 @@ fn add<'o>(
                 "its objects have different strategies: the first one is taken",
             );
         }
-        let targets = sources.iter().find(|of| !of.is_empty()).into_iter().flatten();
-        host.clusters.entry(&object.cluster).or_default().extend(targets);
+        host.clusters.entry(&object.cluster).or_default().extend(targets());
         host.own_addresses.extend(sources.iter().flatten());
         if object.is_cluster_guessed && !host.own_addresses.is_empty() {
             draft.guess(
                 &host.origin,
-                "a cluster is called after its file, as no Gslb there has status.geoTag",
+                "a cluster is called after its file, as no Gslb there has status.geoTag: export each cluster into one file, GEOTAG.yaml",
             );
         }
         let records = object.node.get("status.healthyRecords").and_then(|all| all.entry(name));
@@ -204,6 +218,9 @@ fn add_record<'o>(
     let Some(host) = hosts.get_mut(local.unwrap_or(name)) else { return };
     let mut found: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     match local {
+        Some(_)
+            if object.is_cluster_guessed
+                && host.has_cluster_of(object, record.texts("targets")) => {}
         Some(_) => found.entry(&object.cluster).or_default().extend(record.texts("targets")),
         None => host.answered.extend(record.texts("targets")),
     }

@@ -83,6 +83,10 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
         }
         "roundrobin" => steered.filters = vec![Filter::All],
         "failover" => {
+            // A primary cluster that is up answers with its own addresses only.
+            if clusters.len() == 1 {
+                draft.guess(origin, "it has no cluster to fail over to: export the others too");
+            }
             let (first, rest) = tags().partition(|tag| Some(&**tag) == strategy.primary);
             steered.filters = vec![Filter::tiers([first, rest]), Filter::All];
         }

@@ -129,6 +129,19 @@ fn annotated_ingresses_as_json_take_their_cluster_from_the_file_name() {
     let imported = import("k8gb", &[("dump/eu.json", &eu), ("dump/us.json", &us)]);
     assert_eq!(imported.preference(APP, "DE", 2), ["us.elb.example.net", "eu.elb.example.net"]);
     imported.assert_guessed(&["called after its file"]);
+    let alike = import("k8gb", &[("eu/app.json", &eu), ("us/app.json", &us)]);
+    assert_eq!(alike.config.endpoints().count(), 2);
+}
+
+#[test]
+fn a_second_file_of_a_cluster_is_no_cluster_to_fail_over_to() {
+    let gslb = export("eu", "192.0.2.1", "{type: failover, primaryGeoTag: eu}");
+    let records = format!(
+        "kind: DNSEndpoint\nspec: {{endpoints: [{{dnsName: localtargets-{APP}, targets: [192.0.2.1]}}]}}"
+    );
+    let imported = import("k8gb", &[("gslb.yaml", &gslb), ("records.yaml", &records)]);
+    assert_eq!(imported.config.regions.len(), 1);
+    imported.assert_guessed(&["no cluster to fail over to"]);
 }
 
 #[test]
