@@ -81,7 +81,7 @@ impl Zone {
             let mut records = Records { origin, sets: BTreeMap::new() };
             for (rtype, record) in list.list().iter().flat_map(Node::entries) {
                 if let Err(why) =
-                    zone.add_record(&name, &rtype.to_ascii_uppercase(), record, &mut records)
+                    zone.add_record(&name, &rtype.to_ascii_uppercase(), record, &mut records, draft)
                 {
                     draft.left_out(&records.origin, why);
                 }
@@ -111,12 +111,16 @@ impl Zone {
         rtype: &str,
         record: &Node,
         records: &mut Records,
+        draft: &mut Draft,
     ) -> Result<(), String> {
         let Some(mut content) = record.as_text().or(record.text("content")) else {
             return Err(format!("its {rtype} record: expected one value, or `content`"));
         };
         if rtype == "LUA" {
-            return self.scripts.add(name, &words_of(&mut content)?).map(drop);
+            return self
+                .scripts
+                .add(name, &words_of(&mut content)?, &records.origin, draft)
+                .map(drop);
         }
         if Formats::has_placeholder(content) {
             return Err(format!(

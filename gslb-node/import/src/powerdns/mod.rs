@@ -42,8 +42,9 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         let mut scripts = Scripts::new(&apex);
         let mut by_owner: BTreeMap<&DnsName, &DynamicLine> = BTreeMap::new();
         for line in &lines {
+            let origin = line.at.origin(format!("{} LUA", line.owner));
             let added = match line.rtype {
-                "LUA" => scripts.add(&line.owner, &line.words),
+                "LUA" => scripts.add(&line.owner, &line.words, &origin, draft),
                 _ => Err(
                     "a LUA record in the generic form: export the zone with `pdnsutil list-zone`"
                         .to_owned(),
@@ -52,7 +53,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
             match added {
                 Ok(true) => drop(by_owner.entry(&line.owner).or_insert(line)),
                 Ok(false) => {}
-                Err(why) => draft.left_out(&line.at.origin(format!("{} LUA", line.owner)), why),
+                Err(why) => draft.left_out(&origin, why),
             }
         }
         for (owner, line) in by_owner {

@@ -147,6 +147,7 @@ impl<'n> Names<'n> {
                 .as_ref()
                 .map(|check| self.monitor(check, steered, draft))
                 .transpose()?;
+            set_all_down(picked, steered, draft);
             answer.sets.resize(answer.sets.len().max(picked.sets.len()), Vec::new());
             for (items, set) in picked.sets.iter().zip(&mut answer.sets) {
                 let is_even = items.iter().all(|item| item.weight == 1);
@@ -166,7 +167,7 @@ impl<'n> Names<'n> {
     fn monitor(
         &self,
         check: &Check,
-        steered: &mut Steered,
+        steered: &Steered,
         draft: &mut Draft,
     ) -> Result<Monitor, String> {
         let option = |key: &str| check.options.get(key).map(String::as_str);
@@ -181,11 +182,6 @@ impl<'n> Names<'n> {
                 &steered.origin,
                 format!("the option {key} of its health check has no equivalent"),
             );
-        }
-        match option("backupSelector") {
-            Some("empty") => steered.all_down = AllDown::Nodata,
-            Some(_) => draft.guess(&steered.origin, "backupSelector does not apply: while all addresses are down, clients get their first set"),
-            None => {}
         }
         let monitor = match check.kind.as_str() {
             "tcp" => Monitor::new("tcp"),
@@ -233,6 +229,29 @@ impl<'n> Names<'n> {
         }
         places
     }
+}
+
+/// By default PowerDNS then gives one address of any set at random, whatever `selector` is.
+fn set_all_down(picked: &Picked, steered: &mut Steered, draft: &mut Draft) {
+    let Some(check) = &picked.check else { return };
+    let is_alike = match picked.sets.as_slice() {
+        [only] => only.len() == 1 || picked.selector == Selector::Random(1),
+        _ => false,
+    };
+    let why = match check.options.get("backupSelector").map(String::as_str) {
+        Some("empty") => {
+            steered.all_down = AllDown::Nodata;
+            return;
+        }
+        None if is_alike => return,
+        None => {
+            "while all addresses are down, clients get their first set by `selector`; PowerDNS gave any one address at random"
+        }
+        Some(_) => {
+            "backupSelector does not apply: while all addresses are down, clients get their first set"
+        }
+    };
+    draft.guess(&steered.origin, why);
 }
 
 fn is_fixed(picked: &Picked) -> bool {

@@ -129,6 +129,14 @@ www LUA A "pickrandom({'192.0.2.3', '192.0.2.4'})""#;
         .assert_left_out(&["its A record: expected one value"]);
 }
 
+#[test]
+fn defaults_of_powerdns_are_noted_only_where_they_matter() {
+    script("ifportup(80, {{'192.0.2.1'}, {'192.0.2.2'}})").assert_guessed(&["any one address"]);
+    script(r#"ifurlup('http://a.test/u" "p', {'192.0.2.1'})"#).assert_guessed(&["PowerDNS 5.0"]);
+    let plain = script(r#"ifport" "up(80, {'192.0.2.1'," "'192.0.2.2'})"#);
+    assert_eq!((plain.notes.len(), plain.config.names.len()), (0, 1));
+}
+
 proptest! {
     #![proptest_config(seeded())]
 

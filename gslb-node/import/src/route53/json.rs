@@ -101,10 +101,16 @@ pub(super) fn read(
             let block = block
                 .parse()
                 .map_err(|_| text.fault(None, format!("{block:?} is not a CIDR block")))?;
-            account.blocks.entry(location).or_default().push(block);
+            let location = account.locations.entry(location).or_default();
+            location.blocks.push(block);
+            location.files.insert(text.path.clone());
         } else if let (Some(name), Some(rtype)) = (object.text("Name"), object.text("Type")) {
             let origin =
                 Origin::new(&text.path, None, format!("{} {rtype}", name.replace("\\052", "*")));
+            let cidr = |key| object.get("CidrRoutingConfig")?.text(key);
+            if let Some((location, id)) = cidr("LocationName").zip(cidr("CollectionId")) {
+                account.locations.entry(location).or_default().collections.insert(id);
+            }
             match record_set(object, &origin) {
                 Ok(set) => sets.push(set),
                 Err(why) => draft.left_out(&origin, why),

@@ -25,8 +25,17 @@ struct Account {
     /// By name and type.
     sets: BTreeMap<(DnsName, String), Vec<RecordSet>>,
     checks: HashMap<String, HealthCheck>,
-    /// By the name of their location.
-    blocks: HashMap<String, Vec<Prefix>>,
+    locations: HashMap<String, CidrLocation>,
+}
+
+/// All of one name: a list of blocks does not say which collection it is of.
+#[derive(Default)]
+struct CidrLocation {
+    blocks: Vec<Prefix>,
+    /// Those that list its blocks.
+    files: BTreeSet<String>,
+    /// Those that record sets name with it.
+    collections: BTreeSet<String>,
 }
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {

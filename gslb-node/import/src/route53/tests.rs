@@ -264,6 +264,16 @@ fn a_check_of_a_host_name_sends_that_name_or_says_why_not() {
     done.assert_guessed(&["two.example.com A (records): its health checks each sent"]);
 }
 
+#[test]
+fn a_cidr_location_of_several_collections_is_a_guess() {
+    assert!(!imported(RECORDS).noted(NoteKind::Guess).contains("CIDR"));
+    let other = RECORDS.replace("office.", "shop.").replace("Id\": \"c\"", "Id\": \"d\"");
+    let blocks = json!({"CidrBlock": "192.0.2.0/24", "LocationName": "lan"}).to_string();
+    for more in [other, blocks] {
+        imported(&format!("{RECORDS}{more}")).assert_guessed(&["\"lan\" is in several"]);
+    }
+}
+
 proptest::proptest! {
     #![proptest_config(seeded())]
     #[test]

@@ -109,13 +109,21 @@ impl Builder<'_> {
         if location == "*" {
             return ["0.0.0.0/0", "::/0"].iter().filter_map(|all| all.parse().ok()).collect();
         }
-        self.account.blocks.get(location).cloned().unwrap_or_else(|| {
+        let Some(known) = self.account.locations.get(location).filter(|of| !of.blocks.is_empty())
+        else {
             let why = format!(
                 "the CIDR location {location:?}: add the output of aws route53 list-cidr-blocks"
             );
             self.draft.left_out(self.origin, why);
-            Vec::new()
-        })
+            return Vec::new();
+        };
+        if known.files.len() > 1 || known.collections.len() > 1 {
+            let why = format!(
+                "the CIDR location {location:?} is in several collections or files: their blocks are joined, so check its `subnet` rule"
+            );
+            self.draft.guess(self.origin, why);
+        }
+        known.blocks.clone()
     }
 
     fn tree(

@@ -20,6 +20,9 @@ const SCRIPT_MAX: usize = 65_535;
 /// A string of this length was cut by a program, perhaps within a word.
 const STRING_MAX: usize = 255;
 
+const JOINED: &str = "its strings are joined with a space, as before PowerDNS 5.0, and without one the script \
+                      means something else: if your server adds none, write it as one string";
+
 /// What a name answers one kind of clients with, by type.
 pub(super) type Decision = Vec<(String, Picked)>;
 
@@ -41,26 +44,37 @@ impl Scripts {
         &mut self,
         owner: &DnsName,
         words: &[impl AsRef<str>],
+        origin: &Origin,
+        draft: &mut Draft,
     ) -> Result<bool, String> {
         let (rtype, strings) = words.split_first().ok_or("a type and a script are missing")?;
-        let (rtype, mut script) = (rtype.as_ref().to_ascii_uppercase(), String::new());
+        let rtype = rtype.as_ref().to_ascii_uppercase();
+        let (mut script, mut unspaced) = (String::new(), String::new());
         for string in strings {
             let string = string.as_ref();
             let bare = string.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
             let part = unescaped(bare.unwrap_or(string));
             script.extend([part.as_str(), if part.len() == STRING_MAX { "" } else { " " }]);
+            unspaced += &part;
         }
         if script.len() > SCRIPT_MAX {
             return Err(format!("a script can have at most {SCRIPT_MAX} bytes"));
         }
+        // Without a semicolon at its start, the script of an answer is one expression.
+        let start = if rtype == "LUA" || script.starts_with(';') { "" } else { "return " };
+        let parsed = |text: &str| parse(&format!("{start}{text}"));
+        let statements = match (parsed(&script), (strings.len() > 1).then(|| parsed(&unspaced))) {
+            (Ok(spaced), Some(Ok(other))) if spaced != other => {
+                draft.guess(origin, JOINED);
+                spaced
+            }
+            (Err(_), Some(Ok(other))) => other,
+            (spaced, _) => spaced?,
+        };
         if rtype == "LUA" {
-            let statements = parse(&script)?;
             self.configurations.entry(owner.clone()).or_default().extend(statements);
             return Ok(false);
         }
-        // Without a semicolon at its start, the script is one expression.
-        let statements =
-            parse(&if script.starts_with(';') { script } else { format!("return {script}") })?;
         self.records.entry(owner.clone()).or_default().push((rtype, statements));
         Ok(true)
     }

@@ -153,6 +153,10 @@ impl<'t> Parser<'t> {
         let mut block = Vec::new();
         while !(self.tokens.is_empty() || self.is_at(&ENDS)) {
             if !self.takes(";") {
+                // As in Lua; this tells whether a space between two strings cuts a word.
+                if matches!(block.last(), Some(Statement::Return(_))) {
+                    return Err(self.unexpected());
+                }
                 block.push(self.deeper(Self::statement)?);
             }
         }
