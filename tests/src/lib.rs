@@ -1,8 +1,6 @@
 //! The harness: real programs on loopback, driven from outside as an operator and a resolver would.
 //!
 //! ```text
-//! programs   builds gslb-node and gslbctl once, finds the other programs
-//! old        the same programs of released versions
 //! process    one running program: its log is kept, it ends with its test
 //! node       one gslb-node: folders, ports, settings
 //! cluster    three nodes that agree, and gslbctl beside them
@@ -45,13 +43,12 @@ pub mod loopback;
 pub mod machine;
 pub mod name_server;
 pub mod node;
-pub mod old;
 pub mod operator;
 pub mod process;
-pub mod programs;
 pub mod registers;
 pub mod standalone;
 pub mod tally;
 pub mod traffic;
-pub mod tree;
 pub mod wait;
+
+pub use gslb_tools::{old, programs, tree};

@@ -49,7 +49,16 @@ fn shipped() -> BTreeSet<String> {
     let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
     let mut command = Command::new(cargo);
     command.current_dir(tree::root()).args(["tree", "--locked", "--workspace"]);
-    command.args(["--exclude", "gslb-tests", "--edges", "normal,build", "--prefix", "none"]);
+    command.args([
+        "--exclude",
+        "gslb-tests",
+        "--exclude",
+        "gslb-tools",
+        "--edges",
+        "normal,build",
+        "--prefix",
+        "none",
+    ]);
     let words = |line: &str| line.split(' ').take(2).collect::<Vec<_>>().join(" ");
     output(command.args(["--format", "{p}"])).lines().map(words).collect()
 }

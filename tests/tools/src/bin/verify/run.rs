@@ -2,7 +2,7 @@
 
 use super::documentation;
 use super::steps::Step;
-use gslb_tests::programs;
+use gslb_tools::programs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, ExitCode};
 use std::sync::mpsc;

@@ -3,7 +3,7 @@
 //! For doc tests cargo calls rustdoc with all that it needs to find these. Here it calls this program, which passes the call
 //! on without what asks for tests.
 
-use gslb_tests::programs;
+use gslb_tools::programs;
 use std::env;
 use std::process::{Command, ExitCode};
 

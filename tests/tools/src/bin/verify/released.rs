@@ -1,6 +1,6 @@
 //! The programs of released versions, from which tests upgrade: unpacked, or built from the history once and kept.
 
-use gslb_tests::{old, programs, tree};
+use gslb_tools::{old, programs, tree};
 use std::fs::{self, File, Permissions};
 use std::io::{Error, Result};
 use std::os::unix::fs::PermissionsExt as _;

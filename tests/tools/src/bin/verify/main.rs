@@ -9,7 +9,7 @@ mod run;
 mod steps;
 
 use clap::Parser;
-use gslb_tests::programs;
+use gslb_tools::programs;
 use run::Runner;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
@@ -79,7 +79,7 @@ fn install() -> bool {
         println!("no temporary folder can be made");
         return false;
     };
-    let source = format!("file://{}", gslb_tests::tree::root().display());
+    let source = format!("file://{}", gslb_tools::tree::root().display());
     let mut command = programs::cargo();
     // As whoever has no checkout: outside of the tree, without the settings in .cargo/.
     command.current_dir(folder.path()).env_remove("AWS_LC_SYS_NO_JITTER_ENTROPY");
@@ -95,7 +95,7 @@ const ROOM_KIB: u64 = 9 << 20;
 
 /// Tells how much disk is free: what runs out of it fails with errors that do not say so.
 fn tell_room() {
-    let root = gslb_tests::tree::root();
+    let root = gslb_tools::tree::root();
     let Ok(told) = Command::new("df").args(["-P", "-k", "."]).current_dir(root).output() else {
         return;
     };

@@ -1,6 +1,6 @@
 //! The programs that tests start besides our own.
 
-use gslb_tests::{programs, tree};
+use gslb_tools::{programs, tree};
 use std::process::Command;
 
 /// What tests start besides our own programs, and the Debian package that has it.
