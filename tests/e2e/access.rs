@@ -25,9 +25,9 @@ fn roles_tokens_and_the_audit_trail_hold_on_every_node() {
     a_record_that_was_altered_is_named(&cluster);
     let removed = cluster.operator.run("user remove bo --reason left", &[]);
     assert!(removed.out.contains("user remove bo"), "{removed:?}");
-    let unknown = cluster.operator.attempt("user remove amn --reason left", &[]);
+    let unknown = cluster.operator.run("user remove amn --reason left", &[]);
     assert!(
-        unknown.code == 1 && unknown.err.contains("no user amn. Did you mean ann?"),
+        unknown.out.contains("amn was not listed") && unknown.out.contains("mean ann?"),
         "{unknown:?}"
     );
     let again = cluster.operator.run("user add bo --role viewer", &[]);

@@ -74,7 +74,6 @@ fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
         ("record set NAME TXT hello", "record remove NAME TXT"),
         ("node invite NAME --raft AT:1 --api AT:2 --out OUT", "node uninvite NAME"),
         ("node add NAME --observer --feed AT:3 --api AT:4 --out OUT", "node remove NAME"),
-        ("user add NAME --role viewer --out OUT", "user remove NAME"),
     ] {
         let out = cluster.folder().join(remove.replace(' ', "-")).display().to_string();
         let make = make.replace("NAME", "one").replace("OUT", &out).replace("AT", &at.to_string());
@@ -83,14 +82,13 @@ fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
         let [known, unknown] = ["one", "on"].map(|name| remove.replace("NAME", name));
         assert_ne!(operator.json(&known)["change"], "no changes", "{known}");
         let again = operator.run(&known, &[]).out;
-        // Users stay listed as removed.
         let is_told = again.starts_with("no changes") && again.contains("gone already");
-        assert!(is_told || known.starts_with("user"), "{known}: {again}");
+        assert!(is_told, "{known}: {again}");
         operator.run(&known, &["--plan"]);
         let said = operator.attempt(&unknown, &["--json"]);
         assert!(said.code == 1 && said.err.contains("not_found"), "{unknown}: {said:?}");
     }
-    operator.run("user remove spare --unlisted", &[]);
+    (0..2).for_each(|_| drop(operator.run("user remove spare", &[])));
     for line in [
         "clear fra",
         "clear fra --pool web",
@@ -102,6 +100,13 @@ fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
     for line in ["clear nrt", "clear fra --pool api", "drill stop 7", "node remove 9"] {
         assert_eq!(operator.attempt(line, &[]).code, 1, "{line}");
     }
+    operator.run("drain fra --pool web --for 1h --reason x", &[]);
+    let still_drained = operator.attempt("clear fra", &[]);
+    assert!(
+        still_drained.code == 1 && still_drained.err.contains("--pool web"),
+        "{still_drained:?}"
+    );
+    operator.run("clear fra --pool web", &[]);
     let viewer = Operator::new(&token(cluster, "viewer").join("ctl.toml"));
     for (line, role) in [("node remove one", "admin"), ("clear fra", "operator")] {
         let said = viewer.attempt(line, &[]);

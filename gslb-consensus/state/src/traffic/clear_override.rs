@@ -24,7 +24,7 @@ impl Change for ClearOverride {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if Arc::make_mut(&mut state.overrides).remove(&self.target).is_none() {
             let mut what = format!("there is no override on {}", self.target);
-            what.extend(state.what_else_is_said(&self.target));
+            what.extend(state.hint_for_clear(&self.target));
             refuse!(NotFound, what);
         }
         Ok(None)
@@ -49,8 +49,8 @@ impl ClearOverride {
 }
 
 impl State {
-    /// What else may be meant by who clears a region on which no override stands.
-    fn what_else_is_said(&self, target: &OverrideTarget) -> Option<String> {
+    /// A drill or another override in a region that has no override itself, and how to end it.
+    pub fn hint_for_clear(&self, target: &OverrideTarget) -> Option<String> {
         let OverrideTarget::Region(region) = target else { return None };
         if let Some(drill) = self.drills.running.values().find(|drill| drill.region == *region) {
             return Some(format!("; drill {0} runs on it: gslbctl drill stop {0}", drill.id));

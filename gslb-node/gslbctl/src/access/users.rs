@@ -2,15 +2,11 @@
 
 use super::grant::{GrantArgs, set_rights, words};
 use crate::change::SettingArgs;
-use crate::client::Client;
-use crate::print::{Cell, Table, Tone, utc};
+use crate::print::{Cell, Output, Table, Tone, utc};
 use crate::read::{Read, tell_age};
-use crate::{CtlError, Result, Session};
+use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{
-    AuditParams, AuditReply, ChangeRequest, Consistency, ErrorBody, ReadParams, RemoveUserRequest,
-    UserRequest, UsersReply,
-};
+use gslb_api::{ChangeRequest, ReadParams, RemoveUserRequest, UserRequest, UsersReply};
 use gslb_model::document::input::closest;
 
 /// Change the role of a user.
@@ -42,14 +38,10 @@ impl Set {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  gslbctl user remove bo --reason \"left the team\"
-  gslbctl user remove cy --unlisted --reason \"lost laptop\"")]
+  gslbctl user remove bo --reason \"left the team\"")]
 pub struct Remove {
     /// Its name.
     name: String,
-    /// Revoke an admin certificate of this name, although the cluster has not seen it.
-    #[arg(long)]
-    unlisted: bool,
     /// Refuse unless the user last changed at this index (see `list`).
     #[arg(long, value_name = "INDEX")]
     expect: Option<u64>,
@@ -59,35 +51,29 @@ pub struct Remove {
 
 impl Remove {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { name, unlisted, expect, setting: SettingArgs { reason, preview } } = self;
-        if !unlisted {
-            refuse_unknown(&session.client()?, &name).await?;
+        let Self { name, expect, setting: SettingArgs { reason, preview } } = self;
+        let known: UsersReply = session.client()?.get("/v1/users", &ReadParams::default()).await?;
+        let remove = RemoveUserRequest { name: name.clone(), expect, reason };
+        let change = ChangeRequest::RemoveUser(remove);
+        set_rights(session, &change, preview).await?;
+        if !preview.plan {
+            tell_unknown(&name, &known, session.output);
         }
-        let change = ChangeRequest::RemoveUser(RemoveUserRequest { name, expect, reason });
-        set_rights(session, &change, preview).await
+        Ok(())
     }
 }
 
-/// The cluster takes any name, since admins by certificate are not listed. With a misspelt one, somebody would keep
-/// their rights.
-async fn refuse_unknown(client: &Client, name: &str) -> Result<()> {
-    let current = ReadParams { consistency: Consistency::Linearizable };
-    let known: UsersReply = client.get("/v1/users", &current).await?;
-    let names = || known.users.iter().map(|user| user.name.as_str());
-    if names().any(|listed| listed == name) {
-        return Ok(());
+/// Says that a user who was removed had no role: only admins by certificate are not listed.
+fn tell_unknown(name: &str, known: &UsersReply, output: Output) {
+    if output.json || known.users.iter().any(|user| user.name == name) {
+        return;
     }
-    let audit: AuditReply = client.get("/v1/audit", &AuditParams::default()).await?;
-    let mut changes = audit.entries.iter().filter(|entry| entry.actor == name);
-    if changes.any(|entry| entry.proof.contains("certificate")) {
-        return Ok(());
-    }
-    let meant = closest(name, names());
-    let meant = meant.map_or_else(String::new, |meant| format!(" Did you mean {meant}?"));
+    let meant = closest(name, known.users.iter().map(|user| user.name.as_str()));
+    let meant = meant.map_or_else(String::new, |meant| format!(". Did you mean {meant}?"));
     let what = format!(
-        "there is no user {name}.{meant} To revoke a certificate made by `cluster add-admin`, add --unlisted"
+        "{name} was not listed: this only revokes an admin certificate of that name{meant}"
     );
-    Err(CtlError::Refused { status: 404, body: ErrorBody::new("not_found", what) })
+    output.say(Tone::Warn, &what);
 }
 
 /// List users and their roles.

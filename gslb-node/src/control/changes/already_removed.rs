@@ -93,10 +93,13 @@ fn nothing_to_end(state: &State, proposal: &Proposal) -> Option<String> {
     match &proposal.command {
         Command::ClearOverride(clear) => {
             let target = &clear.target;
-            // A plain `gslbctl clear` takes the refusal for the sign to clear the weight instead.
-            let means_weight = proposal.expect.is_none() && has_weight(state, target);
+            let hint = state.hint_for_clear(target);
+            // After the refusal a plain `gslbctl clear` clears the weight, or says what keeps traffic away.
+            let means_more =
+                proposal.expect.is_none() && (has_weight(state, target) || hint.is_some());
             let is_clear = target.exists(&state.config) && !state.overrides.contains_key(target);
-            (is_clear && !means_weight).then(|| no_override(state, target))
+            (is_clear && !means_more)
+                .then(|| format!("there is no override on {target}{}", hint.unwrap_or_default()))
         }
         Command::PauseProbes(pause) if pause.for_ms.is_none() => {
             let (region, regions) = (&pause.region, &state.config.regions);
@@ -118,17 +121,6 @@ fn has_weight(state: &State, target: &OverrideTarget) -> bool {
         OverrideTarget::Endpoint(_) => return false,
     };
     state.weights.get(&weighed).is_some()
-}
-
-fn no_override(state: &State, target: &OverrideTarget) -> String {
-    let mut drills = state.drills.running.values();
-    match drills.find(|drill| *target == OverrideTarget::Region(drill.region.clone())) {
-        Some(drill) => format!(
-            "there is no override on {target}; drill {0} runs on it: gslbctl drill stop {0}",
-            drill.id
-        ),
-        None => format!("there is no override on {target}"),
-    }
 }
 
 /// The newest record of the audit trail that fits.
