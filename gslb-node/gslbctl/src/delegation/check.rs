@@ -11,6 +11,7 @@ use crate::print::{Output, Tone, now_ms};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::future::join_all;
+use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
 use gslb_model::DnsName;
 use gslb_model::document::input::Address;
@@ -18,6 +19,9 @@ use hickory_proto::rr::{Name, RData, RecordType};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
+
+/// A node behind a firewall takes seconds, and each that is asked takes a socket.
+const NODES_AT_ONCE: usize = 16;
 
 #[derive(Serialize)]
 struct Report {
@@ -152,13 +156,11 @@ async fn gather(zone: &Name, named: &[SocketAddr], port: u16, evidence: &mut Evi
 }
 
 async fn ask_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {
-    for node in status.nodes.iter().filter(|node| node.heard) {
-        let reachable = dns_addresses(node);
-        let views = join_all(reachable.into_iter().map(async |a| (a, child(a, zone).await))).await;
-        evidence
-            .nodes
-            .insert(node.node.name.clone(), views.into_iter().collect::<BTreeMap<_, _>>());
-    }
+    let each = stream::iter(status.nodes.iter().filter(|node| node.heard)).map(async |node| {
+        let views = dns_addresses(node).into_iter().map(async |a| (a, child(a, zone).await));
+        (node.node.name.clone(), BTreeMap::from_iter(join_all(views).await))
+    });
+    evidence.nodes = each.buffered(NODES_AT_ONCE).collect().await;
 }
 
 /// The name servers of which neither the parent nor the zone tells an address.

@@ -165,8 +165,17 @@ async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>
 async fn large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check: Check<'_>) {
     let mut sizes = Vec::new();
     for query in queries {
-        let answer = ask_over_tcp(at, query).await.ok().and_then(|answer| answer.to_vec().ok());
-        sizes.extend(answer.map(|bytes| (bytes.len(), query)));
+        match ask_over_tcp(at, query).await {
+            Ok(answer) => sizes.extend(answer.to_vec().ok().map(|bytes| (bytes.len(), query))),
+            Err(error) => {
+                return check.fault(
+                    format!(
+                        "{node}: a large answer fails over TCP, while small ones arrive: {error}"
+                    ),
+                    "check the MTU on the way, and let firewalls pass ICMP",
+                );
+            }
+        }
     }
     sizes.retain(|(bytes, _)| (SMALL + 1..=usize::from(PAYLOAD)).contains(bytes));
     let works = format!("{node} answers on UDP and TCP {}", at.port());

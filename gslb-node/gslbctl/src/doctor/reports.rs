@@ -53,9 +53,9 @@ pub(super) fn judge(served: &Served, findings: &mut Findings) {
 /// The connections between the members, which cannot be tried from here.
 fn links(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
     let (mut working, mut broken) = (0, 0);
-    for (report, (id, way)) in
-        reports.iter().flat_map(|of| of.ways.iter().map(move |way| (of, way)))
-    {
+    // An observer asks the members only while it is asked for the status itself.
+    let members = reports.iter().filter(|of| of.feed.is_none());
+    for (report, (id, way)) in members.flat_map(|of| of.ways.iter().map(move |way| (of, way))) {
         let other = status.nodes.iter().find(|node| node.node.id == *id);
         let (Some(other), false) = (other, way.heard) else {
             working += usize::from(way.heard);

@@ -23,7 +23,7 @@ pub(super) async fn check(args: &Doctor, served: Option<&Served>) -> Vec<Finding
     }
     if args.zones.is_empty() && zones.len() > ZONES_MAX {
         let left = many(zones.split_off(ZONES_MAX).len(), "more zone");
-        check.warn(format!("{left} not checked"), "name them: gslbctl doctor --zone ZONE");
+        check.unknown(format!("{left} not checked"), "name them: gslbctl doctor --zone ZONE");
     }
     let each = join_all(zones.iter().map(|zone| of_zone(zone, args, served))).await;
     [findings.0, each.concat()].concat()
@@ -44,7 +44,9 @@ async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<
                     false => (level, advice),
                 };
                 // That a node cannot be asked is said with the ports.
-                if level != Level::Ok && (what, level) != ("serial", Level::Warn) {
+                let is_said =
+                    (what, level) == ("serial", Level::Warn) && !found.contains(": answers ");
+                if level != Level::Ok && !is_said {
                     check.add(level, format!("{zone} {what}: {found}"), advice);
                 }
             }

@@ -2,7 +2,7 @@
 
 use crate::print::{Output, Tone, many};
 use crate::{CtlError, Result};
-use gslb_api::{ClientsState, HealthState, StatusReply};
+use gslb_api::{ClientsState, HealthState, NodeReport, SIGNATURES_LOW_S, StatusReply};
 use serde::Serialize;
 
 /// A leader hears of its quorum several times within this, whatever the timers, ms.
@@ -75,8 +75,8 @@ fn severity(reply: &StatusReply) -> Severity {
     if clients == Some(ClientsState::Unknown) || feed.is_some_and(|of| of.upstream.is_none()) {
         return Severity::Unknown;
     }
-    let has_quorum = feed.is_some()
-        || reply.leader.is_some() && reply.read.age_ms.is_none_or(|ms| ms <= QUORUM_AGE_MS_MAX);
+    let has_quorum = (feed.is_some() || reply.leader.is_some())
+        && reply.read.age_ms.is_none_or(|ms| ms <= QUORUM_AGE_MS_MAX);
     let mut reports = reply.nodes.iter().filter_map(|node| node.report.as_ref());
     let has_region = |state| reply.regions.iter().any(|region| region.state == state);
     let is_critical = !has_quorum
@@ -84,17 +84,25 @@ fn severity(reply: &StatusReply) -> Severity {
         || has_region(HealthState::Down)
         || reply.nodes.iter().any(|node| !node.heard && node.node.member == "voter")
         || reply.codes.iter().any(|code| CRITICAL.contains(&code.as_str()))
-        || reports.any(|report| report.zones_without_key.is_some_and(|zones| zones > 0));
+        || reports.any(is_in_trouble);
     if is_critical {
         Severity::Critical
     } else if reply.warnings.is_empty()
         && reply.down.is_empty()
+        // An observer has no warning for members that it does not hear.
+        && reply.nodes.iter().all(|node| node.heard)
         && !has_region(HealthState::Unknown)
     {
         Severity::Ok
     } else {
         Severity::Warning
     }
+}
+
+fn is_in_trouble(report: &NodeReport) -> bool {
+    report.halted.is_some()
+        || report.zones_without_key.is_some_and(|zones| zones > 0)
+        || report.signing.as_ref().is_some_and(|of| of.ends_in_s < SIGNATURES_LOW_S)
 }
 
 #[cfg(test)]
@@ -117,7 +125,7 @@ mod tests {
                 "unanswered": 0, "away": 0, "measured": true } })
         };
         let silent = |member: &str| {
-            json!({ "warnings": ["x"], "nodes": [{ "id": 2, "name": "b", "raft": "", "api": "", "member": member,
+            json!({ "nodes": [{ "id": 2, "name": "b", "raft": "", "api": "", "member": member,
                 "leads": false, "heard": false }] })
         };
         let region = json!({ "regions": [{ "id": "fra", "state": "down", "weight": 1, "declared": 1, "pools": [],
@@ -127,6 +135,7 @@ mod tests {
             (clients("moved"), Severity::Ok),
             (json!({ "warnings": ["x"], "codes": ["certificate"] }), Severity::Warning),
             (silent("observer"), Severity::Warning),
+            (silent("member"), Severity::Warning),
             (silent("voter"), Severity::Critical),
             (region, Severity::Critical),
             (json!({ "warnings": ["x"], "codes": ["verdicts_frozen"] }), Severity::Critical),
