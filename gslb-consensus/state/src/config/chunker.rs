@@ -12,7 +12,7 @@ pub(crate) struct Chunker {
 }
 
 /// A number for each byte, by splitmix64: any that look random would do.
-const GEAR: [u64; 256] = gear();
+static GEAR: [u64; 256] = gear();
 
 const fn gear() -> [u64; 256] {
     let mut table = [0; 256];
@@ -46,21 +46,22 @@ impl Chunker {
         })
     }
 
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "below the lengths; with iterators, tests of large zones crawl"
+    )]
     fn length(&self, bytes: &[u8]) -> usize {
-        let within = bytes.get(..self.most).unwrap_or(bytes);
-        let (mut hash, shift) = (0_u64, 64 - self.every.trailing_zeros());
-        let mut is_cut = |byte: &u8| {
-            // The high bits know the last 64 bytes.
-            let gear = GEAR.get(usize::from(*byte)).copied().unwrap_or_default();
-            hash = (hash << 1).wrapping_add(gear);
-            hash >> shift == 0
-        };
-        let first = self.least.saturating_sub(1);
-        let Some((before, from)) = within.split_at_checked(first) else { return within.len() };
-        for byte in before.get(first.saturating_sub(63)..).unwrap_or_default() {
-            is_cut(byte);
+        let (end, shift) = (bytes.len().min(self.most), 64 - self.every.trailing_zeros());
+        // The high bits know the last 64 bytes.
+        let (mut hash, mut at) = (0_u64, self.least.saturating_sub(64));
+        while at < end {
+            hash = (hash << 1).wrapping_add(GEAR[bytes[at] as usize]);
+            at += 1;
+            if at >= self.least && hash >> shift == 0 {
+                return at;
+            }
         }
-        from.iter().position(is_cut).map_or(within.len(), |at| first + at + 1)
+        end
     }
 }
 
