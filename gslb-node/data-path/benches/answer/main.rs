@@ -51,7 +51,7 @@ fn main() -> ExitCode {
         [] => table(&Ceilings::read()),
         ["--check"] => check(&Ceilings::read()),
         ["--accept"] => accept(),
-        ["--count", stage] => count::run_counted(&Bench::named(stage), COUNTED),
+        ["--count"] => count::run_counted(COUNTED),
         _ => {
             eprintln!("answer [--check | --accept]");
             ExitCode::from(2)
@@ -62,9 +62,9 @@ fn main() -> ExitCode {
 /// Prints what everything costs.
 fn table(ceilings: &Ceilings) -> ExitCode {
     println!("{:<36} {:>8} {:>13} {:>8}", "", "ns", "instructions", "ceiling");
-    for bench in stages::all() {
-        let counted = count::instructions(&bench.name, COUNTED);
-        let counted = counted.map_or("-".to_owned(), |count| count.to_string());
+    let counts = if count::missing() { Vec::new() } else { count::instructions(COUNTED) };
+    for (number, bench) in stages::all().into_iter().enumerate() {
+        let counted = counts.get(number).map_or("-".to_owned(), |(_, count)| count.to_string());
         let ceiling = ceilings.of(&bench.name).map_or("-".to_owned(), |count| count.to_string());
         println!("{:<36} {:>8.1} {counted:>13} {ceiling:>8}", bench.name, timed(&bench));
     }
@@ -85,7 +85,7 @@ fn check(ceilings: &Ceilings) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let (mut passed, mut failed) = (0, 0);
-    for (name, counted) in counts() {
+    for (name, counted) in count::instructions(COUNTED) {
         let Some(ceiling) = ceilings.of(&name) else {
             println!("{name}: {counted} instructions, but no ceiling in ceilings.txt");
             failed += 1;
@@ -109,16 +109,8 @@ fn check(ceilings: &Ceilings) -> ExitCode {
 
 /// Takes today's counts as the ceilings.
 fn accept() -> ExitCode {
-    Ceilings::write(counts().into_iter());
+    Ceilings::write(count::instructions(COUNTED).into_iter());
     ExitCode::SUCCESS
-}
-
-/// What each bench takes, in their order.
-fn counts() -> Vec<(String, u64)> {
-    let names: Vec<String> = stages::all().into_iter().map(|bench| bench.name).collect();
-    let mut counts = count::of_all(names.clone(), COUNTED);
-    counts.sort_by_key(|(name, _)| names.iter().position(|known| known == name));
-    counts
 }
 
 /// Nanoseconds a round: the fastest of several runs, since whatever else runs only adds.

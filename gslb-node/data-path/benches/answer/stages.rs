@@ -23,11 +23,6 @@ impl Bench {
         Self { name: name.into(), round: Box::new(round) }
     }
 
-    /// The bench of that name.
-    pub(crate) fn named(name: &str) -> Self {
-        all().into_iter().find(|bench| bench.name == name).expect("a known bench")
-    }
-
     /// So many rounds.
     pub(crate) fn run(&self, rounds: u32) {
         (self.round)(rounds);
