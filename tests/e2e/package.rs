@@ -16,13 +16,23 @@ use std::process::Command;
 const DESK: &str = "/srv/desk";
 
 /// Packs a program by `cargo dist`, without the time that small files take.
-fn pack(program: &Path, out: &Path, revision: &str) {
+fn pack(program: &Path, out: &Path) {
     let mut dist = Command::new(programs::gslb_node().with_file_name("dist"));
-    dist.arg("--program").arg(program).arg("--out").arg(out).args(["--revision", revision]);
+    dist.arg("--program").arg(program).arg("--out").arg(out).args(["--revision", "2"]);
     dist.env("DEB_BUILD_OPTIONS", "noautodbgsym").env("DPKG_DEB_COMPRESSOR_TYPE", "none");
     dist.env("GZIP", "-1");
     let done = dist.output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+}
+
+/// The same package with the next revision: packing it again takes as long as the rest of the test.
+fn raise_revision(machine: &Machine, package: &str) -> String {
+    let (folder, newer) = (format!("{DESK}/newer"), format!("{DESK}/newer.deb"));
+    machine.run(&format!(
+        "dpkg-deb --raw-extract {package} {folder} && grep '^Version: .*-2$' {folder}/DEBIAN/control && \
+         sed -i '/^Version:/s/2$/3/' {folder}/DEBIAN/control && dpkg-deb -Znone --build {folder} {newer}"
+    ));
+    newer
 }
 
 /// The packages in a folder whose names end so, in order.
@@ -52,12 +62,11 @@ fn the_package_is_installed_upgraded_and_removed() {
         Err(why) => return programs::skip(&programs::test(), &why),
     };
     let (out, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    // Debug information is many times the program.
+    // Its symbols are as large as the program.
     let program = folder.path().join("gslb-node");
     let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&program).status();
     assert!(strip.unwrap().success());
-    pack(&program, out.path(), "1");
-    pack(&program, out.path(), "2");
+    pack(&program, out.path());
     // Without it man-db reads all manual pages of the machine anew for each package.
     machine.run(&format!("mkdir {DESK} && rm -f /var/lib/man-db/auto-update"));
     let bring = |file: &PathBuf| {
@@ -66,16 +75,17 @@ fn the_package_is_installed_upgraded_and_removed() {
         inside
     };
     let tarball: Vec<String> = packed(out.path(), ".tar.gz").iter().map(bring).collect();
-    let packages: Vec<String> = packed(out.path(), ".deb").iter().map(bring).collect();
+    let package = bring(&packed(out.path(), ".deb")[0]);
+    let newer = raise_revision(&machine, &package);
     let install = |package: &str| machine.run(&format!("dpkg --install {package}"));
 
     the_tarball_is_installed_as_it_says(&machine, &tarball[0]);
-    what_goes_before_the_package_is_named(&machine, &install(&packages[0]));
+    what_goes_before_the_package_is_named(&machine, &install(&package));
     let server = a_node_is_configured(&machine);
     let process = || machine.run("systemctl show --property=MainPID gslb-node");
     let before = process();
     let load = Load::start(&[server]);
-    let said = install(&packages[1]);
+    let said = install(&newer);
     let (asked, wrong) = load.finish();
     assert!(asked > 50 && wrong.is_empty(), "{asked} asked, {wrong:?}");
     assert_eq!(process(), before, "the old version runs on");
@@ -88,9 +98,9 @@ fn the_package_is_installed_upgraded_and_removed() {
     keys_and_data_outlive_the_package(&machine, server);
     machine.run("! systemctl is-active gslb-geoip.timer && ! ls /var/lib/gslb-geoip");
     machine.run("rm -r /etc/gslb /var/lib/gslb");
-    install(&packages[1]);
+    install(&newer);
     machine.run("dpkg --purge gslb && ! ls -d /etc/gslb /var/lib/gslb /usr/bin/gslb*");
-    install(&packages[1]);
+    install(&newer);
     a_node_joins_as_the_service(&machine);
 }
 

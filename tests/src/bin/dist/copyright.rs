@@ -52,8 +52,9 @@ pub(crate) fn text() -> Result<String, String> {
 fn libraries() -> Result<BTreeMap<String, String>, String> {
     let mut cargo = programs::cargo();
     cargo.args(["tree", "--locked", "--package", "gslb-node", "--edges", "normal"]);
-    let told = run(cargo.args(["--prefix", "none", "--no-dedupe", "--format", "{p}|{l}"]))?;
-    let lines = told.lines().filter_map(|line| line.split_once('|'));
+    let told = run(cargo.args(["--prefix", "none", "--format", "{p}|{l}"]))?;
+    // A library that was shown already has a star.
+    let lines = told.lines().filter_map(|line| line.trim_end_matches(" (*)").split_once('|'));
     // Our own have their folder behind the version.
     let others = lines.filter(|(library, _)| !library.contains("(/"));
     let words = |library: &str| library.split(' ').take(2).collect::<Vec<_>>().join(" ");
