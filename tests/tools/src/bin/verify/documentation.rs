@@ -10,13 +10,11 @@ use std::process::{Command, ExitCode};
 /// Tells this program that it is called as rustdoc.
 pub(crate) const VARIABLE: &str = "GSLB_WRITES_DOCUMENTATION";
 
-/// Has `cargo test --doc` call this program if the variable is set.
-pub(crate) fn set_up(command: &mut Command, environment: &[(&str, &str)]) {
-    if environment.iter().any(|(name, _)| *name == VARIABLE) {
-        // By name: this program may have been built anew since it was started.
-        let (target, profile) = programs::target();
-        command.env("RUSTDOC", target.join(profile).join("verify"));
-    }
+/// Has `cargo test --doc` call this program.
+pub(crate) fn set_up(command: &mut Command) {
+    // By name: this program may have been built anew since it was started.
+    let (target, profile) = programs::target();
+    command.env("RUSTDOC", target.join(profile).join("verify"));
 }
 
 /// Does what rustdoc is called for, if this program is called as that.

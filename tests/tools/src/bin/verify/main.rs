@@ -14,7 +14,7 @@ use run::Runner;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::thread;
-use steps::{CHECKS, FIXES, QUICK, RELEASE};
+use steps::{BACKGROUND, BUILD, FIXES, FOREGROUND, QUICK, RELEASE};
 
 /// Runs every check of the project, each with its heading and time. It never writes to the tree.
 #[derive(Parser)]
@@ -60,11 +60,10 @@ fn main() -> ExitCode {
     }
     // First, since they leave the old program where the new one belongs.
     runner.take_down("released versions", || released::set_up(arguments.released.as_deref()));
-    for lists in CHECKS {
-        runner.run_together(lists);
-        let _ = installing.take().map(thread::JoinHandle::join);
-        runner.are_built = true;
-    }
+    runner.run_together(&[&[BUILD]], &[]);
+    let _ = installing.map(thread::JoinHandle::join);
+    runner.are_built = true;
+    runner.run_together(&FOREGROUND, &BACKGROUND);
     if arguments.release {
         runner.are_built = false;
         runner.run(&RELEASE);

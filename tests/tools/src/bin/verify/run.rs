@@ -2,7 +2,7 @@
 
 use super::documentation;
 use super::steps::Step;
-use gslb_tools::programs;
+use gslb_tools::{programs, tree};
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, ExitCode};
 use std::sync::mpsc;
@@ -24,22 +24,10 @@ struct Took {
 }
 
 impl Runner {
+    /// Runs a step on the terminal, as if it was typed.
     pub(crate) fn run(&mut self, step: &Step) {
-        if !step.is_linted() {
-            let mut command = self.command(step);
-            return self.take_down(step.heading, || succeeds(&mut command));
-        }
-        println!("\n== {} ==", step.heading);
-        let (start, mut warnings) = (Instant::now(), 0);
-        let passed = self.piped(step, false, |line| {
-            // Cargo counts those of each crate.
-            warnings += u32::from(line.starts_with("warning: `") && line.contains(" generated "));
-            print!("{line}");
-        });
-        let took =
-            Took { heading: step.heading, passed: passed && warnings == 0, time: start.elapsed() };
-        took.tell();
-        self.table.push(took);
+        let mut command = self.command(step);
+        self.take_down(step.heading, || succeeds(&mut command));
     }
 
     /// Does something that is no call of cargo, or has done with one.
@@ -51,17 +39,13 @@ impl Runner {
         self.table.push(took);
     }
 
-    /// Runs lists of steps at the same time. The last list leaves the CPU to the others. What a step of any but
-    /// the first list prints comes when it is over.
-    pub(crate) fn run_together(&mut self, lists: &[&[Step]]) {
-        if let [only] = lists {
-            return only.iter().for_each(|step| self.run(step));
-        }
+    /// Runs lists of steps at the same time, with lints. What a step of any but the first list prints comes when it is over.
+    pub(crate) fn run_together(&mut self, foreground: &[&[Step]], background: &[&[Step]]) {
         let this = &*self;
         let took: Vec<Took> = thread::scope(|scope| {
             let mut running = Vec::new();
-            for (number, steps) in lists.iter().enumerate() {
-                let yields = number + 1 == lists.len();
+            for (number, steps) in foreground.iter().chain(background).enumerate() {
+                let yields = number >= foreground.len();
                 let (started, has_started) = mpsc::channel();
                 running.push(scope.spawn(move || {
                     let one = |step| this.run_aside(step, number == 0, yields, &started);
@@ -83,7 +67,10 @@ impl Runner {
         started: &mpsc::Sender<()>,
     ) -> Took {
         let (start, mut text) = (Instant::now(), format!("\n== {} ==\n", step.heading));
+        let mut has_warnings = false;
         let passed = self.piped(step, yields, |line| {
+            // Cargo counts those of each crate.
+            has_warnings |= line.starts_with("warning: `") && line.contains(" generated ");
             if line.trim_start().starts_with("Running") {
                 let _ = started.send(());
             }
@@ -92,7 +79,8 @@ impl Runner {
                 print!("{}", std::mem::take(&mut text));
             }
         });
-        let took = Took { heading: step.heading, passed, time: start.elapsed() };
+        let took =
+            Took { heading: step.heading, passed: passed && !has_warnings, time: start.elapsed() };
         let _ = started.send(());
         // In one piece, for others print as well.
         println!("{text}{}", took.in_words());
@@ -103,6 +91,9 @@ impl Runner {
     fn piped(&self, step: &Step, yields: bool, mut each: impl FnMut(&str)) -> bool {
         let Ok((reader, writer)) = std::io::pipe() else { return false };
         let mut command = self.command(step);
+        command.env("RUSTC_WORKSPACE_WRAPPER", tree::root().join("tests/tools/rustc-wrapper"));
+        // It takes time and gigabytes of disk, and what is compiled in parts is not inlined as in a release.
+        command.env("CARGO_INCREMENTAL", "0");
         // Lines are looked into.
         command.env("CARGO_TERM_COLOR", "never");
         let Ok(errors) = writer.try_clone() else { return false };
@@ -124,8 +115,10 @@ impl Runner {
 
     fn command(&self, step: &Step) -> Command {
         let mut command = programs::cargo();
-        command.args(step.arguments).envs(step.environment.iter().copied());
-        documentation::set_up(&mut command, step.environment);
+        command.args(step.line.split_whitespace()).envs(step.flag.map(|name| (name, "1")));
+        if step.flag == Some(documentation::VARIABLE) {
+            documentation::set_up(&mut command);
+        }
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
         // Tests of nodes wait for them much of the time: with three for each core they take half as long as with one.
         if std::env::var_os("RUST_TEST_THREADS").is_none() {

@@ -5,120 +5,68 @@ use super::documentation;
 /// One entry of the list.
 pub(crate) struct Step {
     pub(crate) heading: &'static str,
-    pub(crate) arguments: &'static [&'static str],
-    /// Steps that set the same for the compiler use what the ones before have compiled.
-    pub(crate) environment: Environment,
+    /// The arguments of cargo, separated by spaces.
+    pub(crate) line: &'static str,
+    /// A variable that is set for it.
+    pub(crate) flag: Option<&'static str>,
 }
 
-type Environment = &'static [(&'static str, &'static str)];
-
-/// The linter compiles as well: so nothing is compiled once for the lints and once for the tests.
-const LINTING: Environment = &[("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")];
-
-const fn step(heading: &'static str, arguments: &'static [&'static str]) -> Step {
-    Step { heading, arguments, environment: &[] }
+const fn step(heading: &'static str, line: &'static str) -> Step {
+    Step { heading, line, flag: None }
 }
 
-const fn linted(heading: &'static str, arguments: &'static [&'static str]) -> Step {
-    Step { heading, arguments, environment: LINTING }
-}
+pub(crate) const BUILD: Step = step("build and lints", "build --locked --workspace --all-targets");
 
-impl Step {
-    /// Whether warnings fail it.
-    pub(crate) fn is_linted(&self) -> bool {
-        self.environment == LINTING
-    }
-}
-
-/// All steps in order. What waits much of the time runs beside what only computes.
-pub(crate) const CHECKS: [&[&[Step]]; 3] = [
-    &[&[linted("build and lints", &["build", "--locked", "--workspace", "--all-targets"])]],
-    &[&[FAULTS], &[TRIAL], &[INSTRUCTION_COUNTS]],
-    &[&[TESTS, MANY_NAMES], COMPUTING],
-];
-
-const TESTS: Step =
-    linted("tests", &["test", "--locked", "--workspace", "--tests", "--no-fail-fast"]);
-
-/// With the programs that the build has made; `--release` looks at a million with optimised ones.
-const MANY_NAMES: Step = linted(
-    "many names",
+/// Lists that run at the same time. Their steps have deadlines, and wait much of the time.
+pub(crate) const FOREGROUND: [&[Step]; 2] = [
     &[
-        "bench",
-        "--locked",
-        "--workspace",
-        "--profile",
-        "dev",
-        "--bench",
-        "load",
-        "--",
-        "--size",
-        "--many",
-        "50000",
-        "--seconds",
-        "2",
+        step("faults", "test --locked --workspace --test faults"),
+        step("tests", "test --locked --workspace --tests --no-fail-fast"),
     ],
-);
-
-const FAULTS: Step = linted("faults", &["test", "--locked", "--workspace", "--test", "faults"]);
-const TRIAL: Step = linted("trial", &["test", "--locked", "--workspace", "--test", "trial"]);
-
-const INSTRUCTION_COUNTS: Step = Step {
-    heading: "instruction counts",
-    arguments: &[
-        "bench",
-        "--locked",
-        "--workspace",
-        "--profile",
-        "dev",
-        "--config",
-        "gslb-node/data-path/benches/answer/profile.toml",
-        "--bench",
-        "answer",
-        "--",
-        "--check",
+    &[
+        step("trial", "test --locked --workspace --test trial"),
+        // With the programs that the build has made; `--release` looks at a million with optimised ones.
+        step(
+            "many names",
+            "bench --locked --workspace --profile dev --bench load -- --size --many 50000 --seconds 2",
+        ),
     ],
-    // Parts that are compiled alone are not inlined as in a release.
-    environment: &[("CARGO_INCREMENTAL", "0")],
-};
-
-/// What nobody waits for but the CPU, and compiles nothing: other steps would wait for that.
-const COMPUTING: &[Step] = &[
-    linted("simulation", &["test", "--locked", "--workspace", "--test", "simulation"]),
-    Step {
-        heading: "documentation",
-        arguments: &["test", "--locked", "--workspace", "--doc"],
-        environment: &[
-            ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver"),
-            (documentation::VARIABLE, "1"),
-        ],
-    },
-    linted("doc tests", &["test", "--locked", "--workspace", "--doc"]),
-    step("format", &["fmt", "--all", "--check"]),
 ];
+
+/// Lists that only compute, with the CPU that the others leave.
+pub(crate) const BACKGROUND: [&[Step]; 2] = [
+    &[step("simulation", "test --locked --workspace --test simulation")],
+    // Last, since it begins with a long build, during which no other step can start.
+    &[
+        step(
+            "instruction counts",
+            "bench --locked --workspace --profile dev --bench answer \
+             --config gslb-node/data-path/benches/answer/profile.toml -- --check",
+        ),
+        Step { flag: Some(documentation::VARIABLE), ..step("documentation", DOC_TESTS) },
+        step("doc tests", DOC_TESTS),
+        step("format", "fmt --all --check"),
+    ],
+];
+
+const DOC_TESTS: &str = "test --locked --workspace --doc";
 
 /// Before a release; the installation comes after it.
-pub(crate) const RELEASE: Step = step(
-    "a million names",
-    &["bench", "--locked", "--workspace", "--bench", "load", "--", "--size", "--seconds", "2"],
-);
+pub(crate) const RELEASE: Step =
+    step("a million names", "bench --locked --workspace --bench load -- --size --seconds 2");
 
 /// What every change needs, the fastest first.
 pub(crate) const QUICK: [Step; 3] = [
-    step("format", &["fmt", "--all", "--check"]),
-    step("clippy", &["clippy", "--locked", "--workspace", "--all-targets", "--", "-D", "warnings"]),
-    step("unit tests", &["test", "--locked", "--workspace", "--lib", "--no-fail-fast"]),
+    step("format", "fmt --all --check"),
+    step("clippy", "clippy --locked --workspace --all-targets -- -D warnings"),
+    step("unit tests", "test --locked --workspace --lib --no-fail-fast"),
 ];
 
 pub(crate) const FIXES: [Step; 3] = [
-    step(
-        "clippy",
-        &["clippy", "--workspace", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"],
-    ),
-    step("format", &["fmt", "--all"]),
+    step("clippy", "clippy --workspace --all-targets --fix --allow-dirty --allow-staged"),
+    step("format", "fmt --all"),
     Step {
-        heading: "reference pages",
-        arguments: &["test", "--workspace", "--test", "e2e", "reference::"],
-        environment: &[("GSLB_WRITE_REFERENCE", "1")],
+        flag: Some("GSLB_WRITE_REFERENCE"),
+        ..step("reference pages", "test --workspace --test e2e reference::")
     },
 ];
