@@ -38,7 +38,7 @@ fn shares(cluster: &Cluster) -> [f64; 3] {
     counts.map(|count| count / f64::from(MANY))
 }
 
-fn relief(cluster: &Cluster, region: &str) -> Option<u64> {
+fn shed_load(cluster: &Cluster, region: &str) -> Option<u64> {
     find(&cluster.operator.json("status")["regions"], "id", region)["kept_per_mille"].as_u64()
 }
 
@@ -108,7 +108,7 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
 
     // Frankfurt dies: that is followed, and Singapore takes what is too much for Ashburn.
     servers[0].answer_with(500);
-    wait::until("the relief of Ashburn", || relief(&cluster, "iad").ok_or("none"));
+    wait::until("the relief of Ashburn", || shed_load(&cluster, "iad").ok_or("none"));
     let is_spread = |now: &[f64; 3]| now[0] == 0.0 && now[1] > 0.03 && now[1] < 0.55;
     let what = "what is too much to be answered elsewhere";
     let spread = wait::until_fits(what, || shares(&cluster), is_spread);

@@ -80,7 +80,7 @@ impl Greeter {
     }
 }
 
-/// The verdict of the one vantage on an endpoint, and what it saw last.
+/// The verdict of the one probing node on an endpoint, and what it saw last.
 fn seen(cluster: &Cluster, endpoint: &str) -> Option<(bool, String)> {
     let health = cluster.operator.json("health");
     let up = list(&find(&health["endpoints"], "id", endpoint)["votes"]).first()?["up"] == true;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// Whether every vantage votes on all endpoints of a region in pool `web`, and all agree on that state.
+/// Whether every probing node votes on all endpoints of a region in pool `web`, and all agree on that state.
 fn is_settled(health: &Value, region: &str, count: usize, state: &str) -> bool {
     let is_of_region = |e: &&Value| e["pool"] == "web" && e["region"] == region;
     let of_region: Vec<_> = list(&health["endpoints"]).iter().filter(is_of_region).collect();
@@ -17,7 +17,7 @@ fn is_settled(health: &Value, region: &str, count: usize, state: &str) -> bool {
     of_region.len() == count && of_region.iter().all(is_settled)
 }
 
-/// Waits until every vantage votes on both endpoints of a region, and all agree on that state.
+/// Waits until every probing node votes on both endpoints of a region, and all agree on that state.
 #[track_caller]
 pub(crate) fn wait_for_all(cluster: &Cluster, region: &str, state: &str) {
     let what = format!("all nodes to find {region} {state}");
@@ -139,7 +139,7 @@ fn a_region_with_most_of_the_endpoints_that_dies_is_followed_and_the_brake_stays
 }
 
 /// The nodes that have a verdict on each endpoint.
-fn vantages(operator: &Operator) -> Vec<Vec<u64>> {
+fn probing_nodes(operator: &Operator) -> Vec<Vec<u64>> {
     let health = operator.json("health");
     let votes = |endpoint: &Value| -> Vec<u64> {
         list(&endpoint["votes"]).iter().filter_map(|vote| vote["node"].as_u64()).collect()
@@ -164,7 +164,7 @@ fn as_many_nodes_probe_as_asked_of_every_site_and_another_takes_the_place_of_a_l
         }
     };
     let what = "two votes on each endpoint, one of them of the other site";
-    let seen = wait::until_fits(what, || vantages(&cluster.operator), two_with(3));
+    let seen = wait::until_fits(what, || probing_nodes(&cluster.operator), two_with(3));
     let of_first = seen.iter().filter(|of| of.contains(&1)).count();
     // Which of the two nodes of a site it is, a hash says.
     let lost = if of_first > 0 { 0 } else { 1 };
@@ -174,7 +174,7 @@ fn as_many_nodes_probe_as_asked_of_every_site_and_another_takes_the_place_of_a_l
     // Whoever leads notices the silence of a node after some seconds of its own.
     let patience = Duration::from_secs(120);
     wait::until_within(patience, "the other node of the site to take its place", || {
-        let seen = vantages(&others);
+        let seen = probing_nodes(&others);
         if two_with(left)(&seen) { Ok(()) } else { Err(seen) }
     });
 }

@@ -148,7 +148,7 @@ fn a_vote_that_the_majority_needs_is_not_taken() {
     cluster.nodes[others[0]].kill();
     let silent = cluster.nodes[others[0]].name.clone();
     let needed = cluster.nodes[others[1]].name.clone();
-    // The leader counts it for some seconds after its last word, which a roll call may have missed.
+    // The leader counts it for some seconds after its last word, which a heartbeat may have missed.
     cluster.operator.until("the silence to be noticed", "status", |status| {
         find(&status["nodes"], "name", &silent)["heard_ms_ago"].as_u64() > Some(9_000)
     });

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Where the packages lie on the copy, and what an operator has beside them.
-const DESK: &str = "/srv/desk";
+const HOME: &str = "/srv/desk";
 
 /// Packs a program by `cargo dist`, without the time that small files take.
 fn pack(program: &Path, out: &Path) {
@@ -27,7 +27,7 @@ fn pack(program: &Path, out: &Path) {
 
 /// The same package with the next revision: packing it again takes as long as the rest of the test.
 fn raise_revision(machine: &Machine, package: &str) -> String {
-    let (folder, newer) = (format!("{DESK}/newer"), format!("{DESK}/newer.deb"));
+    let (folder, newer) = (format!("{HOME}/newer"), format!("{HOME}/newer.deb"));
     machine.run(&format!(
         "dpkg-deb --raw-extract {package} {folder} && grep '^Version: .*-2$' {folder}/DEBIAN/control && \
          sed -i '/^Version:/s/2$/3/' {folder}/DEBIAN/control && dpkg-deb -Znone --build {folder} {newer}"
@@ -44,13 +44,13 @@ fn packed(out: &Path, end: &str) -> Vec<PathBuf> {
     packages
 }
 
-/// Runs lines of a page as they stand there, by their beginnings, in a folder of the desk.
+/// Runs lines of a page as they stand there, by their beginnings, in a folder of the operator.
 fn follow(machine: &Machine, page: &str, folder: &str, begins: &[&str]) {
     let text = std::fs::read_to_string(tree::root().join(page)).unwrap();
     for begin in begins {
         let line = text.lines().find(|line| line.starts_with(begin));
         let line = line.unwrap_or_else(|| panic!("{page} has no line {begin}"));
-        machine.run(&format!("cd {DESK}/{folder} && {line}"));
+        machine.run(&format!("cd {HOME}/{folder} && {line}"));
     }
 }
 
@@ -68,9 +68,9 @@ fn the_package_is_installed_upgraded_and_removed() {
     assert!(strip.unwrap().success());
     pack(&program, out.path());
     // Without it man-db reads all manual pages of the machine anew for each package.
-    machine.run(&format!("mkdir {DESK} && rm -f /var/lib/man-db/auto-update"));
+    machine.run(&format!("mkdir {HOME} && rm -f /var/lib/man-db/auto-update"));
     let bring = |file: &PathBuf| {
-        let inside = format!("{DESK}/{}", file.file_name().unwrap().to_string_lossy());
+        let inside = format!("{HOME}/{}", file.file_name().unwrap().to_string_lossy());
         std::fs::copy(file, machine.path(&inside)).unwrap();
         inside
     };
@@ -109,11 +109,11 @@ fn a_node_joins_as_the_service(machine: &Machine) {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let node = Node::new("fra-2", cluster.folder().join("fra-2"), loopback::fresh(), 53);
     let token = cluster.token(&node, "1h");
-    std::fs::copy(token, machine.path(DESK).join("fra-2.token")).unwrap();
+    std::fs::copy(token, machine.path(HOME).join("fra-2.token")).unwrap();
     let page = std::fs::read_to_string(tree::root().join("docs/nodes.md")).unwrap();
     let join = page.lines().find(|line| line.ends_with("--no-start")).unwrap();
     let join = join.replace("192.0.2.53:8053", &cluster.nodes[0].api());
-    let said = machine.run(&format!("cd {DESK} && {join}"));
+    let said = machine.run(&format!("cd {HOME} && {join}"));
     assert!(said.contains("joined"), "{said}");
     follow(machine, "docs/nodes.md", "", &["chown -R", "systemctl enable"]);
     cluster.nodes.push(node);
@@ -122,7 +122,7 @@ fn a_node_joins_as_the_service(machine: &Machine) {
 }
 
 fn the_tarball_is_installed_as_it_says(machine: &Machine, tarball: &str) {
-    machine.run(&format!("cd {DESK} && tar -xzf {tarball} && mv gslb-*-linux unpacked"));
+    machine.run(&format!("cd {HOME} && tar -xzf {tarball} && mv gslb-*-linux unpacked"));
     follow(machine, "deploy/tarball.md", "unpacked", &["cp -r --", "systemd-sys", "systemctl dae"]);
     let command = machine.run("systemctl show --property=ExecStart gslb-node");
     assert!(command.contains("path=/usr/local/bin/gslb-node "), "{command}");
@@ -151,13 +151,13 @@ fn what_goes_before_the_package_is_named(machine: &Machine, said: &str) {
 fn a_node_is_configured(machine: &Machine) -> SocketAddr {
     let address = loopback::fresh();
     machine.run(&format!(
-        "cd {DESK} && gslbctl cluster init --dir prod --name prod --node fra-1={address}"
+        "cd {HOME} && gslbctl cluster init --dir prod --name prod --node fra-1={address}"
     ));
     let steps = ["cp -r fra-1", "chown -R", "systemctl enable"];
     follow(machine, "docs/install.md", "prod", &steps);
-    std::fs::write(machine.path(DESK).join("traffic.toml"), traffic::file(&[])).unwrap();
+    std::fs::write(machine.path(HOME).join("traffic.toml"), traffic::file(&[])).unwrap();
     let apply =
-        format!("cd {DESK} && gslbctl --context prod/ctl.toml apply --wait -f traffic.toml");
+        format!("cd {HOME} && gslbctl --context prod/ctl.toml apply --wait -f traffic.toml");
     wait::until("the traffic file to be applied", || {
         let said = machine.attempt(&apply);
         let log = || machine.run("journalctl --unit=gslb-node --lines=20");
@@ -172,10 +172,10 @@ fn a_node_is_configured(machine: &Machine) -> SocketAddr {
 /// By the lines of the manual.
 fn the_timer_hands_place_data_over(machine: &Machine) {
     let program = machine.path("/usr/local/bin/geoipupdate");
-    crate::place_updates::write_geoipupdate(&program, Path::new(DESK));
-    let file = machine.path(DESK).join("GeoLite2-City.mmdb");
+    crate::place_updates::write_geoipupdate(&program, Path::new(HOME));
+    let file = machine.path(HOME).join("GeoLite2-City.mmdb");
     std::fs::copy(tree::data("place/lab/lab-city.mmdb"), file).unwrap();
-    let ctl = format!("GSLBCTL_CONTEXT={DESK}/prod/ctl.toml gslbctl");
+    let ctl = format!("GSLBCTL_CONTEXT={HOME}/prod/ctl.toml gslbctl");
     machine.run(&format!("{ctl} token add geoip --role operator --out /etc/gslb/geoip"));
     // The lab's file has next to nothing of the Internet.
     let wider = "[Service]\nEnvironment=MAX_MOVED=100%%\n";
@@ -193,7 +193,7 @@ fn wait_for_answer(server: SocketAddr) {
 }
 
 fn the_demo_runs_as_anybody(machine: &Machine) {
-    let folder = format!("{DESK}/empty");
+    let folder = format!("{HOME}/empty");
     machine.run(&format!("mkdir {folder} && chown nobody {folder}"));
     let demo = format!("systemd-run --unit=demo --uid=nobody --working-directory={folder}");
     machine.run(&format!("{demo} gslb-node demo"));

@@ -39,7 +39,7 @@ impl Mixed {
 
     /// Applies so much that it leaves the log at once, and has a node lead that has purged it: who is
     /// away gets it by that node's snapshot.
-    fn write_much(&mut self, heir: usize) {
+    fn write_much(&mut self, next_leader: usize) {
         let (records, bytes) = LARGE;
         let mut zone =
             "[[zones]]\nname = \"large.example.\"\nrecords = \"\"\"\n@ 300 SOA ns1 host 1 \
@@ -52,15 +52,15 @@ impl Mixed {
         zone.push_str("\"\"\"\n");
         let file = self.cluster.folder().join("large.toml");
         std::fs::write(&file, zone + &traffic::file(&[])).unwrap();
-        let before = self.newest_snapshot(heir);
-        assert_ne!(self.cluster.leader(), heir, "a leader keeps what it still has to send");
+        let before = self.newest_snapshot(next_leader);
+        assert_ne!(self.cluster.leader(), next_leader, "a leader keeps what it still has to send");
         // On a machine that is busy the answer may be that the outcome is not known yet.
         let file = file.display().to_string();
         let said = self.cluster.operator.attempt("apply --timeout 60s -f", &[&file]);
         wait::until("a snapshot of it", || {
-            if self.newest_snapshot(heir) > before { Ok(()) } else { Err(&said) }
+            if self.newest_snapshot(next_leader) > before { Ok(()) } else { Err(&said) }
         });
-        self.make_lead(heir);
+        self.make_lead(next_leader);
         self.write();
     }
 
@@ -83,7 +83,7 @@ impl Mixed {
             self.cluster.nodes[index].log()
         );
         match much {
-            Some(heir) => self.write_much(heir),
+            Some(next_leader) => self.write_much(next_leader),
             None => self.write(),
         }
         self.cluster.nodes[index].program = with.node();

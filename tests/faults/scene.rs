@@ -51,9 +51,9 @@ pub(crate) struct Scene<'a> {
 }
 
 /// Ends the clients, also if a fault panics.
-struct Curtain<'a>(&'a AtomicBool);
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Curtain<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -94,7 +94,7 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
         said: Vec::new(),
     };
     let rows = std::thread::scope(|scope| {
-        let _curtain = Curtain(&ended);
+        let _stop = StopOnDrop(&ended);
         for mut client in clients {
             let ended = &ended;
             scope.spawn(move || {

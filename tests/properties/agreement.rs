@@ -4,7 +4,7 @@ use crate::configs;
 use crate::tape::{Tape, tape};
 use gslb_model::{Config, EndpointId, check};
 use gslb_state::command::{
-    ClearOverride, ExpireVantage, PassTime, PutConfig, PutNode, PutToken, PutUser, RemoveNode,
+    ClearOverride, ExpireProbingNode, PassTime, PutConfig, PutNode, PutToken, PutUser, RemoveNode,
     RemoveToken, RemoveUser, SetOverride, SetWeight,
 };
 use gslb_state::{
@@ -42,7 +42,7 @@ pub(crate) fn command(tape: &mut Tape, configs: &[Arc<Config>]) -> Command {
                 .map(|_| (endpoint(tape), tape.one_in(2), "why".to_owned()))
                 .collect(),
         }),
-        9 => Command::ExpireVantage(ExpireVantage {
+        9 => Command::ExpireProbingNode(ExpireProbingNode {
             node: tape.number(4),
             incarnation: tape.number(2),
             seq: tape.number(5),

@@ -1,7 +1,7 @@
-//! The quorum of vantages.
+//! The quorum of probing nodes.
 
 use crate::states::Trial;
-use gslb_state::command::{ExpireVantage, RemoveNode};
+use gslb_state::command::{ExpireProbingNode, RemoveNode};
 use gslb_state::{Command, Report};
 
 fn report(node: u64, incarnation: u64, seq: u64, up: bool) -> Command {
@@ -15,18 +15,18 @@ fn is_up(trial: &Trial) -> bool {
 
 #[test]
 fn a_strict_majority_of_the_votes_decides_and_a_tie_keeps_what_was() {
-    for vantages in [1, 2, 3, 5_u64] {
+    for probing_nodes in [1, 2, 3, 5_u64] {
         for was_up in [true, false] {
-            for others in 0..=vantages {
-                let mut trial = Trial::new(vantages);
-                for node in 1..=vantages {
+            for others in 0..=probing_nodes {
+                let mut trial = Trial::new(probing_nodes);
+                for node in 1..=probing_nodes {
                     trial.done(report(node, 1, 1, was_up));
                 }
                 for node in 1..=others {
                     trial.done(report(node, 1, 2, !was_up));
                 }
-                let expected = if others * 2 > vantages { !was_up } else { was_up };
-                assert_eq!(is_up(&trial), expected, "{others} of {vantages} against {was_up}");
+                let expected = if others * 2 > probing_nodes { !was_up } else { was_up };
+                assert_eq!(is_up(&trial), expected, "{others} of {probing_nodes} against {was_up}");
             }
         }
     }
@@ -45,20 +45,21 @@ fn an_endpoint_counts_as_up_until_somebody_has_voted() {
 }
 
 #[test]
-fn a_vantage_that_went_silent_or_was_removed_counts_no_more() {
+fn a_probing_node_that_went_silent_or_was_removed_counts_no_more() {
     let mut trial = Trial::new(3);
     for (node, up) in [(1, true), (2, true), (3, false)] {
         trial.done(report(node, 1, 1, up));
     }
     assert!(is_up(&trial));
-    let expire = |node| Command::ExpireVantage(ExpireVantage { node, incarnation: 1, seq: 1 });
+    let expire =
+        |node| Command::ExpireProbingNode(ExpireProbingNode { node, incarnation: 1, seq: 1 });
     trial.done(expire(1));
     assert!(is_up(&trial), "one against one keeps what was");
     trial.done(Command::RemoveNode(RemoveNode { id: 2 }));
     assert!(!is_up(&trial), "only the third is left");
     trial.done(report(1, 1, 2, true));
     trial.done(expire(1));
-    assert!(trial.state.health.vantages[&1].live, "it has spoken since");
+    assert!(trial.state.health.probing_nodes[&1].live, "it has spoken since");
 }
 
 #[test]
@@ -78,6 +79,6 @@ fn reports_of_an_earlier_start_or_number_change_nothing() {
 fn with_no_evidence_left_what_was_stays() {
     let mut trial = Trial::new(1);
     trial.done(report(1, 1, 1, false));
-    trial.done(Command::ExpireVantage(ExpireVantage { node: 1, incarnation: 1, seq: 1 }));
+    trial.done(Command::ExpireProbingNode(ExpireProbingNode { node: 1, incarnation: 1, seq: 1 }));
     assert!(!is_up(&trial));
 }

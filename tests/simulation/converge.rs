@@ -4,7 +4,7 @@ use crate::endpoints::Act;
 use crate::lab::Lab;
 use gslb_consensus::raft::{Origin, Role};
 use gslb_state::command::PassTime;
-use gslb_state::{Command, Reply, Vantages};
+use gslb_state::{Command, ProbingNodes, Reply};
 use std::time::Duration;
 
 const BOUND: Duration = Duration::from_secs(60);
@@ -83,17 +83,16 @@ pub(crate) async fn follow_endpoints(lab: &Lab) {
 fn misjudged(lab: &Lab) -> Option<String> {
     let Some((_, leader)) = lab.leader() else { return Some("nobody leads".to_owned()) };
     let (state, act) = (leader.state(), lab.act());
-    let vantages = Vantages::of(&state);
+    let probing_nodes = ProbingNodes::of(&state);
     for (pool, endpoint) in state.config.endpoints() {
         let (id, monitor) = (&endpoint.id, &state.config.monitors[pool.monitor.as_ref()?]);
         let is_up = lab.plan.endpoints.is_up(id.as_str(), act);
         let votes = state.health.votes.get(id);
         let judges_well =
             |node: &u64| votes.and_then(|votes| votes.get(node)).is_some_and(|v| v.up == is_up);
-        let mut asked = lab
-            .clusters()
-            .map(|(node, _)| node)
-            .filter(|node| state.nodes.contains_key(node) && vantages.probes(*node, id, monitor));
+        let mut asked = lab.clusters().map(|(node, _)| node).filter(|node| {
+            state.nodes.contains_key(node) && probing_nodes.probes(*node, id, monitor)
+        });
         if let Some(node) = asked.find(|node| !judges_well(node)) {
             return Some(format!("node {node} does not see that {id} is up: {is_up}; {votes:?}"));
         }
@@ -101,7 +100,7 @@ fn misjudged(lab: &Lab) -> Option<String> {
             return Some(format!("{id} is up: {is_up}, which is not agreed; {votes:?}"));
         }
     }
-    let is_counted = |node: &u64| state.health.vantages.get(node).is_some_and(|v| v.live);
+    let is_counted = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|v| v.live);
     let mut running = lab.clusters().map(|(node, _)| node);
     let left_out = running.find(|node| state.nodes.contains_key(node) && !is_counted(node));
     left_out.map(|node| format!("node {node} runs and does not count as one that probes"))

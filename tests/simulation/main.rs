@@ -3,9 +3,9 @@
 //! ```text
 //! seed --> plan (nodes, weather, faults) --> lab: real nodes on a network, disks and clocks of code
 //!                                             |
-//!   clients, probes     -- propose, read -->  |  <--- mishaps: what the plan has happen, and its end
+//!   clients, probes     -- propose, read -->  |  <--- faults: what the plan has happen, and its end
 //!                                             v
-//!   onlooker: looks at all nodes, and every invariant judges; then all is mended, and they must agree
+//!   checker: looks at all nodes, and every invariant judges; then all is mended, and they must agree
 //! ```
 //!
 //! What runs is the product: log, state machine, snapshots, supervisor, the leader's tasks, clocks,
@@ -23,26 +23,26 @@
     reason = "test code: what it does not expect ends the run"
 )]
 
+mod checker;
 mod client;
 mod clock;
 mod converge;
 mod disk;
 mod endpoints;
+mod fault_injectors;
+mod faults;
 mod invariants;
 mod journal;
 mod lab;
 mod ledger;
-mod mishap;
 mod network;
 mod node;
-mod onlooker;
 mod options;
 mod panics;
 mod plan;
 mod plant;
+mod probing_node;
 mod run;
-mod saboteurs;
-mod vantage;
 
 use clap::Parser as _;
 use gslb_tests::tally::Tally;

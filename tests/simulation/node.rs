@@ -4,7 +4,7 @@ use crate::disk::SimDisk;
 use crate::journal::Journal;
 use crate::network::Network;
 use crate::plan::Plan;
-use gslb_consensus::raft::simulation::{Saboteur, World, crash, start};
+use gslb_consensus::raft::simulation::{FaultInjector, World, crash, start};
 use gslb_consensus::raft::{
     Cluster, ClusterConfig, FeedConfig, OpenError, SpaceLimits, StartError, Timers, WallClock,
 };
@@ -43,7 +43,7 @@ pub(crate) struct Node {
     /// Whom an observer follows, best first; none: a member.
     from: Option<Vec<String>>,
     log_entries: u64,
-    saboteur: Option<Arc<dyn Saboteur>>,
+    fault_injector: Option<Arc<dyn FaultInjector>>,
     /// One change of whether it runs at a time.
     turn: tokio::sync::Mutex<()>,
     /// Why it refuses to start for good, if it does.
@@ -76,7 +76,7 @@ impl Node {
             belongs: AtomicBool::new(id != plan.newcomer()),
             from,
             log_entries: plan.log_entries,
-            saboteur: plan.plant.and_then(|plant| plant.saboteur(id, is_observer)),
+            fault_injector: plan.plant.and_then(|plant| plant.fault_injector(id, is_observer)),
             id,
             disk,
             identity,
@@ -164,7 +164,7 @@ impl Node {
             post,
             disk: self.disk.attach(),
             log_entries: Some(self.log_entries),
-            saboteur: self.saboteur.clone(),
+            fault_injector: self.fault_injector.clone(),
         };
         match start(config, world).await {
             Ok((cluster, routes)) => {

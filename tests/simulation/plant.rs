@@ -5,10 +5,10 @@
 //! with every run of the simulation; the product has no part in it but the seam of `World`.
 
 use crate::clock::pass_ms;
+use crate::fault_injectors::{EndlessOverride, GoesBack, LocalApply, TurnsByItself};
 use crate::lab::Lab;
-use crate::saboteurs::{EndlessOverride, GoesBack, LocalApply, TurnsByItself};
 use clap::ValueEnum;
-use gslb_consensus::raft::simulation::{Saboteur, force_voters};
+use gslb_consensus::raft::simulation::{FaultInjector, force_voters};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ pub(crate) enum Plant {
     LongHold,
     /// Endpoints are hardly ever probed.
     RareProbes,
-    /// One vantage is enough for an endpoint to be down.
+    /// One probing node is enough for an endpoint to be down.
     OneDecides,
     /// Each probe is a verdict, and nothing is held down.
     NoThresholds,
@@ -99,7 +99,11 @@ impl Plant {
     }
 
     /// What breaks a node with it: node 2, or the observer.
-    pub(crate) fn saboteur(self, node: u64, observer: bool) -> Option<Arc<dyn Saboteur>> {
+    pub(crate) fn fault_injector(
+        self,
+        node: u64,
+        observer: bool,
+    ) -> Option<Arc<dyn FaultInjector>> {
         match (self, node, observer) {
             (Self::StateBack | Self::RevisionBack, 2, false) | (Self::ObserverBack, _, true) => {
                 Some(Arc::new(GoesBack::default()))

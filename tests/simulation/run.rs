@@ -1,15 +1,15 @@
 //! One run: a seed from its plan to its verdict.
 
+use crate::checker::Checker;
 use crate::client::Client;
 use crate::converge::{agree, converge, follow_endpoints};
 use crate::endpoints::Act;
 use crate::journal::Journal;
 use crate::lab::Lab;
-use crate::onlooker::Onlooker;
 use crate::options::Options;
 use crate::plan::Plan;
 use crate::plant::Plant;
-use crate::{mishap, panics, vantage};
+use crate::{faults, panics, probing_node};
 use gslb_state::Command;
 use gslb_state::command::PassTime;
 use gslb_tests::tally::Tally;
@@ -78,9 +78,9 @@ fn caught(
 
 /// Form, fault, mend, judge.
 async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
-    let onlooker = Onlooker::new(lab);
+    let checker = Checker::new(lab);
     let mut watching = JoinSet::new();
-    onlooker.start(&mut watching);
+    checker.start(&mut watching);
     lab.form().await?;
     let mut busy = JoinSet::new();
     for number in 0..CLIENTS {
@@ -88,9 +88,9 @@ async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
     }
     lab.enter(Act::Faults(0));
     for node in lab.nodes.values() {
-        watching.spawn(vantage::run(Arc::clone(lab), Arc::clone(node)));
+        watching.spawn(probing_node::run(Arc::clone(lab), Arc::clone(node)));
     }
-    mishap::run(lab).await?;
+    faults::run(lab).await?;
     lab.journal.tell("all faults are over");
     lab.enter(Act::Mended);
     lab.over.send_replace(true);
@@ -100,7 +100,7 @@ async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
     // However long that took: agreed time moves with changes only.
     lab.operate(Command::PassTime(PassTime {})).await?;
     lab.until("the nodes stay in agreement", Duration::from_secs(30), || agree(lab)).await?;
-    onlooker.finish();
+    checker.finish();
     watching.shutdown().await;
     let (acknowledged, unknown, reads) = lab.ledger.counts();
     if acknowledged < LEAST {

@@ -1,12 +1,12 @@
 //! Random faults on real nodes, by a seed: what they promise of health and failover is held meanwhile.
 //!
 //! ```text
-//! seed --> plan: faults of endpoints, mishaps of nodes, acts of operators, over so many minutes
+//! seed --> plan: faults of endpoints, faults of nodes, acts of operators, over so many minutes
 //!            |
 //! stage      three nodes on hosts of their own, twelve endpoints that are real servers
 //!   |        certificates, server: what an endpoint says, to all nodes or to one only
 //!   |
-//!   +-- faults, mishaps, acts     have the plan happen, each on a thread of its own
+//!   +-- faults, node_faults, acts have the plan happen, each on a thread of its own
 //!   +-- load                      asks all live nodes all the time
 //!   +-- watch                     the revision that each node serves
 //!   +-- judge                     what each node says of itself against what it answers
@@ -37,17 +37,17 @@ mod certificates;
 mod faults;
 mod judge;
 mod load;
-mod mishaps;
+mod node_faults;
 mod options;
 mod oracle;
 mod plan;
-mod pulse;
 mod revision;
 mod run;
 mod server;
 mod stage;
 mod turns;
 mod watch;
+mod watchdog;
 
 use clap::Parser as _;
 use gslb_tests::standalone;

@@ -16,7 +16,7 @@ const APART_MS: u64 = 12_000;
 pub(crate) struct Plan {
     pub(crate) length_ms: u64,
     pub(crate) faults: Vec<Fault>,
-    pub(crate) mishaps: Vec<Timed<Mishap>>,
+    pub(crate) node_faults: Vec<Timed<NodeFault>>,
     pub(crate) acts: Vec<Timed<Act>>,
     seed: u64,
 }
@@ -58,7 +58,7 @@ pub(crate) enum Kind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mishap {
+pub(crate) enum NodeFault {
     LeaderKilled,
     Killed(usize),
     Frozen(usize),
@@ -105,9 +105,9 @@ impl Plan {
         let length_ms = u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
         let mut random = Random::new(seed);
         let faults = Dealer::new(&mut random).faults(length_ms);
-        let mishaps = mishaps(&mut random, length_ms);
+        let node_faults = node_faults(&mut random, length_ms);
         let acts = acts(&mut random, length_ms);
-        Self { length_ms, faults, mishaps, acts, seed }
+        Self { length_ms, faults, node_faults, acts, seed }
     }
 }
 
@@ -208,15 +208,15 @@ pub(crate) fn is_tls(endpoint: usize) -> bool {
     endpoint >= ENDPOINTS / 2
 }
 
-fn mishaps(random: &mut Random, length_ms: u64) -> Vec<Timed<Mishap>> {
+fn node_faults(random: &mut Random, length_ms: u64) -> Vec<Timed<NodeFault>> {
     let mut all = Vec::new();
     let mut at_ms = CALM_MS + 2_000;
     loop {
         let mut deck = vec![
-            Mishap::LeaderKilled,
-            Mishap::Killed(random.below(NODES)),
-            Mishap::Frozen(random.below(NODES)),
-            Mishap::CutOff(random.below(NODES)),
+            NodeFault::LeaderKilled,
+            NodeFault::Killed(random.below(NODES)),
+            NodeFault::Frozen(random.below(NODES)),
+            NodeFault::CutOff(random.below(NODES)),
         ];
         while !deck.is_empty() {
             let what = deck.swap_remove(random.below(deck.len()));
@@ -264,9 +264,10 @@ impl fmt::Display for Plan {
             let what = format!("endpoint {}: {:?}, for {seen}", fault.endpoint, fault.kind);
             of(fault.at_ms, fault.for_ms, what)
         });
-        let mishaps = self.mishaps.iter().map(|m| of(m.at_ms, m.for_ms, format!("{:?}", m.what)));
+        let node_faults =
+            self.node_faults.iter().map(|m| of(m.at_ms, m.for_ms, format!("{:?}", m.what)));
         let acts = self.acts.iter().map(|a| of(a.at_ms, a.for_ms, format!("{:?}", a.what)));
-        let mut lines: Vec<_> = faults.chain(mishaps).chain(acts).collect();
+        let mut lines: Vec<_> = faults.chain(node_faults).chain(acts).collect();
         lines.sort();
         for (at_ms, for_ms, what) in lines {
             writeln!(f, "  at {:>8.1} s for {:>4.1} s: {what}", s(at_ms), s(for_ms))?;

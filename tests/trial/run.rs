@@ -5,7 +5,7 @@ use crate::options::Options;
 use crate::plan::{Act, Kind, Plan};
 use crate::stage::{NODES, Stage};
 use crate::turns::Turns;
-use crate::{acts, faults, judge, load, mishaps, pulse, watch};
+use crate::{acts, faults, judge, load, node_faults, watch, watchdog};
 use gslb_tests::cluster::Cluster;
 
 /// What must happen in every run, however short.
@@ -45,11 +45,11 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Result<String, String> {
         }
         scope.spawn(move || ends_with(board, || judge::run(stage, board, judging)));
         let length_ms = u64::try_from(options.length().as_millis()).unwrap_or(u64::MAX);
-        scope.spawn(move || ends_with(board, || pulse::run(board, length_ms)));
+        scope.spawn(move || ends_with(board, || watchdog::run(board, length_ms)));
         let faults = scope.spawn(move || ends_with(board, || faults::run(stage, board, plan)));
         let acts = scope.spawn(move || ends_with(board, || acts::run(stage, board, plan)));
         ends_with(board, || {
-            mishaps::run(&mut cluster, stage, board, plan);
+            node_faults::run(&mut cluster, stage, board, plan);
             let _ = (faults.join(), acts.join());
             // With all faults over everything comes back, while queries go on.
             if board.broken().is_none() {

@@ -80,7 +80,7 @@ impl Stage {
         (cluster, stage)
     }
 
-    /// Waits until every node tells that all vantages find every endpoint up, and nothing is out.
+    /// Waits until every node tells that all probing nodes find every endpoint up, and nothing is out.
     pub(crate) fn wait_until_well(&self) {
         for api in &self.apis {
             wait::until("every node to find every endpoint up", || {

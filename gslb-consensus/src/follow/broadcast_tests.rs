@@ -12,8 +12,8 @@ use tokio::sync::watch;
 
 fn state(index: u64) -> Arc<State> {
     let record = NodeRecord { name: format!("n{index}"), raft: "r".into(), api: "a".into() };
-    let guest = ObserverRecord { name: "o".into(), feed: "f".into(), api: "a".into() };
-    let (nodes, observers) = (Arc::new([(1, record)].into()), Arc::new([(2, guest)].into()));
+    let observer = ObserverRecord { name: "o".into(), feed: "f".into(), api: "a".into() };
+    let (nodes, observers) = (Arc::new([(1, record)].into()), Arc::new([(2, observer)].into()));
     Arc::new(State { index, nodes, observers, ..State::default() })
 }
 

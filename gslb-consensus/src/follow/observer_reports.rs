@@ -29,15 +29,15 @@ pub(crate) struct ObserverReports {
 
 impl ObserverReports {
     /// Notes what was said; the newest word of each counts.
-    pub(crate) fn note(&self, guests: Vec<ObserverReport>) {
+    pub(crate) fn note(&self, reports: Vec<ObserverReport>) {
         let now = Instant::now();
         let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
         heard.retain(|_, (at, _)| at.elapsed() < FORGET);
-        for guest in guests {
-            let at = now.checked_sub(Duration::from_millis(guest.age_ms)).unwrap_or(now);
-            let entry = heard.entry(guest.id).or_insert_with(|| (at, guest.said.clone()));
+        for observer in reports {
+            let at = now.checked_sub(Duration::from_millis(observer.age_ms)).unwrap_or(now);
+            let entry = heard.entry(observer.id).or_insert_with(|| (at, observer.said.clone()));
             if at >= entry.0 {
-                *entry = (at, guest.said);
+                *entry = (at, observer.said);
             }
         }
         drop(heard);
@@ -46,12 +46,12 @@ impl ObserverReports {
 
     pub(crate) fn all(&self) -> Vec<ObserverReport> {
         let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
-        let guest = |(id, (at, said)): (&u64, &Heard)| ObserverReport {
+        let observer = |(id, (at, said)): (&u64, &Heard)| ObserverReport {
             id: *id,
             age_ms: u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX),
             said: said.clone(),
         };
-        heard.iter().map(guest).collect()
+        heard.iter().map(observer).collect()
     }
 
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {

@@ -32,7 +32,7 @@ pub(super) const VERSION_HEADER: &str = "x-gslb-feed";
 #[derive(Clone)]
 pub(crate) struct FeedServer {
     pub(crate) hub: Arc<FeedBroadcast>,
-    pub(crate) guests: Arc<ObserverReports>,
+    pub(crate) observer_reports: Arc<ObserverReports>,
     pub(crate) demands: Arc<ObserverReports>,
     pub(crate) shelf: Arc<PlaceFileStore>,
     pub(crate) signatures: Arc<SignatureStore>,
@@ -120,7 +120,7 @@ async fn follow(Query(ask): Query<Ask>, call: Call) -> Result<Response, Refusal>
 
 /// Takes in what an observer says of itself and of those that it feeds.
 async fn report(call: Call) -> Result<(), Refusal> {
-    note(&call, &call.server.guests)
+    note(&call, &call.server.observer_reports)
 }
 
 /// Takes in what an observer, and those that it feeds, are asked for.
@@ -131,12 +131,12 @@ async fn demand(call: Call) -> Result<(), Refusal> {
 /// Takes down what was said of observers that there are.
 fn note(call: &Call, of: &ObserverReports) -> Result<(), Refusal> {
     let bad = |error: postcard::Error| (StatusCode::BAD_REQUEST, error.to_string());
-    let guests: Vec<ObserverReport> = postcard::from_bytes(&call.body).map_err(bad)?;
+    let observer_reports: Vec<ObserverReport> = postcard::from_bytes(&call.body).map_err(bad)?;
     let state = call.server.hub.state();
-    let fits = |guest: &ObserverReport| {
-        state.observers.contains_key(&guest.id) && guest.said.len() <= WORD_BYTES_MAX
+    let fits = |observer: &ObserverReport| {
+        state.observers.contains_key(&observer.id) && observer.said.len() <= WORD_BYTES_MAX
     };
-    of.note(guests.into_iter().filter(fits).collect());
+    of.note(observer_reports.into_iter().filter(fits).collect());
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::cluster::Gate;
 use super::observer::ObserverPart;
-use super::simulation::Saboteur;
+use super::simulation::FaultInjector;
 use super::status::{Member, RaftStatus, Role};
 use super::timers::Timers;
 use super::types::{Raft, TypeConfig};
@@ -66,7 +66,7 @@ pub(crate) struct Core {
     pub(crate) stray: Mutex<Option<(u64, Instant)>>,
     pub(crate) lost: Arc<LostEntries>,
     /// What followers are fed by, and what they say of themselves.
-    pub(crate) desk: FeedServer,
+    pub(crate) feed_server: FeedServer,
     /// The part of an observer; none: a member.
     pub(crate) observer: Option<ObserverPart>,
     pub(crate) store: Mutex<Option<LogStore>>,
@@ -83,7 +83,7 @@ pub(crate) struct Core {
     pub(crate) heard: AtomicU64,
     /// Entries after which a snapshot is made, and that are kept for nodes that lag.
     pub(crate) log_entries: u64,
-    pub(crate) saboteur: Option<Arc<dyn Saboteur>>,
+    pub(crate) fault_injector: Option<Arc<dyn FaultInjector>>,
 }
 
 /// How long it is told of a node that is no member any more after it spoke last.

@@ -148,13 +148,14 @@ async fn an_observer_and_one_behind_it_follow_and_a_third_is_too_far() {
     // What those behind say goes up through the one between.
     far.report(Arc::from(b"far says".as_slice())).await.unwrap();
     near.report(Arc::from(b"near says".as_slice())).await.unwrap();
-    let said: Vec<Vec<u8>> = lab.one.guests().iter().map(|guest| guest.said.to_vec()).collect();
+    let said: Vec<Vec<u8>> =
+        lab.one.observer_reports().iter().map(|observer| observer.said.to_vec()).collect();
     assert_eq!(said, [b"near says".to_vec(), b"far says".to_vec()]);
-    assert_eq!(lab.one.guest_demands(), []);
+    assert_eq!(lab.one.observer_demands(), []);
     far.tell_demand(Arc::from(b"far is asked".as_slice())).await.unwrap();
     near.tell_demand(Arc::from(b"near is asked".as_slice())).await.unwrap();
     let said: Vec<Vec<u8>> =
-        lab.one.guest_demands().iter().map(|guest| guest.said.to_vec()).collect();
+        lab.one.observer_demands().iter().map(|observer| observer.said.to_vec()).collect();
     assert_eq!(said, [b"near is asked".to_vec(), b"far is asked".to_vec()]);
 }
 

@@ -9,7 +9,7 @@ use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
 
 use super::background::{in_background, in_place};
-use super::simulation::Saboteur;
+use super::simulation::FaultInjector;
 use super::types::{LogData, LogId, Outcome, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use super::view::View;
 use crate::raft::disk::snapshots::{SnapshotFile, SnapshotFolder, check_owner};
@@ -28,7 +28,7 @@ pub(crate) struct StateMachine {
     newest: Newest,
     view: Arc<View>,
     closing: watch::Receiver<bool>,
-    saboteur: Option<Arc<dyn Saboteur>>,
+    fault_injector: Option<Arc<dyn FaultInjector>>,
 }
 
 impl StateMachine {
@@ -46,7 +46,7 @@ impl StateMachine {
             newest: Arc::default(),
             view,
             closing,
-            saboteur: None,
+            fault_injector: None,
         };
         if let Some((meta, state, file)) = found {
             machine.take_over(meta, state, file);
@@ -56,8 +56,11 @@ impl StateMachine {
     }
 
     /// Has what is applied be spoilt, in a simulation that tries its judges.
-    pub(crate) fn with_saboteur(self, saboteur: Option<Arc<dyn Saboteur>>) -> Self {
-        Self { saboteur, ..self }
+    pub(crate) fn with_fault_injector(
+        self,
+        fault_injector: Option<Arc<dyn FaultInjector>>,
+    ) -> Self {
+        Self { fault_injector, ..self }
     }
 
     pub(crate) fn applied(&self) -> Option<LogId> {
@@ -102,8 +105,8 @@ impl StateMachine {
             _ => proposal.0.len(),
         };
         let reply = aside(weight, || self.state.apply(log_id.index, &envelope));
-        if let Some(saboteur) = &self.saboteur {
-            saboteur.spoil(&mut self.state);
+        if let Some(fault_injector) = &self.fault_injector {
+            fault_injector.spoil(&mut self.state);
         }
         Ok(Outcome(Some(reply)))
     }

@@ -69,16 +69,16 @@ pub(super) fn parts(
     let (identity, shelf) = (&config.identity, Arc::clone(&config.feed.shelf));
     let hub =
         FeedBroadcast::new(&identity.cluster_uuid, shelf.places(), config.feed.probes.subscribe());
-    let desk = FeedServer {
+    let feed_server = FeedServer {
         hub,
-        guests: Arc::default(),
+        observer_reports: Arc::default(),
         demands: Arc::default(),
         shelf,
         signatures: Arc::clone(&config.feed.signatures),
         cookies: Arc::clone(&config.feed.cookies),
     };
     if !identity.observer {
-        return Ok((desk, None));
+        return Ok((feed_server, None));
     }
     if config.data_dir.join("data.toml").exists() {
         let why = "it contains the log of a member, but this node is an observer".to_owned();
@@ -98,13 +98,13 @@ pub(super) fn parts(
         store: Store::new(&config.data_dir),
         place_store: PlaceStore::new(&config.data_dir),
     };
-    Ok((desk, Some(part)))
+    Ok((feed_server, Some(part)))
 }
 
 impl Core {
     pub(super) fn stand_for_feed(self: &Arc<Self>) {
         let core = Arc::downgrade(self);
-        self.desk.hub.stand(Arc::new(move || core.upgrade()?.standing()));
+        self.feed_server.hub.stand(Arc::new(move || core.upgrade()?.standing()));
     }
 
     fn standing(&self) -> Option<Standing> {
@@ -124,7 +124,7 @@ impl Core {
     }
 
     pub(super) async fn feed(self: Arc<Self>) {
-        let hub = Arc::clone(&self.desk.hub);
+        let hub = Arc::clone(&self.feed_server.hub);
         tokio::select! {
             () = hub.run(self.view.watch_state()) => {}
             () = self.closed() => {}
@@ -185,8 +185,8 @@ impl Core {
                 () = self.closed() => return,
             }
             let mut state = Arc::clone(&states.borrow_and_update());
-            if let Some(saboteur) = &self.saboteur {
-                saboteur.spoil(Arc::make_mut(&mut state));
+            if let Some(fault_injector) = &self.fault_injector {
+                fault_injector.spoil(Arc::make_mut(&mut state));
             }
             self.learn_addresses(&state);
             self.view.show(state);
@@ -205,16 +205,16 @@ impl Cluster {
     }
 
     pub fn followers(&self) -> usize {
-        self.core.desk.hub.followers()
+        self.core.feed_server.hub.followers()
     }
 
     /// What the observers said of themselves that are fed by this node, directly or through others.
-    pub fn guests(&self) -> Vec<ObserverReport> {
-        self.core.desk.guests.all()
+    pub fn observer_reports(&self) -> Vec<ObserverReport> {
+        self.core.feed_server.observer_reports.all()
     }
 
-    pub fn guest_changes(&self) -> watch::Receiver<u64> {
-        self.core.desk.guests.changes()
+    pub fn observer_report_changes(&self) -> watch::Receiver<u64> {
+        self.core.feed_server.observer_reports.changes()
     }
 
     /// Waits until an observer is fed by a node that is in touch with the quorum.
@@ -227,38 +227,38 @@ impl Cluster {
 
     /// Tells the node that is followed what this one says of itself, and what those behind it said.
     pub async fn report(&self, said: Arc<[u8]>) -> Result<(), FollowError> {
-        self.tell("/feed/v1/report", self.guests(), said).await
+        self.tell("/feed/v1/report", self.observer_reports(), said).await
     }
 
     /// What the observers told of what they are asked for that are fed by this node, directly or
     /// through others.
-    pub fn guest_demands(&self) -> Vec<ObserverReport> {
-        self.core.desk.demands.all()
+    pub fn observer_demands(&self) -> Vec<ObserverReport> {
+        self.core.feed_server.demands.all()
     }
 
     /// Takes over what observers told other members, so that it outlives these.
     pub fn remember_demands(&self, told: Vec<ObserverReport>) {
         let state = self.state();
-        let of_observer = |guest: &ObserverReport| state.observers.contains_key(&guest.id);
-        self.core.desk.demands.note(told.into_iter().filter(of_observer).collect());
+        let of_observer = |observer: &ObserverReport| state.observers.contains_key(&observer.id);
+        self.core.feed_server.demands.note(told.into_iter().filter(of_observer).collect());
     }
 
     /// Tells the node that is followed what this one is asked for, and what those behind it told.
     pub async fn tell_demand(&self, said: Arc<[u8]>) -> Result<(), FollowError> {
-        self.tell("/feed/v1/demand", self.guest_demands(), said).await
+        self.tell("/feed/v1/demand", self.observer_demands(), said).await
     }
 
     async fn tell(
         &self,
         path: &'static str,
-        mut guests: Vec<ObserverReport>,
+        mut observer_reports: Vec<ObserverReport>,
         said: Arc<[u8]>,
     ) -> Result<(), FollowError> {
         let (part, upstream) = self.upstream()?;
         let dialer = Arc::clone(&part.dialer);
-        guests.push(ObserverReport { id: self.core.identity.node_id, age_ms: 0, said });
+        observer_reports.push(ObserverReport { id: self.core.identity.node_id, age_ms: 0, said });
         let lost = |error: &dyn std::fmt::Display| FollowError::Lost(error.to_string());
-        let body = postcard::to_stdvec(&guests).map_err(|error| lost(&error))?;
+        let body = postcard::to_stdvec(&observer_reports).map_err(|error| lost(&error))?;
         let sent = self.core.runtime.spawn(async move {
             dialer.call(&upstream, (Method::POST, path), body.into()).await.map(drop)
         });

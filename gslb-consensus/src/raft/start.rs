@@ -49,13 +49,13 @@ pub(super) fn new_core(
 ) -> Result<Core, StartError> {
     let book = Arc::new(AddressBook::default());
     let caller = world.as_ref().map(World::caller);
-    let (messenger, log_entries, saboteur) = match world {
-        Some(World { post, log_entries, saboteur, .. }) => {
-            (Messenger::Simulated(post), log_entries, saboteur)
+    let (messenger, log_entries, fault_injector) = match world {
+        Some(World { post, log_entries, fault_injector, .. }) => {
+            (Messenger::Simulated(post), log_entries, fault_injector)
         }
         None => (Messenger::new(&config.identity, &book, config.timers)?, None, None),
     };
-    let (desk, observer) = observer::parts(config, caller)?;
+    let (feed_server, observer) = observer::parts(config, caller)?;
     let snapshots = SnapshotFolder::open(folder.snapshots()).map_err(StartError::System)?;
     Ok(Core {
         identity: Arc::clone(&config.identity),
@@ -84,7 +84,7 @@ pub(super) fn new_core(
         stranger: AtomicBool::new(false),
         stray: Mutex::default(),
         lost: Arc::default(),
-        desk,
+        feed_server,
         observer,
         store: Mutex::default(),
         places: Arc::new(Semaphore::new(PROPOSALS_MAX)),
@@ -94,7 +94,7 @@ pub(super) fn new_core(
         tried: Mutex::default(),
         heard: AtomicU64::new(0),
         log_entries: log_entries.unwrap_or(SNAPSHOT_ENTRIES),
-        saboteur,
+        fault_injector,
     })
 }
 

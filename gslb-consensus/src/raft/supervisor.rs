@@ -69,7 +69,7 @@ impl Running {
         let closing = core.closing.subscribe();
         let machine = in_place(|| StateMachine::open(snapshots, view, closing))
             .map_err(StartError::System)?
-            .with_saboteur(core.saboteur.clone());
+            .with_fault_injector(core.fault_injector.clone());
         machine
             .check_owner(core.identity.node_id, &core.data_uuid)
             .map_err(|why| OpenError::Foreign { folder: folder.snapshots(), why })?;

@@ -61,7 +61,7 @@ pub struct State {
     pub awaiting_failback: Arc<AwaitingFailback>,
     /// Regions of pools with a slow start that are out or get their answers back.
     pub slow_starts: Arc<SlowStarts>,
-    /// Endpoints of which a vantage says another thing than what is agreed.
+    /// Endpoints of which a probing node says another thing than what is agreed.
     pub disputed: Arc<BTreeSet<EndpointId>>,
     /// Endpoints that fell while an operator or a drill kept them out, as by a restart: they were not lost.
     pub failed_while_out: Arc<BTreeSet<EndpointId>>,

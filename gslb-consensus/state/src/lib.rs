@@ -67,7 +67,7 @@ pub use drill::{Drill, Drills};
 pub use generation::Generation;
 pub use health::{
     Brake, Brakes, CheckResult, Checks, Health, HealthTable, HealthTransition, HealthTransitions,
-    ProbePause, Report, Unsettled, Vantage, Vantages, Vote,
+    ProbePause, ProbingNode, ProbingNodes, Report, Unsettled, Vote,
 };
 pub use history::Revert;
 pub use hosts::Hosts;

@@ -5,7 +5,7 @@ use super::{
     Report, Revision, State, Why,
 };
 use crate::bench::{Bench, clear, drain, endpoint, in_pool, put, read, record, region, say, weigh};
-use crate::command::{ExpireVantage, PassTime, PutConfig, PutNode, RemoveNode};
+use crate::command::{ExpireProbingNode, PassTime, PutConfig, PutNode, RemoveNode};
 
 const DOCUMENT: &str = r#"
 regions = [{ id = "fra", weight = 100 }, { id = "iad" }]
@@ -65,12 +65,13 @@ fn a_strict_majority_of_live_votes_decides_and_a_tie_keeps_what_was() {
 }
 
 #[test]
-fn a_silent_vantage_no_longer_counts_unless_it_has_spoken_since() {
+fn a_silent_probing_node_no_longer_counts_unless_it_has_spoken_since() {
     let mut bench = cluster();
     bench.report(1, 1, true);
     bench.report(2, 1, false);
     bench.report(3, 1, false);
-    let expire = |node, seq| Command::ExpireVantage(ExpireVantage { node, incarnation: 1, seq });
+    let expire =
+        |node, seq| Command::ExpireProbingNode(ExpireProbingNode { node, incarnation: 1, seq });
     bench.done(expire(2, 0));
     assert_eq!(bench.state_of("f1").0, EndpointState::Sick, "a late expiry changes nothing");
     bench.done(expire(2, 1));

@@ -91,7 +91,7 @@ pub struct ExplainedRegion {
     /// What it keeps of its answers, per mille.
     #[serde(default = "whole")]
     pub kept_per_mille: u16,
-    /// What speaks against it, whoever asks: that it is out, or keeps a part only, and why; none: nothing.
+    /// Why it is out or keeps only part of its traffic, for all clients; none: it keeps all.
     pub against: Option<String>,
     /// Its endpoints.
     pub endpoints: Vec<ExplainedEndpoint>,

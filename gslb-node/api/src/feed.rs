@@ -22,7 +22,7 @@ pub struct FeedLine {
 
 /// One line of the answer to `GET /v1/observers`, which the members ask each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GuestLine {
+pub struct ObserverLine {
     pub heard_ms_ago: u64,
     pub report: NodeReport,
 }

@@ -10,7 +10,8 @@ pub struct Forecast {
     /// How many seconds of queries it rests on.
     pub covers_s: u64,
     /// How many sampled queries it rests on.
-    pub sightings: u64,
+    #[serde(rename = "sightings")]
+    pub samples: u64,
     /// How many queries these stand for.
     pub seen: u64,
     /// Steered queries a second in all.

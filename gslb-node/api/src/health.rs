@@ -1,4 +1,4 @@
-//! Endpoints by vantage.
+//! Endpoints by probing node.
 
 use super::{FrozenPool, HealthState, OverrideWord, ProbeLine, ReadLabel, revision};
 use gslb_state::Revision;
@@ -41,7 +41,7 @@ pub struct VantageLine {
     pub live: bool,
 }
 
-/// One endpoint and what every vantage says of it.
+/// One endpoint and what every probing node says of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndpointHealth {
     /// Its id.
@@ -56,14 +56,14 @@ pub struct EndpointHealth {
     pub state: HealthState,
     /// Why it is in that state.
     pub why: String,
-    /// What the vantages agree on, whatever an override says; none: nobody has voted.
+    /// What the probing nodes agree on, whatever an override says; none: nobody has voted.
     pub agreed_up: Option<bool>,
     /// Since when an operator says that state, or else they do.
     pub since_ms: Option<u64>,
-    /// What the vantages saw that call it down, the most of them first; empty: none does.
+    /// What the probing nodes saw that call it down, the most of them first; empty: none does.
     #[serde(default)]
     pub reason: String,
-    /// What each vantage says.
+    /// What each probing node says.
     pub votes: Vec<VoteLine>,
 }
 
@@ -82,11 +82,11 @@ pub struct DownEndpoint {
     pub state: HealthState,
     /// Since when it fails; none: not known.
     pub since_ms: Option<u64>,
-    /// What the vantages saw, the most of them first.
+    /// What the probing nodes saw, the most of them first.
     pub reason: String,
 }
 
-/// What one vantage says.
+/// What one probing node says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoteLine {
     /// The node.

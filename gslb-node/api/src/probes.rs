@@ -95,7 +95,7 @@ pub struct FrozenPool {
     pub pool: String,
     /// Since when.
     pub since_ms: u64,
-    /// Endpoints that the vantages call down and that are given out all the same.
+    /// Endpoints that the probing nodes call down and that are given out all the same.
     pub held: Vec<String>,
 }
 
@@ -124,9 +124,9 @@ pub struct TurnLine {
     pub endpoint: String,
     /// What it turned to.
     pub up: bool,
-    /// Vantages that said up.
+    /// Probing nodes that said up.
     pub ups: u16,
-    /// Vantages that said down.
+    /// Probing nodes that said down.
     pub downs: u16,
     /// What the newest of those that decided saw.
     pub reason: String,

@@ -35,7 +35,7 @@ struct Open {
 /// One of them; it is open as long as this lives.
 pub(crate) struct ConnectionSlot {
     number: u64,
-    guests: ConnectionSlots,
+    slots: ConnectionSlots,
     end: Arc<Notify>,
 }
 
@@ -64,7 +64,7 @@ impl ConnectionSlots {
         all.turns += 1;
         let (number, end) = (all.turns, Arc::new(Notify::new()));
         all.open.insert(number, Open { source, last: number, busy: 0, end: Arc::clone(&end) });
-        Some(ConnectionSlot { number, guests: self.clone(), end })
+        Some(ConnectionSlot { number, slots: self.clone(), end })
     }
 }
 
@@ -110,20 +110,20 @@ impl ConnectionSlot {
 
     /// Notes that it asks for something, until what this gives is dropped.
     pub(crate) fn ask(self: &Arc<Self>) -> Asking {
-        self.guests.all().note(self.number, |busy| busy.saturating_add(1));
+        self.slots.all().note(self.number, |busy| busy.saturating_add(1));
         Asking(Arc::clone(self))
     }
 }
 
 impl Drop for Asking {
     fn drop(&mut self) {
-        self.0.guests.all().note(self.0.number, |busy| busy.saturating_sub(1));
+        self.0.slots.all().note(self.0.number, |busy| busy.saturating_sub(1));
     }
 }
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        self.guests.all().open.remove(&self.number);
+        self.slots.all().open.remove(&self.number);
     }
 }
 
@@ -140,39 +140,39 @@ mod tests {
     use super::*;
     use futures::FutureExt;
 
-    fn enter(guests: &ConnectionSlots, from: &str, count: usize) -> Vec<Arc<ConnectionSlot>> {
+    fn enter(slots: &ConnectionSlots, from: &str, count: usize) -> Vec<Arc<ConnectionSlot>> {
         let from = from.parse().unwrap();
-        (0..count).map_while(|_| guests.enter(from)).map(Arc::new).collect()
+        (0..count).map_while(|_| slots.enter(from)).map(Arc::new).collect()
     }
 
-    fn ended(guests: &[Arc<ConnectionSlot>]) -> usize {
-        guests.iter().filter(|guest| guest.ended().now_or_never().is_some()).count()
+    fn ended(slots: &[Arc<ConnectionSlot>]) -> usize {
+        slots.iter().filter(|slot| slot.ended().now_or_never().is_some()).count()
     }
 
     #[test]
     fn a_source_that_has_its_share_only_takes_from_itself() {
-        let guests = ConnectionSlots::default();
-        let other = enter(&guests, "2001:db8:1::1", 1);
-        let own = enter(&guests, "2001:db8:2::1", OF_ONE_MAX);
+        let slots = ConnectionSlots::default();
+        let other = enter(&slots, "2001:db8:1::1", 1);
+        let own = enter(&slots, "2001:db8:2::1", OF_ONE_MAX);
         let asking: Vec<Asking> = own.iter().skip(1).map(ConnectionSlot::ask).collect();
-        let more = enter(&guests, "2001:db8:2::ffff", 1);
+        let more = enter(&slots, "2001:db8:2::ffff", 1);
         assert_eq!((more.len(), ended(&own[..1]), ended(&other)), (1, 1, 0));
         let busy = more[0].ask();
-        assert!(enter(&guests, "2001:db8:2::2", 1).is_empty(), "all of them are being answered");
+        assert!(enter(&slots, "2001:db8:2::2", 1).is_empty(), "all of them are being answered");
         drop((asking, busy));
-        assert_eq!(enter(&guests, "2001:db8:2::2", 1).len(), 1);
+        assert_eq!(enter(&slots, "2001:db8:2::2", 1).len(), 1);
     }
 
     #[test]
     fn who_has_most_makes_room_for_others_even_if_all_of_theirs_hang() {
-        let guests = ConnectionSlots::default();
+        let slots = ConnectionSlots::default();
         let hung: Vec<Arc<ConnectionSlot>> = (1..=4)
-            .flat_map(|last| enter(&guests, &format!("192.0.2.{last}"), CONNECTIONS_MAX / 4))
+            .flat_map(|last| enter(&slots, &format!("192.0.2.{last}"), CONNECTIONS_MAX / 4))
             .collect();
         let asking: Vec<Asking> = hung.iter().map(ConnectionSlot::ask).collect();
-        let good = enter(&guests, "198.51.100.1", 3);
+        let good = enter(&slots, "198.51.100.1", 3);
         assert_eq!((good.len(), ended(&hung), ended(&good)), (3, 3, 0));
         drop((hung, asking));
-        assert_eq!(guests.all().open.len(), 3);
+        assert_eq!(slots.all().open.len(), 3);
     }
 }

@@ -12,7 +12,7 @@ use super::tap::{BatchTaps, Taps};
 use super::tcp::{Handshakes, Shared, StreamCounters, Streams};
 use super::udp::UdpWorker;
 use crate::publication::Publication;
-use gslb_data_path::answer::{Counters, Identity, Sightings, Worker};
+use gslb_data_path::answer::{Counters, Identity, SampleRing, Worker};
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::AsFd;
@@ -37,8 +37,8 @@ pub struct Running {
     counters: Vec<Arc<Counters>>,
     /// That of each of the counters.
     transports: Vec<&'static str>,
-    sightings: Vec<Arc<Sightings>>,
-    statics: Vec<Arc<Sightings>>,
+    samples: Vec<Arc<SampleRing>>,
+    statics: Vec<Arc<SampleRing>>,
     streams: Arc<StreamCounters>,
     cuts: Arc<CutNetworks>,
     stop: Arc<AtomicBool>,
@@ -78,7 +78,7 @@ impl Running {
             sockets: Vec::new(),
             counters: Vec::new(),
             transports: Vec::new(),
-            sightings: Vec::new(),
+            samples: Vec::new(),
             statics: Vec::new(),
             streams: Arc::default(),
             cuts: Arc::default(),
@@ -177,12 +177,12 @@ impl Running {
         &self.transports
     }
 
-    pub fn sightings(&self) -> &[Arc<Sightings>] {
-        &self.sightings
+    pub fn samples(&self) -> &[Arc<SampleRing>] {
+        &self.samples
     }
 
     /// Where every worker notes names that are not steered.
-    pub fn statics(&self) -> &[Arc<Sightings>] {
+    pub fn statics(&self) -> &[Arc<SampleRing>] {
         &self.statics
     }
 
@@ -210,7 +210,7 @@ impl Running {
         let worker = Worker::new(Arc::clone(&self.identity));
         self.transports.push(transport);
         self.counters.push(Arc::clone(worker.counters()));
-        self.sightings.push(Arc::clone(worker.sightings()));
+        self.samples.push(Arc::clone(worker.samples()));
         self.statics.push(Arc::clone(worker.statics()));
         worker
     }

@@ -29,7 +29,7 @@ use gslb_model::limits::DOCUMENT_BYTES_MAX;
 
 /// Longest body of a request that is no configuration.
 const BODY_MAX: usize = 64 << 10;
-/// Longest body of who knocks with a token.
+/// Longest body of a request to join.
 const JOIN_BODY_MAX: usize = 8 << 10;
 
 /// Every route of the operators' API. All but `/livez`, `/readyz` and `/join` need a caller that is known, by the
@@ -109,7 +109,7 @@ fn for_known_callers(routes: Router<Api>, api: &Api) -> Router<Api> {
     routes.layer(from_fn_with_state(api.clone(), mark_removed))
 }
 
-/// `/join`: for a node that has a token and no certificate yet. Everybody may knock, but not often.
+/// `/join`: for a node that has a token and no certificate yet. Open to all, and rate-limited.
 fn join_route(api: Api) -> Router {
     Router::new()
         .route("/join", post(joining::join))
@@ -136,7 +136,7 @@ fn liveness_routes(api: Api) -> Router {
 /// What the other nodes ask this one, beside Raft; 503 until the slot is filled.
 pub fn peer_routes(slot: ApiSlot) -> Router {
     let for_members = Router::new()
-        .route("/v1/observers", get(async |api: Api| Json(api.guests())))
+        .route("/v1/observers", get(async |api: Api| Json(api.observer_reports())))
         .route(demand::PEER_PATH, get(async |api: Api| api.told_demands().await))
         .route(round_trips::PEER_PATH, get(async |api: Api| api.told_round_trips()))
         .route(host_names::PEER_PATH, get(async |api: Api| api.told_hosts()))
@@ -144,7 +144,7 @@ pub fn peer_routes(slot: ApiSlot) -> Router {
         .route(NOTIFIED_PATH, post(async |api: Api, zone: String| api.note_notify(&zone)))
         .route(SENT_PATH, get(async |api: Api| Json(api.transfers_sent())))
         .route("/v1/probes", get(async |api: Api| Json(api.parts.local.probes())))
-        .route("/v1/pulses/{endpoint}", post(peer_pulse))
+        .route("/v1/pulses/{endpoint}", post(peer_heartbeat))
         .layer(from_fn(only_members));
     Router::new()
         .route("/v1/node", get(wait::node))
@@ -164,7 +164,7 @@ async fn only_members(Extension(peer): Extension<Peer>, request: Request, next: 
     }
 }
 
-async fn peer_pulse(api: Api, Path(endpoint): Path<String>) -> StatusCode {
+async fn peer_heartbeat(api: Api, Path(endpoint): Path<String>) -> StatusCode {
     let heard = endpoint.parse().is_ok_and(|id| api.parts.local.heartbeat(&id));
     if heard { StatusCode::OK } else { StatusCode::NOT_FOUND }
 }

@@ -1,7 +1,7 @@
 //! From a token to an identity folder.
 
 use super::error::JoinError;
-use super::knock::knock;
+use super::request_join::request_join;
 use crate::config;
 use gslb_api::JoinReply;
 use gslb_identity::{
@@ -56,7 +56,7 @@ pub async fn join(address: &str, token: &Path, place: &Place) -> Result<PathBuf,
     let key = NodeKey::load_or_create(&folder)?;
     let mut addresses = vec![address.to_owned()];
     addresses.extend(token.members.iter().filter(|member| *member != address).cloned());
-    let reply = knock(&token, &addresses, &key.request()?).await?;
+    let reply = request_join(&token, &addresses, &key.request()?).await?;
     check_same(&token, &reply.cluster_uuid, &reply.name)?;
     if let Place::Folder(_) = place {
         let text = starter_file(Starter {

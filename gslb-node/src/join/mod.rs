@@ -13,7 +13,7 @@
 
 mod admit;
 mod error;
-mod knock;
+mod request_join;
 
 pub use admit::{Place, join};
 pub use error::JoinError;

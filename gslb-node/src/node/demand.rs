@@ -11,7 +11,7 @@ use gslb_data_path::demand::{SAMPLE_MAX, Sample, SampledQuery, WINDOW_S};
 
 /// How often what was noted is taken.
 const EVERY: Duration = Duration::from_secs(1);
-/// Sightings a second that fill the sample within its window.
+/// Samples a second that fill the sample within its window.
 const A_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
 
 /// The samples of this node; clones share them.
@@ -48,9 +48,9 @@ impl Demand {
             let (queries, others) =
                 (rate.count(steered), others.count(all.saturating_sub(steered)));
             let every = if keep { rate.one_in(queries) } else { 0 };
-            for sightings in dns.sightings() {
-                sightings.take(&mut seen);
-                sightings.note_one_in(every);
+            for ring in dns.samples() {
+                ring.take(&mut seen);
+                ring.note_one_in(every);
             }
             let now_s = started.elapsed().as_secs();
             let add = |sample: &Mutex<Sample>, queries, seen: &mut Vec<SampledQuery>| {

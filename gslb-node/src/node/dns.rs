@@ -7,7 +7,7 @@ use std::thread::available_parallelism;
 use super::start_error::StartError;
 use crate::config::NodeConfig;
 use crate::query_log::QueryLogs;
-use gslb_data_path::answer::{Counters, Identity, Sightings};
+use gslb_data_path::answer::{Counters, Identity, SampleRing};
 use gslb_serve::{
     CutNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
     StreamCounters, TcpLimits, Tls,
@@ -82,12 +82,12 @@ impl Dns {
         running.transports().iter().copied().zip(running.counters().iter().cloned()).collect()
     }
 
-    pub(super) fn sightings(&self) -> Vec<Arc<Sightings>> {
-        self.running().as_ref().map_or_else(Vec::new, |running| running.sightings().to_vec())
+    pub(super) fn samples(&self) -> Vec<Arc<SampleRing>> {
+        self.running().as_ref().map_or_else(Vec::new, |running| running.samples().to_vec())
     }
 
     /// Where each thread notes names that are not steered.
-    pub(super) fn statics(&self) -> Vec<Arc<Sightings>> {
+    pub(super) fn statics(&self) -> Vec<Arc<SampleRing>> {
         self.running().as_ref().map_or_else(Vec::new, |running| running.statics().to_vec())
     }
 

@@ -16,7 +16,7 @@ const GATHER: Duration = Duration::from_millis(20);
 /// Reports what this node serves, and what those behind it said, as soon as that changes.
 pub(super) async fn report(api: Api, mut anycast: Option<watch::Receiver<OwnHealth>>) {
     let cluster = &api.parts.cluster;
-    let (mut served, mut behind) = (api.parts.served.clone(), cluster.guest_changes());
+    let (mut served, mut behind) = (api.parts.served.clone(), cluster.observer_report_changes());
     loop {
         cluster.is_fed().await;
         served.mark_unchanged();

@@ -225,7 +225,7 @@ mod tests {
     use super::*;
     use crate::probe::{Hosts, Rule, declared};
     use gslb_model::MonitorId;
-    use gslb_state::{Vantage, Vote};
+    use gslb_state::{ProbingNode, Vote};
     use tokio::time::timeout;
 
     #[test]
@@ -332,7 +332,7 @@ mod tests {
             self.states.send_modify(|state| {
                 let health = &mut Arc::make_mut(&mut Arc::make_mut(state).health);
                 let vote = Vote { up: false, since_ms: 1, reason: "x".into(), is_confirmed: false };
-                health.vantages.insert(1, Vantage { incarnation: 1, seq: 1, live: true });
+                health.probing_nodes.insert(1, ProbingNode { incarnation: 1, seq: 1, live: true });
                 health.votes.insert("f".parse().unwrap(), [(1, vote)].into());
             });
         }

@@ -5,7 +5,7 @@ use gslb_consensus::follow::PlaceFileStore;
 use gslb_consensus::raft::Cluster;
 use gslb_identity::Identity;
 use gslb_model::limits::TIMEOUT_MS_MAX;
-use gslb_state::{State, Vantages};
+use gslb_state::{ProbingNodes, State};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -411,7 +411,7 @@ impl RunningNode {
             self.tasks.spawn(hosts::follow(found, api.parts.cluster.watch(), resolvers));
         }
         self.tasks.spawn(removal::follow(api.clone(), self.removed.clone()));
-        self.tasks.spawn(api.clone().call_roll());
+        self.tasks.spawn(api.clone().send_heartbeats());
         Ok(())
     }
 }
@@ -423,11 +423,13 @@ async fn forget_probes(metrics: Metrics, node: u64, mut states: watch::Receiver<
     };
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        let (config, vantages) = (Arc::clone(&state.config), Vantages::of(&state));
-        let probed = targets(&state, &|endpoint, monitor| vantages.probes(node, endpoint, monitor));
+        let (config, probing_nodes) = (Arc::clone(&state.config), ProbingNodes::of(&state));
+        let probed =
+            targets(&state, &|endpoint, monitor| probing_nodes.probes(node, endpoint, monitor));
         keep(&probed);
-        let same =
-            |state: &State| Arc::ptr_eq(&state.config, &config) && Vantages::of(state) == vantages;
+        let same = |state: &State| {
+            Arc::ptr_eq(&state.config, &config) && ProbingNodes::of(state) == probing_nodes
+        };
         // A probe that was under way puts its endpoint back once.
         let ended = Duration::from_millis(2 * TIMEOUT_MS_MAX);
         let soon = timeout(ended, states.wait_for(|state| !same(state))).await.is_ok();

@@ -1,4 +1,4 @@
-//! The own verdicts of this vantage.
+//! The own verdicts of this probing node.
 
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use super::failure::Evidence;
 
-/// What this vantage holds of an endpoint.
+/// What this probing node holds of an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Held {
     pub up: bool,

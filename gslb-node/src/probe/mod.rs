@@ -6,7 +6,7 @@
 //!   ReportHealth <-- reporter <-- board (own verdicts) <-- edge <-- verdict <--+
 //! ```
 //!
-//! A **target** is an endpoint and how it is probed. The **verdict** is what this vantage holds of it
+//! A **target** is an endpoint and how it is probed. The **verdict** is what this probing node holds of it
 //! after rise and fall. The **board** has the own verdicts; the **reporter** brings the agreed votes
 //! in line with it, whatever happens in between: errors, expiry, a change of the configuration.
 //! What it calls down counts only while its **references** are reached, if it has any: else its own network is

@@ -1,9 +1,9 @@
-//! Brings the agreed votes of this vantage in line with its own verdicts.
+//! Brings the agreed votes of this probing node in line with its own verdicts.
 
 use futures::future::BoxFuture;
 use gslb_model::EndpointId;
-use gslb_state::command::{ExpireVantage, ReportFailures};
-use gslb_state::{Command, Generation, Report, Revision, State, Vantage};
+use gslb_state::command::{ExpireProbingNode, ReportFailures};
+use gslb_state::{Command, Generation, ProbingNode, Report, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const SETTLE: Duration = Duration::from_secs(5);
 /// Pause between looks at the references while none of them is reached.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Proposes what a vantage has to say, under a number of its own; gives the revision at which it was accepted, or why not.
+/// Proposes what a probing node has to say, under a number of its own; gives the revision at which it was accepted, or why not.
 pub type Sink =
     Arc<dyn Fn(u64, Command) -> BoxFuture<'static, Result<Revision, String>> + Send + Sync>;
 
@@ -36,7 +36,7 @@ pub type Hears = Arc<dyn Fn(u64) -> BoxFuture<'static, bool> + Send + Sync>;
 /// Compares own verdicts with agreed votes and reports the difference.
 ///
 /// It is driven by levels, not by edges: whatever was lost - a report, a leader, the votes themselves
-/// when this vantage was taken for silent - is found as a difference and sent again.
+/// when this probing node was taken for silent - is found as a difference and sent again.
 ///
 /// Before it calls anything down it looks whether its references can be reached. If none can any more, the fault
 /// is its own: it abstains, which takes its votes back, and begins anew once one is reached. With what it calls down it
@@ -135,16 +135,16 @@ impl Reporter {
         Command::ReportFailures(ReportFailures { report, confirmed })
     }
 
-    /// Takes back the votes of this vantage until a reference is reached; what it saw meanwhile is void.
+    /// Takes back the votes of this probing node until a reference is reached; what it saw meanwhile is void.
     async fn abstain(&mut self) {
         tracing::warn!("no reference is reachable: the probe results of this node are ignored");
         loop {
-            let known = self.states.borrow().health.vantages.get(&self.node).cloned();
-            if let Some(Vantage { incarnation, seq, live: true }) = known {
+            let known = self.states.borrow().health.probing_nodes.get(&self.node).cloned();
+            if let Some(ProbingNode { incarnation, seq, live: true }) = known {
                 self.seq += 1;
-                let expire = ExpireVantage { node: self.node, incarnation, seq };
+                let expire = ExpireProbingNode { node: self.node, incarnation, seq };
                 // One that cannot be heard either is dropped by the leader.
-                let _ = (self.sink)(self.seq, Command::ExpireVantage(expire)).await;
+                let _ = (self.sink)(self.seq, Command::ExpireProbingNode(expire)).await;
             }
             sleep_until(Instant::now() + LOOK).await;
             let is_cut_off = self.may_abstain()
@@ -190,7 +190,7 @@ impl Reporter {
     fn must_be_silent(&self) -> Option<Vec<u64>> {
         let state = self.states.borrow();
         let site = |node: &u64| state.sites.get(node).map_or("", String::as_str);
-        let is_live = |node: &u64| state.health.vantages.get(node).is_some_and(|of| of.live);
+        let is_live = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|of| of.live);
         let others = || state.nodes.keys().filter(|node| **node != self.node);
         let live: Vec<&u64> = others().filter(|node| is_live(node)).collect();
         let sites: BTreeSet<&str> = live.iter().map(|node| site(node)).collect();
@@ -212,7 +212,11 @@ impl Reporter {
     /// The numbers come from the node's clock, which may have been ahead then, or be behind now: the
     /// reports would be refused as those of a start that is over.
     fn outdo_earlier_starts(&mut self, state: &State) {
-        let known = state.health.vantages.get(&self.node).map_or(0, |vantage| vantage.incarnation);
+        let known = state
+            .health
+            .probing_nodes
+            .get(&self.node)
+            .map_or(0, |probing_node| probing_node.incarnation);
         let is_own = known == self.incarnation && self.seq > 0;
         if known >= self.incarnation && !is_own {
             self.incarnation = known.saturating_add(1);
@@ -251,15 +255,16 @@ fn doubted<'o>(
     down.filter(|(id, _)| changes.contains(id) || is_held(id)).collect()
 }
 
-/// The verdicts that the agreed votes of this vantage do not show; `None` if nothing is to be said.
+/// The verdicts that the agreed votes of this probing node do not show; `None` if nothing is to be said.
 fn difference(
     state: &State,
     node: u64,
     incarnation: u64,
     own: &BTreeMap<EndpointId, Held>,
 ) -> Option<Vec<Verdict>> {
-    let vantage = state.health.vantages.get(&node).filter(|vantage| vantage.live);
-    let counts = vantage.is_some_and(|vantage| vantage.incarnation >= incarnation);
+    let probing_node =
+        state.health.probing_nodes.get(&node).filter(|probing_node| probing_node.live);
+    let counts = probing_node.is_some_and(|probing_node| probing_node.incarnation >= incarnation);
     let agreed = |id: &EndpointId| {
         state.health.votes.get(id).and_then(|votes| votes.get(&node)).map(|vote| vote.up)
     };
@@ -275,7 +280,7 @@ fn difference(
     }
     // Where some nodes probe only, one is asked to once it has said that it is there.
     let is_chosen = || state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
-    let says = !changes.is_empty() || (vantage.is_none() && is_chosen());
+    let says = !changes.is_empty() || (probing_node.is_none() && is_chosen());
     // A node that was removed, or is not yet added, has no vote.
     (says && state.nodes.contains_key(&node)).then_some(changes)
 }

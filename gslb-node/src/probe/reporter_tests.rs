@@ -6,7 +6,7 @@ use super::references::References;
 use super::reporter::{BATCH, Hears, Reporter, Sink};
 use super::target::{declared, rules};
 use gslb_model::{EndpointId, MonitorId};
-use gslb_state::command::{ExpireVantage, PutConfig, SetGeneration, SetSite};
+use gslb_state::command::{ExpireProbingNode, PutConfig, SetGeneration, SetSite};
 use gslb_state::{Command, Envelope, Generation, NodeRecord, Reply, Report, State};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -173,23 +173,23 @@ async fn an_unaccepted_report_is_sent_again_with_all_that_turned_meanwhile() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_vantage_that_was_taken_for_silent_reports_all_again() {
+async fn a_probing_node_that_was_taken_for_silent_reports_all_again() {
     let agreed = Agreed::new();
     let board = start(&agreed);
     board.set(&id("a"), &m(), false, "refused");
     board.set(&id("b"), &m(), true, "ok");
     agreed.vote_is("b", true).await;
-    let seq = agreed.state.borrow().health.vantages[&1].seq;
-    agreed.change(Command::ExpireVantage(ExpireVantage { node: 1, incarnation: 77, seq }));
-    assert!(!agreed.state.borrow().health.vantages[&1].live);
-    let live = |state: &Arc<State>| state.health.vantages[&1].live;
+    let seq = agreed.state.borrow().health.probing_nodes[&1].seq;
+    agreed.change(Command::ExpireProbingNode(ExpireProbingNode { node: 1, incarnation: 77, seq }));
+    assert!(!agreed.state.borrow().health.probing_nodes[&1].live);
+    let live = |state: &Arc<State>| state.health.probing_nodes[&1].live;
     agreed.state.subscribe().wait_for(live).await.unwrap();
     assert_eq!(agreed.reported().last().unwrap(), &["a", "b"]);
     agreed.vote_is("a", false).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_vantage_that_reaches_no_reference_takes_its_votes_back_and_begins_anew() {
+async fn a_probing_node_that_reaches_no_reference_takes_its_votes_back_and_begins_anew() {
     let agreed = Agreed::new();
     let is_well = Arc::new(AtomicBool::new(false));
     agreed.add_node("");
@@ -206,7 +206,7 @@ async fn a_vantage_that_reaches_no_reference_takes_its_votes_back_and_begins_ane
     board.set(&id("a"), &m(), true, "ok");
     agreed.vote_is("a", true).await;
     board.set(&id("b"), &m(), false, "no route to host");
-    let silent = |state: &Arc<State>| !state.health.vantages[&1].live;
+    let silent = |state: &Arc<State>| !state.health.probing_nodes[&1].live;
     agreed.state.subscribe().wait_for(silent).await.unwrap();
     assert!(agreed.state.borrow().health.votes.values().all(|votes| votes.is_empty()));
     is_well.store(true, Ordering::SeqCst);
@@ -217,7 +217,7 @@ async fn a_vantage_that_reaches_no_reference_takes_its_votes_back_and_begins_ane
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_vantage_abstains_only_if_its_site_is_cut_off() {
+async fn the_last_probing_node_abstains_only_if_its_site_is_cut_off() {
     for (sites, hears, votes) in [
         (&[][..], false, true),
         // The references lie where it burns: each node of another site abstains, and somebody has to say so.
@@ -244,7 +244,7 @@ async fn a_start_whose_clock_is_behind_that_of_the_one_before_is_heard() {
     let board = start(&agreed);
     board.set(&id("a"), &m(), false, "refused");
     timeout(Duration::from_secs(60), agreed.vote_is("a", false)).await.unwrap();
-    assert_eq!(agreed.state.borrow().health.vantages[&1].incarnation, 9_001);
+    assert_eq!(agreed.state.borrow().health.probing_nodes[&1].incarnation, 9_001);
 }
 
 #[tokio::test(start_paused = true)]
@@ -253,12 +253,12 @@ async fn where_some_nodes_probe_only_one_says_that_it_is_there() {
     let text = DOCUMENT.replace("port = 80", "port = 80\nvantages = 1");
     agreed.change(Command::PutConfig(PutConfig::new(declared(&text))));
     let _board = start(&agreed);
-    let live = |state: &Arc<State>| state.health.vantages.get(&1).is_some_and(|v| v.live);
+    let live = |state: &Arc<State>| state.health.probing_nodes.get(&1).is_some_and(|v| v.live);
     let mut states = agreed.state.subscribe();
     timeout(Duration::from_secs(60), states.wait_for(live)).await.unwrap().unwrap();
     assert_eq!(agreed.reported(), [Vec::<String>::new()]);
-    let seq = agreed.state.borrow().health.vantages[&1].seq;
-    agreed.change(Command::ExpireVantage(ExpireVantage { node: 1, incarnation: 77, seq }));
+    let seq = agreed.state.borrow().health.probing_nodes[&1].seq;
+    agreed.change(Command::ExpireProbingNode(ExpireProbingNode { node: 1, incarnation: 77, seq }));
     agreed.state.subscribe().wait_for(live).await.unwrap();
 }
 

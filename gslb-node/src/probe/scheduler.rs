@@ -1,7 +1,7 @@
 //! Runs the probes of every target, each at its own pace, and follows the configuration.
 
 use gslb_model::{Check, Config, EndpointId, Monitor, RegionId};
-use gslb_state::{Hosts, ProbePause, State, Vantages};
+use gslb_state::{Hosts, ProbePause, ProbingNodes, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
 use std::net::IpAddr;
@@ -64,7 +64,7 @@ pub struct Scheduler {
 }
 
 /// What the targets follow from.
-type Followed = (Arc<Config>, Arc<BTreeSet<EndpointId>>, Vantages, Arc<Pauses>, Arc<Hosts>);
+type Followed = (Arc<Config>, Arc<BTreeSet<EndpointId>>, ProbingNodes, Arc<Pauses>, Arc<Hosts>);
 
 type Pauses = BTreeMap<RegionId, ProbePause>;
 
@@ -138,11 +138,11 @@ impl Scheduler {
 
     /// Starts, changes and ends probes so that they are those that a state asks of this node.
     pub fn follow(&mut self, state: &State) {
-        let (config, vantages) = (&state.config, Vantages::of(state));
+        let (config, probing_nodes) = (&state.config, ProbingNodes::of(state));
         let is_followed = |(known, withheld, among, pauses, hosts): &Followed| {
             Arc::ptr_eq(known, config)
                 && *withheld == state.secrets_withheld
-                && *among == vantages
+                && *among == probing_nodes
                 && *pauses == state.probe_pauses
                 && *hosts == state.hosts
         };
@@ -150,7 +150,7 @@ impl Scheduler {
             return;
         }
         let mine = |endpoint: &EndpointId, monitor: &Monitor| {
-            vantages.probes(self.node, endpoint, monitor)
+            probing_nodes.probes(self.node, endpoint, monitor)
         };
         let (mut wanted, rules) = (targets(state, &mine), rules(config, &mine));
         for target in wanted.values_mut() {
@@ -159,7 +159,7 @@ impl Scheduler {
         let (withheld, pauses) =
             (Arc::clone(&state.secrets_withheld), Arc::clone(&state.probe_pauses));
         let hosts = Arc::clone(&state.hosts);
-        self.followed = Some((Arc::clone(config), withheld, vantages, pauses, hosts));
+        self.followed = Some((Arc::clone(config), withheld, probing_nodes, pauses, hosts));
         let Outlets { board, measures, .. } = &self.shared.outlets;
         self.running.retain(|id, running| {
             let stays = wanted

@@ -1,4 +1,4 @@
-//! What one vantage holds of one endpoint, after thresholds.
+//! What one probing node holds of one endpoint, after thresholds.
 
 use gslb_model::Monitor;
 use std::time::{Duration, Instant};

@@ -1,11 +1,11 @@
 //! Agreed health follows the quorum rule at every revision, and nothing turns without a reason.
 //!
-//! The rule is written here once more, apart from the product: of the live vantages that voted more than
+//! The rule is written here once more, apart from the product: of the live probing nodes that voted more than
 //! half decide, a tie and no vote keep what was; frozen verdicts never turn down. Where some nodes are
 //! asked only, what was may stand until each of them has voted.
 
 use super::Invariant;
-use crate::onlooker::Published;
+use crate::checker::Published;
 use gslb_state::State;
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ impl Invariant for AgreedHealth {
 fn follows_the_rule(state: &State) -> Result<(), String> {
     for (pool, endpoint) in state.config.endpoints() {
         let agreed = state.health.agreed.get(&endpoint.id).map(|health| health.up);
-        let live = |node: &u64| state.health.vantages.get(node).is_some_and(|v| v.live);
+        let live = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|v| v.live);
         let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
         let of: Vec<bool> = votes.filter(|(node, _)| live(node)).map(|(_, vote)| vote.up).collect();
         let ups = of.iter().filter(|up| **up).count();
@@ -75,7 +75,7 @@ fn turns_for_a_reason(before: &State, state: &State) -> Result<(), String> {
         return Ok(());
     };
     let live = |state: &State| {
-        let of = state.health.vantages.iter().filter(|(_, vantage)| vantage.live);
+        let of = state.health.probing_nodes.iter().filter(|(_, probing_node)| probing_node.live);
         of.map(|(node, _)| *node).collect::<Vec<u64>>()
     };
     let voted = before.health.votes != state.health.votes || live(before) != live(state);

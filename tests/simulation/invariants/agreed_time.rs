@@ -5,9 +5,9 @@
 //! ahead of the true one by more than what clocks may be apart, and the error of reading them.
 
 use super::Invariant;
+use crate::checker::Published;
 use crate::lab::Lab;
 use crate::node::EPOCH_MS;
-use crate::onlooker::Published;
 use std::collections::BTreeMap;
 
 /// How far ahead agreed time may be, ms: 2 s, and what the reading of clocks may be wrong by.

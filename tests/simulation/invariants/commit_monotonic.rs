@@ -1,7 +1,7 @@
 //! Commit and apply go forward: within a start of a node neither ever goes back.
 
 use super::Invariant;
-use crate::onlooker::{Moment, Published};
+use crate::checker::{Moment, Published};
 use std::collections::BTreeMap;
 
 #[derive(Default)]

@@ -4,7 +4,7 @@
 //! term); a node that starts again does not go on leading under the vote that it had.
 
 use super::Invariant;
-use crate::onlooker::Moment;
+use crate::checker::Moment;
 use std::collections::BTreeMap;
 
 type Vote = (u64, u64);

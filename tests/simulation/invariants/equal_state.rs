@@ -1,8 +1,8 @@
 //! Equal state at equal index: two nodes that applied as much hold the same bytes.
 
 use super::Invariant;
+use crate::checker::Published;
 use crate::lab::Lab;
-use crate::onlooker::Published;
 use gslb_state::State;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};

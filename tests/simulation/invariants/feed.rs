@@ -1,7 +1,7 @@
 //! The feed: what a node publishes, and so what it serves, never goes back while it runs.
 
 use super::Invariant;
-use crate::onlooker::Published;
+use crate::checker::Published;
 use gslb_state::Revision;
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! An endpoint that flaps turns agreed health a few times only: it is held down longer each time.
 
 use super::Invariant;
+use crate::checker::Published;
 use crate::lab::Lab;
-use crate::onlooker::Published;
 use gslb_model::EndpointId;
 use std::collections::BTreeMap;
 

@@ -2,10 +2,10 @@
 
 use super::{
     acknowledged, agreed_health, agreed_time, commit_monotonic, election_safety, equal_state, feed,
-    flap_storm, leader_completeness, log_matching, lone_vantage, observers, safety_rules,
+    flap_storm, leader_completeness, log_matching, lone_probing_node, observers, safety_rules,
 };
+use crate::checker::{Moment, Published};
 use crate::lab::Lab;
-use crate::onlooker::{Moment, Published};
 use crate::plan::Plan;
 
 /// Something that must hold; it remembers what it needs of the run so far.
@@ -37,7 +37,7 @@ pub(crate) fn all(plan: &Plan) -> Vec<Box<dyn Invariant>> {
         Box::new(feed::Feed::default()),
         Box::new(observers::Observers::default()),
         Box::new(agreed_health::AgreedHealth::default()),
-        Box::new(lone_vantage::LoneVantage::new(&plan.endpoints)),
+        Box::new(lone_probing_node::LoneProbingNode::new(&plan.endpoints)),
         Box::new(flap_storm::FlapStorm::default()),
         Box::new(agreed_time::AgreedTime::default()),
         Box::new(safety_rules::SafetyRules::default()),

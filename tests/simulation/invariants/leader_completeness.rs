@@ -4,7 +4,7 @@
 //! safety, 3.6.3).
 
 use super::Invariant;
-use crate::onlooker::{Moment, Seen};
+use crate::checker::{Moment, Seen};
 use gslb_consensus::raft::simulation::Line;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,7 +4,7 @@
 //! before it, on every node and at every time.
 
 use super::Invariant;
-use crate::onlooker::Moment;
+use crate::checker::Moment;
 use gslb_consensus::raft::simulation::Line;
 use std::collections::BTreeMap;
 

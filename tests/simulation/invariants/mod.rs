@@ -18,7 +18,7 @@ mod flap_storm;
 mod invariant;
 mod leader_completeness;
 mod log_matching;
-mod lone_vantage;
+mod lone_probing_node;
 mod observers;
 mod safety_rules;
 

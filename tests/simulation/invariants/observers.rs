@@ -5,8 +5,8 @@
 //! may be some seconds old.
 
 use super::Invariant;
+use crate::checker::Published;
 use crate::lab::Lab;
-use crate::onlooker::Published;
 use gslb_state::feed::Serving;
 use gslb_state::{Revision, State};
 use std::collections::BTreeMap;

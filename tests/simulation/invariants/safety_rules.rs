@@ -1,7 +1,7 @@
 //! The rules that hold for every state and every membership, whoever asked for what.
 
 use super::Invariant;
-use crate::onlooker::{Moment, Published};
+use crate::checker::{Moment, Published};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long ago a voter may have been seen that counts as heard, ms: the leader takes no vote if what is

@@ -5,8 +5,8 @@
 //!    |          \------ Balancer  Agent                     the same, of what knows the servers behind it
 //!    |          \------ Push                               the endpoint reports in
 //!    |          \------ Calculated                         from the verdicts of other monitors
-//!    |-- rise, fall, recheck, cooldown, hold               what one vantage makes of its probes
-//!    \-- quorum, vantages                                  what the cluster makes of its vantages
+//!    |-- rise, fall, recheck, cooldown, hold               what one probing node makes of its probes
+//!    \-- quorum, probing nodes                                  what the cluster makes of its probing nodes
 //! ```
 //!
 //! A kind of check is one file here, and a row in `table.rs`.

@@ -1,4 +1,4 @@
-//! What the cluster makes of the verdicts of its vantages.
+//! What the cluster makes of the verdicts of its probing nodes.
 
 use crate::document::input::choice;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ pub struct Quorum {
     pub min_regions: u16,
 }
 
-/// How many vantages must say that an endpoint is down; it is up when fewer say so.
+/// How many probing nodes must say that an endpoint is down; it is up when fewer say so.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum QuorumRule {
@@ -49,7 +49,7 @@ impl Quorum {
             QuorumRule::Majority => total / 2 + 1,
             QuorumRule::All => total,
             QuorumRule::Any => 1,
-            // With fewer than so many left, all that are left decide: one vantage alone still does.
+            // With fewer than so many left, all that are left decide: one probing node alone still does.
             QuorumRule::Count(count) => usize::from(count).clamp(1, total),
         };
         Some(downs < need)
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn too_few_vantages_or_sites_keep_what_was() {
+    fn too_few_probing_nodes_or_sites_keep_what_was() {
         let quorum = Quorum { min_vantages: 3, min_regions: 2, ..Quorum::default() };
         assert_eq!(quorum.decides(0, 2, 2), None);
         assert_eq!(quorum.decides(0, 3, 1), None);

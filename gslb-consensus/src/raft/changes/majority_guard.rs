@@ -55,7 +55,7 @@ fn check(
     let name = |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
     if drains {
         let sight = Sight { alive, stable: BTreeSet::new() };
-        if voters.iter().any(|heir| may_lead(state, &sight, id, *heir)) {
+        if voters.iter().any(|next_leader| may_lead(state, &sight, id, *next_leader)) {
             return Ok(());
         }
         return Err(format!(

@@ -123,14 +123,15 @@ impl Core {
     /// Lets the node lead whose clock is right, if it can; whether it was asked to.
     async fn leave_lead_to(&self, nearest: Option<u64>) -> bool {
         // Who is alive shows only some time after this node has come to lead.
-        let (Some(heir), Some(raft), Some(metrics)) = (nearest, self.raft(), self.metrics()) else {
+        let (Some(next_leader), Some(raft), Some(metrics)) = (nearest, self.raft(), self.metrics())
+        else {
             return false;
         };
         let sight = Sight { alive: self.alive(&metrics), ..Sight::default() };
-        let can_lead = may_lead(&self.view.state(), &sight, metrics.id, heir)
-            && has_caught_up(heir, &metrics)
-            && self.ask_space(heir).await.is_some_and(|level| level < SpaceLevel::Short);
-        if can_lead && let Err(error) = raft.trigger().transfer_leader(heir).await {
+        let can_lead = may_lead(&self.view.state(), &sight, metrics.id, next_leader)
+            && has_caught_up(next_leader, &metrics)
+            && self.ask_space(next_leader).await.is_some_and(|level| level < SpaceLevel::Short);
+        if can_lead && let Err(error) = raft.trigger().transfer_leader(next_leader).await {
             tracing::warn!(%error, "leadership was not transferred");
         }
         can_lead

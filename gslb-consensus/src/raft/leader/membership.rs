@@ -135,7 +135,7 @@ impl Core {
                 return Ok(());
             }
             Step::HandOver(_) => {
-                let to = self.best_heir(metrics, Aside::Leaves).await;
+                let to = self.best_transfer_target(metrics, Aside::Leaves).await;
                 let to = to.ok_or("no node that could become leader is up to date")?;
                 return raft.trigger().transfer_leader(to).await.map_err(|e| e.to_string());
             }

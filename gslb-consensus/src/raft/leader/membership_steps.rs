@@ -103,10 +103,10 @@ impl Round<'_> {
             || role.drained
             || role.learner
             || role.replaced_by.is_some_and(|by| self.voters.contains(&by) || self.is_ready(by));
-        if leaves { self.heir().map(Step::HandOver) } else { None }
+        if leaves { self.next_leader().map(Step::HandOver) } else { None }
     }
 
-    fn heir(&self) -> Option<u64> {
+    fn next_leader(&self) -> Option<u64> {
         let may_lead = |id: &u64| may_lead(self.state, self.sight, self.metrics.id, *id);
         self.voters.iter().copied().find(may_lead)
     }
@@ -132,7 +132,7 @@ impl Round<'_> {
             Some(by) if votes && self.is_ready(by) => match id == self.metrics.id {
                 false => Some(Step::Swap(id, by)),
                 // This node leads, and no other voter can: the new one votes beside it, and then leads.
-                true => self.heir().is_none().then_some(Step::Promote(by)),
+                true => self.next_leader().is_none().then_some(Step::Promote(by)),
             },
             Some(_) if votes => None,
             _ if votes => role.learner.then(|| self.demote(id)).flatten(),
@@ -219,7 +219,7 @@ mod tests {
         knowing(nodes.iter().copied())
     }
 
-    fn seated(nodes: &[u64], roles: &[(u64, DesiredRole)]) -> State {
+    fn with_roles(nodes: &[u64], roles: &[(u64, DesiredRole)]) -> State {
         let mut state = state(nodes);
         Arc::make_mut(&mut state.desired_roles).roles.extend(roles.iter().copied());
         state
@@ -296,7 +296,7 @@ mod tests {
             ("the leader demoted", few, &[learner(1)], three(), vec![Step::HandOver(2)]),
         ];
         for (what, nodes, roles, metrics, wanted) in cases {
-            assert_eq!(due(&seated(nodes, roles), &metrics), wanted, "{what}");
+            assert_eq!(due(&with_roles(nodes, roles), &metrics), wanted, "{what}");
         }
     }
 
@@ -305,15 +305,15 @@ mod tests {
         let all: &[u64] = &[1, 2, 3, 4];
         let four = || metrics(&[&[1, 2, 3]], all);
         assert_eq!(steps(&state(all), &four(), &stable(&[4])), vec![Step::Promote(4)]);
-        let follows = seated(all, &[replaced(2, 4)]);
+        let follows = with_roles(all, &[replaced(2, 4)]);
         assert_eq!(steps(&follows, &four(), &stable(&[4])), vec![Step::Swap(2, 4)]);
-        let leads = seated(all, &[replaced(1, 4)]);
+        let leads = with_roles(all, &[replaced(1, 4)]);
         assert_eq!(steps(&leads, &four(), &stable(&[4])), vec![Step::HandOver(2)]);
     }
 
     #[test]
     fn a_leader_is_replaced_by_a_voter_and_as_the_only_one_that_can_lead() {
-        let replaced = |nodes: &[u64], by| seated(nodes, &[replaced(1, by)]);
+        let replaced = |nodes: &[u64], by| with_roles(nodes, &[replaced(1, by)]);
         let three = metrics(&[&[1, 2, 3]], &[1, 2, 3]);
         assert_eq!(due(&replaced(&[1, 2, 3], 3), &three), vec![Step::HandOver(2)]);
         let pair = metrics(&[&[1, 2]], &[1, 2]);
@@ -328,7 +328,7 @@ mod tests {
     fn no_vote_is_taken_that_the_majority_needs() {
         let sight = |alive: &[u64]| Sight { alive: alive.iter().copied().collect(), ..stable(&[]) };
         let three = metrics(&[&[1, 2, 3]], &[1, 2, 3]);
-        for state in [seated(&[1, 2, 3], &[learner(2)]), state(&[1, 3])] {
+        for state in [with_roles(&[1, 2, 3], &[learner(2)]), state(&[1, 3])] {
             assert_eq!(steps(&state, &three, &sight(&[1, 2])), vec![], "3 was not heard");
             assert_eq!(steps(&state, &three, &sight(&[1, 3])).len(), 1, "2 is the silent one");
         }

@@ -34,9 +34,9 @@ pub(in crate::raft) struct Heard {
 
 impl Core {
     pub(in crate::raft) fn heard_of_observers(&self) -> Heard {
-        let heard = self.desk.guests.all();
-        let line = |guest: &crate::follow::ObserverReport| {
-            (guest.id, (guest.age_ms, read_by(&guest.said)))
+        let heard = self.feed_server.observer_reports.all();
+        let line = |observer: &crate::follow::ObserverReport| {
+            (observer.id, (observer.age_ms, read_by(&observer.said)))
         };
         Heard {
             settled: self.started.elapsed() >= SETTLED,

@@ -1,4 +1,4 @@
-//! What the leader does unasked: ends of overrides, silent vantages; and what each node records.
+//! What the leader does unasked: ends of overrides, silent probing nodes; and what each node records.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::raft::changes::propose::Origin;
 use crate::raft::core::{Core, Metrics};
 use crate::raft::types::Raft;
 use gslb_state::anycast::{Condition, ReportAnnouncer};
-use gslb_state::command::{ExpireVantage, PassTime, PutNode, SetSite};
+use gslb_state::command::{ExpireProbingNode, PassTime, PutNode, SetSite};
 use gslb_state::safety::{Rule, SetRule};
 use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 
@@ -18,7 +18,7 @@ use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 const ROUND: Duration = Duration::from_millis(500);
 
 /// How long a node may be silent before its verdicts count no more.
-const VANTAGE_SILENCE: Duration = Duration::from_secs(15);
+const PROBING_NODE_SILENCE: Duration = Duration::from_secs(15);
 
 /// How long a node may be silent before its anycast routes count as gone: about as long as routers wait.
 const ANNOUNCER_SILENCE: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ pub(crate) async fn run(core: Arc<Core>) {
     let mut looked = Instant::now();
     while !*core.closing.borrow() {
         // Who stood still heard nobody in that time, and knows nothing of their silence.
-        if looked.elapsed() > VANTAGE_SILENCE / 2 {
+        if looked.elapsed() > PROBING_NODE_SILENCE / 2 {
             leads_since = None;
         }
         looked = Instant::now();
@@ -53,8 +53,8 @@ pub(crate) async fn run(core: Arc<Core>) {
                 core.record_site().await;
                 core.record_founders().await;
                 core.end_what_has_expired().await;
-                if since.elapsed() > VANTAGE_SILENCE + core.timers.election() {
-                    core.drop_silent_vantages(metrics).await;
+                if since.elapsed() > PROBING_NODE_SILENCE + core.timers.election() {
+                    core.drop_silent_probing_nodes(metrics).await;
                 }
                 if since.elapsed() > ANNOUNCER_SILENCE + core.timers.election() {
                     core.note_silent_announcers().await;
@@ -83,9 +83,10 @@ impl Core {
     /// Lets another node lead, if this one met a command that it does not know.
     async fn hand_over_if_halted(&self, raft: &Raft, metrics: &Metrics) {
         if self.view.halted().is_some()
-            && let Some(heir) = metrics.membership_config.voter_ids().find(|id| *id != metrics.id)
+            && let Some(next_leader) =
+                metrics.membership_config.voter_ids().find(|id| *id != metrics.id)
         {
-            let _ = raft.trigger().transfer_leader(heir).await;
+            let _ = raft.trigger().transfer_leader(next_leader).await;
         }
     }
 
@@ -176,19 +177,19 @@ impl Core {
     /// Drops the verdicts of nodes that the leader has not heard for long.
     ///
     /// The command says which report was the last one: if the node has spoken since, it is void.
-    async fn drop_silent_vantages(self: &Arc<Self>, metrics: &Metrics) {
+    async fn drop_silent_probing_nodes(self: &Arc<Self>, metrics: &Metrics) {
         let state = self.view.state();
-        for (node, vantage) in &state.health.vantages {
-            if !vantage.live || *node == metrics.id {
+        for (node, probing_node) in &state.health.probing_nodes {
+            if !probing_node.live || *node == metrics.id {
                 continue;
             }
-            if Self::silence(metrics, *node).is_some_and(|age| age < VANTAGE_SILENCE) {
+            if Self::silence(metrics, *node).is_some_and(|age| age < PROBING_NODE_SILENCE) {
                 continue;
             }
-            let (node, incarnation, seq) = (*node, vantage.incarnation, vantage.seq);
-            let expire = ExpireVantage { node, incarnation, seq };
+            let (node, incarnation, seq) = (*node, probing_node.incarnation, probing_node.seq);
+            let expire = ExpireProbingNode { node, incarnation, seq };
             // Not by way of another leader: this one may have been deposed, and has heard nobody since.
-            let (command, origin) = (Command::ExpireVantage(expire), Origin::new("leader"));
+            let (command, origin) = (Command::ExpireProbingNode(expire), Origin::new("leader"));
             if let Err(error) = self.propose_as_leader(command, origin, OWN_COMMAND).await {
                 return tracing::debug!(node, %error, "cannot expire the probe results of an unreachable node");
             }

@@ -25,8 +25,10 @@ impl Core {
     pub(in crate::raft) async fn step_aside(&self, why: Aside) -> bool {
         let leads = |metrics: &Metrics| metrics.state == ServerState::Leader;
         let Some(metrics) = self.metrics().filter(leads) else { return false };
-        let Some(heir) = self.best_heir(&metrics, why).await else { return false };
-        if let Err(error) = self.transfer(heir).await {
+        let Some(next_leader) = self.best_transfer_target(&metrics, why).await else {
+            return false;
+        };
+        if let Err(error) = self.transfer(next_leader).await {
             tracing::warn!(%error, "cannot transfer leadership");
         }
         true

@@ -33,7 +33,11 @@ pub(in crate::raft) enum Aside {
 
 impl Core {
     /// The voter that takes the lead best; none: nobody can, or none better than this node.
-    pub(in crate::raft) async fn best_heir(&self, metrics: &Metrics, why: Aside) -> Option<u64> {
+    pub(in crate::raft) async fn best_transfer_target(
+        &self,
+        metrics: &Metrics,
+        why: Aside,
+    ) -> Option<u64> {
         let state = self.view.state();
         let sight = Sight { alive: self.alive(metrics), ..Sight::default() };
         let matched = |id: u64| metrics.replication.as_ref().and_then(|all| *all.get(&id)?);
@@ -50,8 +54,8 @@ impl Core {
         };
         let heard: Vec<u64> = heard.collect();
         let asked = heard.iter().map(|id| ask(*id));
-        let heirs: Vec<TransferTarget> = join_all(asked).await.into_iter().flatten().collect();
-        choose(&heirs, why)
+        let targets: Vec<TransferTarget> = join_all(asked).await.into_iter().flatten().collect();
+        choose(&targets, why)
     }
 
     /// How far the room of another node has run short; none: it was not heard.
@@ -68,11 +72,13 @@ impl Core {
 
 /// The target with the most room; of those with as much, the farthest. One that has not caught up is none:
 /// openraft takes no writes until it leads, which would be long.
-fn choose(heirs: &[TransferTarget], why: Aside) -> Option<u64> {
-    let has_room = |heir: &&TransferTarget| why == Aside::Leaves || heir.level < SpaceLevel::Short;
-    let fits = |heir: &&TransferTarget| heir.caught_up && has_room(heir);
-    let order = |heir: &&TransferTarget| (heir.level, Reverse(heir.matched));
-    heirs.iter().filter(fits).min_by_key(order).map(|heir| heir.id)
+fn choose(targets: &[TransferTarget], why: Aside) -> Option<u64> {
+    let has_room = |next_leader: &&TransferTarget| {
+        why == Aside::Leaves || next_leader.level < SpaceLevel::Short
+    };
+    let fits = |next_leader: &&TransferTarget| next_leader.caught_up && has_room(next_leader);
+    let order = |next_leader: &&TransferTarget| (next_leader.level, Reverse(next_leader.matched));
+    targets.iter().filter(fits).min_by_key(order).map(|next_leader| next_leader.id)
 }
 
 #[cfg(test)]
@@ -81,25 +87,37 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_heir_has_room_first_then_all_entries_and_a_short_one_takes_it_only_from_who_leaves() {
-        let heir = |id, level, at| TransferTarget { id, level, caught_up: true, matched: Some(at) };
-        let roomy = heir(2, Roomy, 90);
-        let behind = TransferTarget { caught_up: false, ..heir(2, Roomy, 99) };
+    fn free_disk_counts_before_the_log_and_a_node_short_of_disk_only_takes_over_from_one_that_leaves()
+     {
+        let next_leader =
+            |id, level, at| TransferTarget { id, level, caught_up: true, matched: Some(at) };
+        let roomy = next_leader(2, Roomy, 90);
+        let behind = TransferTarget { caught_up: false, ..next_leader(2, Roomy, 99) };
         type Case<'a> = (&'a str, &'a [TransferTarget], Option<u64>, Option<u64>);
         let cases: [Case<'_>; 9] = [
             ("nobody", &[], None, None),
             ("one", &[roomy], Some(2), Some(2)),
-            ("a short one is farther", &[roomy, heir(3, Short, 99)], Some(2), Some(2)),
-            ("low before short", &[heir(2, Short, 9), heir(3, Low, 9)], Some(3), Some(3)),
-            ("room before low", &[heir(2, Low, 99), heir(3, Roomy, 90)], Some(3), Some(3)),
-            ("one is behind", &[behind, heir(3, Low, 90)], Some(3), Some(3)),
+            ("a short one is farther", &[roomy, next_leader(3, Short, 99)], Some(2), Some(2)),
+            (
+                "low before short",
+                &[next_leader(2, Short, 9), next_leader(3, Low, 9)],
+                Some(3),
+                Some(3),
+            ),
+            (
+                "room before low",
+                &[next_leader(2, Low, 99), next_leader(3, Roomy, 90)],
+                Some(3),
+                Some(3),
+            ),
+            ("one is behind", &[behind, next_leader(3, Low, 90)], Some(3), Some(3)),
             ("all are behind", &[behind], None, None),
-            ("the farthest", &[roomy, heir(3, Roomy, 91)], Some(3), Some(3)),
-            ("all are short", &[heir(2, Short, 9), heir(3, Full, 9)], None, Some(2)),
+            ("the farthest", &[roomy, next_leader(3, Roomy, 91)], Some(3), Some(3)),
+            ("all are short", &[next_leader(2, Short, 9), next_leader(3, Full, 9)], None, Some(2)),
         ];
-        for (what, heirs, if_short, if_leaving) in cases {
-            assert_eq!(choose(heirs, Aside::Short), if_short, "{what}");
-            assert_eq!(choose(heirs, Aside::Leaves), if_leaving, "{what}");
+        for (what, targets, if_short, if_leaving) in cases {
+            assert_eq!(choose(targets, Aside::Short), if_short, "{what}");
+            assert_eq!(choose(targets, Aside::Leaves), if_leaving, "{what}");
         }
     }
 }

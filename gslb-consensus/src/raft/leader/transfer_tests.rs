@@ -4,15 +4,15 @@ use crate::raft::test_cluster::{TestCluster, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_disk_is_short_hands_over_to_the_voter_that_has_room() {
-    for heir in [2, 3] {
+    for next_leader in [2, 3] {
         let mut lab = TestCluster::new();
-        lab.short = vec![1, 5 - heir];
+        lab.short = vec![1, 5 - next_leader];
         let [one, two, three] = lab.three().await;
         for node in [&one, &two, &three] {
-            until(node, "the one with room leads", |s, _| s.leader == Some(heir)).await;
+            until(node, "the one with room leads", |s, _| s.leader == Some(next_leader)).await;
         }
         // Neither does it get the lead back from one that ends.
-        let (leader, other) = if heir == 2 { (two, three) } else { (three, two) };
+        let (leader, other) = if next_leader == 2 { (two, three) } else { (three, two) };
         write(&leader).await;
         for node in [one, other, leader] {
             node.close().await;

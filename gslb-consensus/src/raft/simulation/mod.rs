@@ -15,14 +15,14 @@
 //! simulated time stands still meanwhile.
 
 mod disk;
+mod fault_injector;
 mod post;
-mod saboteur;
 mod sight;
 mod start;
 
 pub use disk::Disk;
+pub use fault_injector::{FaultInjector, force_voters};
 pub use post::{Answer, Answering, Call, Lost, Opening, Pieces, Post, Routes};
-pub use saboteur::{Saboteur, force_voters};
 pub use sight::{Line, Sight, look};
 pub use start::{World, crash, start};
 

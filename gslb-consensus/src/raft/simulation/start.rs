@@ -7,8 +7,8 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::disk::Disk;
+use super::fault_injector::FaultInjector;
 use super::post::{Feeds, Post, Routes};
-use super::saboteur::Saboteur;
 use crate::follow::Caller;
 use crate::raft::cluster::{Cluster, ClusterConfig, Owner};
 use crate::raft::disk::log::Folder;
@@ -23,7 +23,7 @@ pub struct World {
     pub disk: Arc<dyn Disk>,
     /// Entries after which a snapshot is made, and that are kept for nodes that lag; none: as always.
     pub log_entries: Option<u64>,
-    pub saboteur: Option<Arc<dyn Saboteur>>,
+    pub fault_injector: Option<Arc<dyn FaultInjector>>,
 }
 
 impl World {

@@ -63,7 +63,7 @@ type Answer = Result<Vec<u8>, Refusal>;
 
 /// The routes of Raft and of the cluster; `extra` are the node's own.
 pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
-    let feed = follow::router(core.desk.clone());
+    let feed = follow::router(core.feed_server.clone());
     if core.observer.is_some() {
         // Raft is not spoken here at all.
         return feed.merge(extra);

@@ -71,7 +71,7 @@ fn the_bytes_of_overrides_on_a_pool_in_a_region_are_golden_and_of_generation_2()
 }
 
 #[test]
-fn the_bytes_of_what_is_said_of_vantages_are_golden() {
+fn the_bytes_of_what_is_said_of_probing_nodes_are_golden() {
     golden(Command::SetSite(SetSite { node: 3, site: "ams".to_owned() }), 71, b"\x03\x03ams");
     let accept = AcceptBrake { pool: "web".parse().unwrap(), reason: "x".to_owned() };
     golden(Command::AcceptBrake(accept), 72, b"\x03web\x01x");

@@ -105,7 +105,7 @@ commands! {
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
     4 | 81 = ClearOverride(traffic::ClearOverride) custom: STEERING own undo reason;
     5 = ReportHealth(Report): REPORT cluster final silent;
-    6 = ExpireVantage(health::ExpireVantage): REPORT cluster final silent;
+    6 = ExpireProbingNode(health::ExpireProbingNode): REPORT cluster final silent;
     7 = PassTime(super::PassTime): REPORT cluster final silent;
     8 = AddNode(NodeRecord): ADMINISTRATION cluster final silent;
     9 = PutNode(nodes::PutNode): ADMINISTRATION cluster final silent;

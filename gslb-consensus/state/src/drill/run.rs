@@ -57,7 +57,7 @@ impl State {
         }
     }
 
-    /// What speaks against a drill, as far as the state alone says.
+    /// Why a drill cannot run, as far as the state alone says.
     pub(super) fn unhealthy(&self, drill: &Drill) -> Option<String> {
         let config = &self.config;
         let is_there = match &drill.pool {

@@ -106,8 +106,8 @@ fn what_is_forged_missing_or_out_of_place_is_found_and_the_last_state_stays() {
 #[test]
 fn what_answers_do_not_follow_from_is_not_told() {
     let mut state = state(1, &[1]);
-    let vote = crate::Vantage { incarnation: 1, seq: 1, live: true };
-    Arc::make_mut(&mut state.health).vantages.insert(1, vote);
+    let vote = crate::ProbingNode { incarnation: 1, seq: 1, live: true };
+    Arc::make_mut(&mut state.health).probing_nodes.insert(1, vote);
     let up = Health { up: false, since_ms: 5 };
     Arc::make_mut(&mut state.health).agreed.insert("web-1".parse().unwrap(), up);
     let over = Override {
@@ -126,7 +126,7 @@ fn what_answers_do_not_follow_from_is_not_told() {
     let bytes = Frame::encode_all(&full(&state));
     let text = String::from_utf8_lossy(&bytes);
     assert!(text.contains("web-1") && !text.contains("secret"), "{text:?}");
-    assert!(Serving::of(&state).state().health.vantages.is_empty());
+    assert!(Serving::of(&state).state().health.probing_nodes.is_empty());
 }
 
 #[test]

@@ -31,7 +31,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Brake {
     pub since_ms: u64,
-    /// When an operator said that it is true what the vantages say.
+    /// When an operator said that it is true what the probing nodes say.
     pub accepted_ms: Option<u64>,
     /// When it ends, for fewer would fall by now: what comes back first says nothing of the rest yet.
     pub ends_ms: Option<u64>,
@@ -200,7 +200,8 @@ impl State {
     /// there is one site.
     fn is_confirmed(&self, id: &EndpointId) -> bool {
         let site = |node: u64| self.sites.get(&node).map_or("", String::as_str);
-        let sites: BTreeSet<&str> = self.health.vantages.keys().map(|node| site(*node)).collect();
+        let sites: BTreeSet<&str> =
+            self.health.probing_nodes.keys().map(|node| site(*node)).collect();
         let (confirmed, others): (Vec<_>, Vec<_>) =
             self.counted(id).partition(|(_, vote)| vote.is_confirmed);
         let confirming: BTreeSet<&str> = confirmed.iter().map(|(node, _)| site(*node)).collect();
@@ -217,7 +218,7 @@ impl State {
         self.health.agreed.get(id).is_some_and(|health| health.up == up)
     }
 
-    /// The endpoints of a pool that its vantages call down and that the brake holds up.
+    /// The endpoints of a pool that its probing nodes call down and that the brake holds up.
     pub fn held_by_brake(&self, id: &PoolId) -> Vec<&EndpointId> {
         let Some(pool) = self.config.pools.get(id) else { return Vec::new() };
         let monitor = pool.monitor.as_ref().and_then(|monitor| self.config.monitors.get(monitor));

@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub enum Unsettled {
     /// The verdicts of the pool are frozen: too much of it fell at once.
     Frozen(PoolId),
-    /// A vantage says another thing of an endpoint than what is agreed.
+    /// A probing node says another thing of an endpoint than what is agreed.
     Disputed(EndpointId),
     /// A region is on its way out or back, by a drill or a slow start.
     Ramping(RegionId),
@@ -48,16 +48,16 @@ impl State {
         })
     }
 
-    /// The endpoints of a pool of which a vantage says another thing than what is agreed and answered by.
+    /// The endpoints of a pool of which a probing node says another thing than what is agreed and answered by.
     pub fn disputes<'s>(&'s self, pool: &'s Pool) -> impl Iterator<Item = &'s EndpointId> {
         let endpoints = if self.disputed.is_empty() { &[] } else { &*pool.endpoints };
-        // What an operator says of an endpoint counts whatever the vantages say.
+        // What an operator says of an endpoint counts whatever the probing nodes say.
         let by_probes = |why: Why| matches!(why, Why::Probes | Why::NoVerdictYet);
         let disputed = endpoints.iter().filter(|e| self.disputed.contains(&e.id));
         disputed.filter(move |e| by_probes(self.endpoint_state(pool, e).1)).map(|e| &e.id)
     }
 
-    /// Takes down whether a vantage says another thing of an endpoint than what is agreed.
+    /// Takes down whether a probing node says another thing of an endpoint than what is agreed.
     pub(crate) fn follow_dispute(&mut self, endpoint: &EndpointId) {
         // Members of the version before do not, and all must come to the same.
         if self.generation == Generation::FIRST {

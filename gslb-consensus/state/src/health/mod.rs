@@ -8,13 +8,13 @@
 
 pub(crate) mod brake;
 pub(crate) mod disputed;
+pub(crate) mod probing_nodes;
 pub(crate) mod transitions;
-pub(crate) mod vantages;
 pub(crate) mod votes;
 
 mod accept_brake;
 mod checks;
-mod expire_vantage;
+mod expire_probing_node;
 mod last_good;
 mod pause_probes;
 mod put_server_shares;
@@ -30,11 +30,11 @@ pub use accept_brake::AcceptBrake;
 pub use brake::{Brake, Brakes};
 pub use checks::{CheckResult, Checks};
 pub use disputed::Unsettled;
-pub use expire_vantage::ExpireVantage;
+pub use expire_probing_node::ExpireProbingNode;
 pub use pause_probes::{PauseProbes, ProbePause};
+pub use probing_nodes::ProbingNodes;
 pub use put_server_shares::PutServerShares;
 pub use report_failures::ReportFailures;
 pub use report_health::Report;
 pub use transitions::{HealthTransition, HealthTransitions};
-pub use vantages::Vantages;
-pub use votes::{Health, HealthTable, Vantage, Vote};
+pub use votes::{Health, HealthTable, ProbingNode, Vote};

@@ -7,7 +7,7 @@ use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Verdicts of one vantage, with failures that it has confirmed: the endpoint refused or reset the connection or answered
+/// Verdicts of one probing node, with failures that it has confirmed: the endpoint refused or reset the connection or answered
 /// with an HTTP status from 500 on, or it is silent while the node reaches its references.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportFailures {

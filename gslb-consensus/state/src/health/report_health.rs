@@ -1,6 +1,6 @@
 //! A node reports probe results that changed.
 
-use super::{Vantage, Vantages, Vote};
+use super::{ProbingNode, ProbingNodes, Vote};
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::EndpointId;
@@ -35,7 +35,7 @@ impl Change for Report {
 }
 
 impl State {
-    /// Takes over the verdicts of a vantage; `confirmed` are the endpoints that are down whatever its own network does.
+    /// Takes over the verdicts of a probing node; `confirmed` are the endpoints that are down whatever its own network does.
     pub(super) fn report_health(
         &mut self,
         report: &Report,
@@ -47,7 +47,7 @@ impl State {
         let now_ms = self.time_ms;
         let config = self.config.clone();
         let table = Arc::make_mut(&mut self.health);
-        match table.vantages.get(&report.node) {
+        match table.probing_nodes.get(&report.node) {
             Some(known) if known.incarnation > report.incarnation => {
                 refuse!(Conflict, "this vantage has started anew since");
             }
@@ -57,9 +57,11 @@ impl State {
             // Votes of the start before stand until the new start has its own verdict on each endpoint.
             _ => {}
         }
-        let vantage = Vantage { incarnation: report.incarnation, seq: report.seq, live: true };
-        let was_live = table.vantages.insert(report.node, vantage).is_some_and(|v| v.live);
-        let among = Vantages::of(self);
+        let probing_node =
+            ProbingNode { incarnation: report.incarnation, seq: report.seq, live: true };
+        let was_live =
+            table.probing_nodes.insert(report.node, probing_node).is_some_and(|v| v.live);
+        let among = ProbingNodes::of(self);
         let is_asked = |endpoint: &EndpointId| {
             let monitor = config.endpoint(endpoint).and_then(|(pool, _)| pool.monitor.as_ref());
             let monitor = monitor.and_then(|id| config.monitors.get(id));

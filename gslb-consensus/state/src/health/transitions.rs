@@ -14,7 +14,7 @@ pub struct HealthTransition {
     pub at_ms: u64,
     pub endpoint: EndpointId,
     pub up: bool,
-    /// How many vantages that count said up, and how many down.
+    /// How many probing nodes that count said up, and how many down.
     pub votes: (u16, u16),
     /// What the newest of those that decided saw, or what else turned it.
     pub reason: String,

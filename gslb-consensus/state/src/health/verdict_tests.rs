@@ -1,7 +1,7 @@
-//! What the cluster makes of the verdicts of its vantages: quorums, assignment, the brake.
+//! What the cluster makes of the verdicts of its probing nodes: quorums, assignment, the brake.
 
 use crate::bench::{Bench, read, record};
-use crate::command::{AcceptBrake, ExpireVantage, PutConfig, RemoveNode, SetSite};
+use crate::command::{AcceptBrake, ExpireProbingNode, PutConfig, RemoveNode, SetSite};
 use crate::{Command, Envelope, Generation, RefusalCode, State};
 use gslb_model::EndpointId;
 use std::sync::Arc;
@@ -43,17 +43,17 @@ impl Bench {
     }
 
     pub(crate) fn expire(&mut self, node: u64) {
-        let seq = self.state.health.vantages[&node].seq;
-        self.done(Command::ExpireVantage(ExpireVantage { node, incarnation: 1, seq }));
+        let seq = self.state.health.probing_nodes[&node].seq;
+        self.done(Command::ExpireProbingNode(ExpireProbingNode { node, incarnation: 1, seq }));
     }
 
     /// Who probes an endpoint.
     fn assigned(&self, endpoint: &str) -> Vec<u64> {
-        let vantages = crate::Vantages::of(&self.state);
+        let probing_nodes = crate::ProbingNodes::of(&self.state);
         let monitor = &self.state.config.monitors["m"];
         let all = || self.state.nodes.keys().copied();
         let id: EndpointId = endpoint.parse().unwrap();
-        all().filter(|node| vantages.probes(*node, &id, monitor)).collect()
+        all().filter(|node| probing_nodes.probes(*node, &id, monitor)).collect()
     }
 
     /// The endpoints that are agreed to be down.
@@ -67,7 +67,7 @@ impl Bench {
 pub(crate) const ALL: [&str; 6] = ["fra-1", "fra-2", "iad-1", "iad-2", "sin-1", "sin-2"];
 
 #[test]
-fn every_rule_decides_over_one_two_three_and_five_vantages_and_one_site() {
+fn every_rule_decides_over_one_two_three_and_five_probing_nodes_and_one_site() {
     // What the monitor says; nodes; how many of them say down, from the first; whether it is down.
     // Before, all said up.
     let table: &[(&str, u64, u64, bool)] = &[

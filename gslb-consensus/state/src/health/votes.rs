@@ -1,4 +1,4 @@
-//! Votes of vantages, and the health that follows from them.
+//! Votes of probing nodes, and the health that follows from them.
 
 use crate::{Generation, HealthTransition, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId};
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Vantage {
+pub struct ProbingNode {
     pub incarnation: u64,
     pub seq: u64,
     pub live: bool,
@@ -23,7 +23,7 @@ pub struct Vote {
     pub is_confirmed: bool,
 }
 
-/// What the vantages agree on for one endpoint.
+/// What the probing nodes agree on for one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
     pub up: bool,
@@ -32,14 +32,15 @@ pub struct Health {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthTable {
-    pub vantages: BTreeMap<u64, Vantage>,
+    #[serde(rename = "vantages")]
+    pub probing_nodes: BTreeMap<u64, ProbingNode>,
     pub votes: BTreeMap<EndpointId, BTreeMap<u64, Vote>>,
     /// Agreed health; an endpoint that is not here was never voted on and counts as up.
     pub agreed: BTreeMap<EndpointId, Health>,
 }
 
 impl HealthTable {
-    /// Whether the vantages agree that an endpoint is up; up while nobody has voted.
+    /// Whether the probing nodes agree that an endpoint is up; up while nobody has voted.
     pub fn is_up(&self, endpoint: &EndpointId) -> bool {
         self.agreed.get(endpoint).is_none_or(|h| h.up)
     }
@@ -70,9 +71,9 @@ impl HealthTable {
         }
     }
 
-    /// Drops every vote and vantage; agreed health stays as it was.
+    /// Drops every vote and probing node; agreed health stays as it was.
     pub(crate) fn forget_votes(&mut self) {
-        self.vantages.clear();
+        self.probing_nodes.clear();
         self.votes.clear();
     }
 
@@ -105,9 +106,9 @@ impl HealthTable {
 }
 
 impl State {
-    pub(crate) fn forget_vantage(&mut self, node: u64) {
+    pub(crate) fn forget_probing_node(&mut self, node: u64) {
         let table = Arc::make_mut(&mut self.health);
-        table.vantages.remove(&node);
+        table.probing_nodes.remove(&node);
         let lost = table.drop_votes(node);
         let touched = self.drop_unassigned(lost);
         self.agree_on(&touched);
@@ -173,10 +174,10 @@ impl State {
         monitor.quorum.decides(ups, downs, sites.len())
     }
 
-    /// The votes on an endpoint of vantages that are live; only those that are asked to probe it have one.
+    /// The votes on an endpoint of probing nodes that are live; only those that are asked to probe it have one.
     pub fn counted(&self, endpoint: &EndpointId) -> impl Iterator<Item = (u64, &Vote)> {
         let votes = self.health.votes.get(endpoint).into_iter().flatten();
-        let live = |node: &u64| self.health.vantages.get(node).is_some_and(|v| v.live);
+        let live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|v| v.live);
         votes.filter(move |(node, _)| live(node)).map(|(node, vote)| (*node, vote))
     }
 

@@ -55,14 +55,14 @@ impl DesiredRoles {
 impl DesiredRole {
     /// As the audit trail has it.
     pub(crate) fn in_words(self, generation: Generation) -> String {
-        let seat = if self.learner {
+        let role = if self.learner {
             worded!(generation, "standby", "stands by")
         } else {
             worded!(generation, "voter", "votes")
         };
         let drained = if self.drained { ", drained" } else { "" };
         let replaced = self.replaced_by.map(|by| format!(", replaced by node {by}"));
-        format!("{seat}{drained}{}", replaced.unwrap_or_default())
+        format!("{role}{drained}{}", replaced.unwrap_or_default())
     }
 }
 

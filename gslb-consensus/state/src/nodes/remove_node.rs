@@ -32,7 +32,7 @@ impl Change for RemoveNode {
             refuse!(NotFound, "there is no node {id}");
         }
         Arc::make_mut(&mut state.sites).remove(&id);
-        state.forget_vantage(id);
+        state.forget_probing_node(id);
         Arc::make_mut(&mut state.desired_roles).forget(id);
         Arc::make_mut(&mut state.joining).granted.remove(&id);
         Ok(None)

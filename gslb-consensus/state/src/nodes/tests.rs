@@ -123,7 +123,7 @@ fn a_snapshot_of_generation_2_holds_the_observers_and_its_last_bytes_are_golden(
 }
 
 #[test]
-fn a_snapshot_holds_the_roster_and_its_last_bytes_are_golden() {
+fn a_snapshot_holds_the_node_roles_and_its_last_bytes_are_golden() {
     let mut bench = cluster();
     bench.done(role(2, |s| s.learner = Some(true)));
     bench.done(Command::PassTime(PassTime {}));

@@ -6,7 +6,7 @@
 
 use crate::command::codec::is_known_kind;
 use crate::command::{
-    ClearOverride, ExpireVantage, PassTime, PutConfig, PutNode, PutToken, PutUser, RemoveNode,
+    ClearOverride, ExpireProbingNode, PassTime, PutConfig, PutNode, PutToken, PutUser, RemoveNode,
     RemoveToken, RemoveUser, SetAutopilot, SetDesiredRole, SetOverride, SetWeight,
 };
 use crate::{
@@ -147,7 +147,11 @@ fn commands() -> BTreeMap<u16, Proposal> {
         (3, Command::SetOverride(force).into()),
         (4, Command::ClearOverride(clear).into()),
         (5, Command::ReportHealth(report).into()),
-        (6, Command::ExpireVantage(ExpireVantage { node: 300, incarnation: 1, seq: 2 }).into()),
+        (
+            6,
+            Command::ExpireProbingNode(ExpireProbingNode { node: 300, incarnation: 1, seq: 2 })
+                .into(),
+        ),
         (7, Command::PassTime(PassTime {}).into()),
         (8, Command::AddNode(record.clone()).into()),
         (9, Command::PutNode(PutNode { id: 300, record }).into()),

@@ -52,7 +52,7 @@ impl fmt::Display for Why {
 }
 
 impl State {
-    /// Whether an endpoint is given out: by an override, else by what the vantages agree on.
+    /// Whether an endpoint is given out: by an override, else by what the probing nodes agree on.
     ///
     /// A drill that has taken its region out goes before all of it but what is forced down anyway.
     pub fn endpoint_state(&self, pool: &Pool, endpoint: &Endpoint) -> (EndpointState, Why) {

@@ -85,7 +85,7 @@ fn an_operator_gives_a_region_back_slowly_too_and_so_does_the_end_of_an_override
 }
 
 #[test]
-fn an_endpoint_is_disputed_while_a_vantage_says_another_thing_than_what_is_agreed() {
+fn an_endpoint_is_disputed_while_a_probing_node_says_another_thing_than_what_is_agreed() {
     let mut bench = cluster(3, "", "");
     let disputed = "the vantages do not agree on iad-1";
     assert_eq!(bench.unsettled(), None);

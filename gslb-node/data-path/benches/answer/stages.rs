@@ -94,7 +94,7 @@ fn decide() -> Bench {
 fn whole(kind: &str, query: &Ask, engine: Engine) -> Bench {
     let query = query.bytes();
     // As on a node with some load, which notes few of its queries for its demand.
-    engine.worker.sightings().note_one_in(1_000);
+    engine.worker.samples().note_one_in(1_000);
     let engine = RefCell::new((engine, vec![0; 2048]));
     Bench::new(format!("answer {kind}"), move |rounds| {
         let (engine, buffer) = &mut *engine.borrow_mut();

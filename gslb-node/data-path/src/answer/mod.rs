@@ -42,5 +42,5 @@ pub use cut_short::cut_short;
 pub use engine::{Meta, Staleness, Verdict, answer, answer_parsed, refuse_by_panic};
 pub use identity::Identity;
 pub use parsed_query::{Incoming, ParsedQuery, look_at_all};
-pub use sampled_queries::Sightings;
+pub use sampled_queries::SampleRing;
 pub use worker::Worker;

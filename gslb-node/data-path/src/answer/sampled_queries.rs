@@ -3,12 +3,12 @@
 use crate::demand::{ClientPrefix, SampledQuery};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-/// Sightings that wait to be taken; more are lost, until there is room again.
+/// Samples that wait to be taken; more are lost, until there is room again.
 const PLACES: u32 = 1_024;
 
 /// A ring with one writer, the worker, and one reader. Neither waits for the other.
 #[derive(Debug)]
-pub struct Sightings {
+pub struct SampleRing {
     /// One query in so many is seen; 0: none.
     every: AtomicU32,
     /// Where the worker writes next; it counts on and wraps.
@@ -24,7 +24,7 @@ struct Place {
     qtype: AtomicU32,
 }
 
-impl Default for Sightings {
+impl Default for SampleRing {
     fn default() -> Self {
         Self {
             every: AtomicU32::new(1),
@@ -35,7 +35,7 @@ impl Default for Sightings {
     }
 }
 
-impl Sightings {
+impl SampleRing {
     /// Has the worker note one query in so many from now on; 0: none.
     pub fn note_one_in(&self, every: u32) {
         self.every.store(every, Ordering::Relaxed);
@@ -67,15 +67,15 @@ impl Sightings {
     }
 
     /// Notes a query, if there is room; tells whether there was.
-    pub(super) fn note(&self, sighting: &SampledQuery) -> bool {
+    pub(super) fn note(&self, sampled: &SampledQuery) -> bool {
         let at = self.written.load(Ordering::Relaxed);
         if at.wrapping_sub(self.taken.load(Ordering::Acquire)) >= PLACES {
             return false;
         }
         if let Some(place) = self.place(at) {
-            place.name.store(sighting.name, Ordering::Relaxed);
-            place.client.store(sighting.client.0, Ordering::Relaxed);
-            place.qtype.store(sighting.qtype.into(), Ordering::Relaxed);
+            place.name.store(sampled.name, Ordering::Relaxed);
+            place.client.store(sampled.client.0, Ordering::Relaxed);
+            place.qtype.store(sampled.qtype.into(), Ordering::Relaxed);
             self.written.store(at.wrapping_add(1), Ordering::Release);
         }
         true
@@ -98,24 +98,24 @@ mod tests {
     use super::*;
     use crate::tests::asked;
 
-    fn sighting(name: u64) -> SampledQuery {
+    fn sampled(name: u64) -> SampledQuery {
         SampledQuery { qtype: 28, ..asked(name, "192.0.2.1") }
     }
 
-    fn taken(ring: &Sightings) -> Vec<u64> {
+    fn taken(ring: &SampleRing) -> Vec<u64> {
         let mut all = Vec::new();
         ring.take(&mut all);
-        assert!(all.iter().all(|s| *s == sighting(s.name)));
+        assert!(all.iter().all(|s| *s == sampled(s.name)));
         all.iter().map(|s| s.name).collect()
     }
 
     #[test]
     fn what_is_noted_is_taken_once_and_in_order_and_what_finds_no_room_is_lost() {
-        let ring = Sightings::default();
+        let ring = SampleRing::default();
         assert!(taken(&ring).is_empty());
         for round in 0..3 {
             let first = round * 10_000;
-            let noted = (first..first + 2_000).filter(|name| ring.note(&sighting(*name)));
+            let noted = (first..first + 2_000).filter(|name| ring.note(&sampled(*name)));
             assert!(ring.has_room());
             assert_eq!(noted.count(), PLACES as usize);
             assert!(!ring.has_room());
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn distances_are_even_around_what_was_asked_for() {
-        let ring = Sightings::default();
+        let ring = SampleRing::default();
         assert_eq!(ring.distance(u32::MAX), Some(1), "at first every query");
         ring.note_one_in(10);
         let all: Vec<u32> = (0..1_900).filter_map(|n| ring.distance(n)).collect();

@@ -5,7 +5,7 @@ use super::counters::Counters;
 use super::identity::Identity;
 use super::parsed_query::ParsedQuery;
 use super::redirect;
-use super::sampled_queries::Sightings;
+use super::sampled_queries::SampleRing;
 use crate::compile::names::Slot;
 use crate::compile::{Names, Steered};
 use crate::demand::{ClientPrefix, SampledQuery};
@@ -25,8 +25,8 @@ pub struct Worker {
     pub(super) identity: Arc<Identity>,
     pub(super) counters: Arc<Counters>,
     pub(super) cookies: Cookies,
-    sightings: Arc<Sightings>,
-    statics: Arc<Sightings>,
+    samples: Arc<SampleRing>,
+    statics: Arc<SampleRing>,
     /// Steered queries until the next is noted.
     until_noted: u32,
     turn: u32,
@@ -41,7 +41,7 @@ impl Worker {
             identity,
             counters: Arc::default(),
             cookies: Cookies::default(),
-            sightings: Arc::default(),
+            samples: Arc::default(),
             statics: Arc::default(),
             until_noted: 1,
             turn: 0,
@@ -53,12 +53,12 @@ impl Worker {
     }
 
     /// Where this worker notes one steered query in so many.
-    pub fn sightings(&self) -> &Arc<Sightings> {
-        &self.sightings
+    pub fn samples(&self) -> &Arc<SampleRing> {
+        &self.samples
     }
 
     /// Where this worker notes names that are not steered, without who asked.
-    pub fn statics(&self) -> &Arc<Sightings> {
+    pub fn statics(&self) -> &Arc<SampleRing> {
         &self.statics
     }
 
@@ -98,10 +98,10 @@ impl Worker {
     }
 
     #[cold]
-    fn note(&mut self, sighting: &SampledQuery) {
+    fn note(&mut self, sampled: &SampledQuery) {
         let turn = self.next_turn();
-        self.until_noted = match self.sightings.distance(turn) {
-            Some(distance) if self.sightings.note(sighting) => distance,
+        self.until_noted = match self.samples.distance(turn) {
+            Some(distance) if self.samples.note(sampled) => distance,
             // Nothing is to be noted, or nothing can be for a while.
             _ => LOOK_AGAIN,
         };

@@ -245,7 +245,7 @@ fn percent(per_mille: u16) -> String {
     format!("{}.{} %", per_mille / 10, per_mille % 10)
 }
 
-/// What speaks against a region in a pool.
+/// Why a region of a pool is out or keeps only part of its traffic.
 fn against(state: &State, pool: &Pool, region: &RegionId, status: &RegionStatus) -> Option<String> {
     if !status.up {
         let here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);

@@ -24,7 +24,7 @@ pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
     }
     Forecast {
         covers_s: tally.covers_s,
-        sightings: tally.sightings,
+        samples: tally.samples,
         seen: tally.seen,
         queries: shift.queries,
         regions: shift.regions,
@@ -55,8 +55,8 @@ mod tests {
         let mut all = Vec::new();
         for (name, client, times) in seen {
             let name: DnsName = name.parse().unwrap();
-            let sighting = asked(Steered::key_of(name.wire()), client);
-            all.extend(std::iter::repeat_n(sighting, *times));
+            let sampled = asked(Steered::key_of(name.wire()), client);
+            all.extend(std::iter::repeat_n(sampled, *times));
         }
         sample.add(1, all.len() as u64 * 10, &all);
         Tally::new(&sample, places)
@@ -81,7 +81,7 @@ mod tests {
         let then = with_override(&now, "fra", OverrideKind::Drain);
         let told = forecast(&tally, &now, &then);
         // 30 from Germany and half of 40 that are spread; a name that is not steered does not count.
-        assert_eq!((told.queries.round(), told.sightings), (90.0, 16));
+        assert_eq!((told.queries.round(), told.samples), (90.0, 16));
         assert_eq!((load(&told, "fra"), load(&told, "iad")), ((50.0, 0.0), (40.0, 90.0)));
         let moved: Vec<_> = told.moved.iter().map(|(c, q)| (c.as_str(), q.round())).collect();
         assert_eq!(moved, [("--", 20.0), ("DE", 30.0)]);

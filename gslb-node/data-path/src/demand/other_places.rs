@@ -40,7 +40,7 @@ pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
     }
     let forecast = Forecast {
         covers_s: sample.covers_s(),
-        sightings: sample.len() as u64,
+        samples: sample.len() as u64,
         seen: sample.seen(),
         queries: shift.queries,
         regions: shift.regions,

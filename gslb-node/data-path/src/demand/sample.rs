@@ -19,7 +19,7 @@ pub struct Sample {
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     at_s: u64,
-    sighting: SampledQuery,
+    sampled: SampledQuery,
     queries: f32,
 }
 
@@ -27,11 +27,11 @@ impl Sample {
     /// Adds what was seen since the last call, which stands for so many queries in all.
     ///
     /// `now_s` never goes back. Queries of which none was seen are lost: there are few where that happens.
-    pub fn add(&mut self, now_s: u64, queries: u64, sightings: &[SampledQuery]) {
-        let each = if sightings.is_empty() { 0.0 } else { queries as f32 / sightings.len() as f32 };
+    pub fn add(&mut self, now_s: u64, queries: u64, samples: &[SampledQuery]) {
+        let each = if samples.is_empty() { 0.0 } else { queries as f32 / samples.len() as f32 };
         let entry =
-            |sighting: &SampledQuery| Entry { at_s: now_s, sighting: *sighting, queries: each };
-        self.entries.extend(sightings.iter().map(entry));
+            |sampled: &SampledQuery| Entry { at_s: now_s, sampled: *sampled, queries: each };
+        self.entries.extend(samples.iter().map(entry));
         self.until_s = now_s;
         let since = *self.since_s.get_or_insert(now_s.saturating_sub(1));
         let mut since = since.max(now_s.saturating_sub(WINDOW_S));
@@ -54,7 +54,7 @@ impl Sample {
     /// The sampled queries, each with the queries a second that it stands for.
     pub fn rates(&self) -> impl Iterator<Item = (SampledQuery, f64)> {
         let seconds = self.covers_s().max(1) as f64;
-        self.entries.iter().map(move |entry| (entry.sighting, f64::from(entry.queries) / seconds))
+        self.entries.iter().map(move |entry| (entry.sampled, f64::from(entry.queries) / seconds))
     }
 
     /// How many queries the sampled ones stand for.
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn each_sighting_stands_for_its_part_of_the_queries() {
+    fn each_sample_stands_for_its_part_of_the_queries() {
         let mut sample = Sample::default();
         assert_eq!((sample.covers_s(), sample.is_empty()), (0, true));
         sample.add(100, 1_000, &[seen(1, 3), seen(2, 1)].concat());

@@ -11,7 +11,8 @@ pub struct Tally {
     /// How many seconds of queries it rests on.
     pub covers_s: u64,
     /// How many sampled queries it rests on.
-    pub sightings: u64,
+    #[serde(rename = "sightings")]
+    pub samples: u64,
     /// How many queries these stand for.
     pub seen: u64,
     lines: Vec<Line>,
@@ -37,9 +38,9 @@ struct Line {
 impl Tally {
     pub fn new(sample: &Sample, places: &PlaceTable) -> Self {
         let mut sums: HashMap<(u64, &Place), f64> = HashMap::new();
-        for (sighting, rate) in sample.rates() {
-            let (place, _) = places.place_of(sighting.client.address());
-            *sums.entry((sighting.name, place)).or_default() += rate;
+        for (sampled, rate) in sample.rates() {
+            let (place, _) = places.place_of(sampled.client.address());
+            *sums.entry((sampled.name, place)).or_default() += rate;
         }
         let line = |((name, place), queries): ((u64, &Place), f64)| Line {
             name,
@@ -48,7 +49,7 @@ impl Tally {
         };
         Self {
             covers_s: sample.covers_s(),
-            sightings: sample.len() as u64,
+            samples: sample.len() as u64,
             seen: sample.seen(),
             lines: sums.into_iter().map(line).collect(),
             statics: Vec::new(),
@@ -101,7 +102,7 @@ impl Tally {
     pub fn add(&mut self, other: Self) {
         // A node that has just started saw less time, but its queries a second count as they are.
         self.covers_s = self.covers_s.max(other.covers_s);
-        self.sightings += other.sightings;
+        self.samples += other.samples;
         self.seen += other.seen;
         // Whatever a node tells, a sum stays a number.
         let is_rate = |line: &Line| line.queries.is_finite() && line.queries >= 0.0;
@@ -144,21 +145,21 @@ mod tests {
 
     #[test]
     fn clients_of_one_place_are_one_line() {
-        let sighting = |name, n: u8| asked(name, &format!("10.1.{n}.1"));
+        let sampled = |name, n: u8| asked(name, &format!("10.1.{n}.1"));
         let mut sample = Sample::default();
-        sample.add(1, 60, &[sighting(1, 1), sighting(1, 2), sighting(2, 3)]);
+        sample.add(1, 60, &[sampled(1, 1), sampled(1, 2), sampled(2, 3)]);
         let tally = Tally::new(&sample, &PlaceTable::empty());
         let mut lines: Vec<_> = tally.lines().map(|(name, _, rate)| (name, rate)).collect();
         lines.sort_by_key(|line| line.0);
         assert_eq!(lines, [(1, 40.0), (2, 20.0)]);
-        assert_eq!((tally.covers_s, tally.sightings, tally.seen), (1, 3, 60));
+        assert_eq!((tally.covers_s, tally.samples, tally.seen), (1, 3, 60));
     }
 
     #[test]
     fn names_that_are_not_steered_are_told_behind_the_rest_and_the_most_queried_are_kept() {
-        let sighting = |name| asked(name, "0.0.0.0");
+        let sampled = |name| asked(name, "0.0.0.0");
         let mut sample = Sample::default();
-        sample.add(1, 60, &[sighting(1), sighting(2), sighting(2)]);
+        sample.add(1, 60, &[sampled(1), sampled(2), sampled(2)]);
         let tally = Tally { lines: vec![line(7, "DE", 5.0)], ..Tally::default() };
         let tally = tally.with_statics(&sample);
         let told = Tally::decode(&tally.encode()).unwrap();

@@ -121,7 +121,7 @@ fn rests_on(reply: &PlanReply) -> String {
          clients: resolvers cache an answer for its TTL",
         forecast.seen,
         span(forecast.covers_s * 1_000),
-        forecast.sightings,
+        forecast.samples,
         reply.revision
     )
 }
@@ -135,7 +135,7 @@ mod tests {
         let load = |now, after| RegionLoad { now, after };
         Forecast {
             covers_s: 90,
-            sightings: 9_000,
+            samples: 9_000,
             seen: 18_000,
             queries: 200.0,
             regions: BTreeMap::from([

@@ -36,7 +36,7 @@ async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<
         Err(error) => check.fault(error.to_string(), "gslbctl zone list shows the zones"),
         Ok(found) => {
             for Finding { level, what, found, advice } in found {
-                // As with IPv6 on many a desk: that says nothing about the zone.
+                // As with IPv6 in many offices: that says nothing about the zone.
                 let is_out_of_reach =
                     found.contains("Network is unreachable") || found == NO_PARENT;
                 let (level, advice) = match is_out_of_reach && what != "serial" {

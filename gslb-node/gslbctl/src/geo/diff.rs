@@ -102,7 +102,7 @@ impl Summary {
         }
         let (sum, more) = (&mut self.diff.forecast, diff.forecast);
         sum.covers_s = sum.covers_s.max(more.covers_s);
-        sum.sightings += more.sightings;
+        sum.samples += more.samples;
         sum.seen += more.seen;
         sum.queries += more.queries;
         for (region, load) in more.regions {

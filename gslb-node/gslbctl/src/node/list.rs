@@ -44,11 +44,11 @@ fn table(nodes: &[NodeLine]) -> Table {
         .spare(&["CERTIFICATE", "RAFT"])
         .worst_first();
     for node in nodes {
-        let seat = node.seat;
-        let is_special = seat != SeatLine::default();
-        let words = [(node.leads, "leader"), (seat.standby, "standby"), (seat.drained, "drained")];
+        let role = node.seat;
+        let is_special = role != SeatLine::default();
+        let words = [(node.leads, "leader"), (role.standby, "standby"), (role.drained, "drained")];
         let words = words.iter().filter(|(holds, _)| *holds).map(|(_, word)| format!(", {word}"));
-        let replaced = seat.replaced_by.map(|by| format!(", replaced by {by}"));
+        let replaced = role.replaced_by.map(|by| format!(", replaced by {by}"));
         let member = node.member.clone() + &words.chain(replaced).collect::<String>();
         let tone = if node.member == "added" || is_special { Tone::Warn } else { Tone::Plain };
         let (member, until) = (Cell::new(tone, member), until(node.certificate_ends_s));

@@ -92,13 +92,13 @@ impl<'r> Seen<'r> {
             ];
             let votes: BTreeMap<u64, &VoteLine> =
                 endpoint.votes.iter().map(|vote| (vote.node, vote)).collect();
-            row.extend(self.reply.vantages.iter().map(|vantage| match votes.get(&vantage.node) {
+            row.extend(self.reply.vantages.iter().map(|line| match votes.get(&line.node) {
                 Some(vote) if self.is_outdated(endpoint, vote) => Cell::new(
                     Tone::Warn,
                     if vote.up { "up, probe: down" } else { "down, probe: up" },
                 ),
                 Some(vote) if vote.up => {
-                    let takes = slowest(self.probes_of(&endpoint.id, vantage.node));
+                    let takes = slowest(self.probes_of(&endpoint.id, line.node));
                     let takes = takes.map_or_else(String::new, |us| format!(" {}", ms(us)));
                     Cell::new(Tone::Good, format!("up{takes}"))
                 }

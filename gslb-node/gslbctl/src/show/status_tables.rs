@@ -5,7 +5,7 @@ use crate::print::{Cell, Table, Tone, ago, many, span};
 use crate::traffic::said;
 use gslb_api::{Answers, DownEndpoint, NodeStatus, RegionPool, RegionStatus};
 
-/// A node that was heard longer ago has missed a roll call.
+/// A node that was heard longer ago has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
 /// Rows of a table that others follow, and lines of what needs a look, on a terminal.
 pub(super) const FEW: usize = 8;

@@ -250,7 +250,7 @@ async fn undo_change(
     Ok(Json(reply))
 }
 
-/// Adds to a preview what speaks against the change now.
+/// Adds to a preview the reasons why the change would be refused now.
 async fn foresee_refusal(
     api: &Api,
     before: &Arc<Agreed>,

@@ -157,7 +157,7 @@ pub(crate) async fn put_issuer(
 /// `POST /join`: a new node joins with the one-time token of its invite; needs no certificate.
 ///
 /// It stands at the API, since that is where operators' tools reach the nodes from anywhere; the port
-/// for other nodes stays closed to whoever has no certificate. Whoever knocks is slowed down before.
+/// for other nodes stays closed to whoever has no certificate. Requests are rate-limited before they come here.
 pub(crate) async fn join(
     api: Api,
     line: Option<Extension<Line>>,

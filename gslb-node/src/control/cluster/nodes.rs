@@ -43,7 +43,7 @@ pub(crate) fn lines(state: &Agreed, raft: &RaftStatus) -> Vec<NodeLine> {
         api: record.api.clone(),
         member: member(*id).to_owned(),
         leads: raft.leader == Some(*id),
-        seat: seat_line(state, *id),
+        seat: role_line(state, *id),
         certificate_ends_s: None,
     };
     state.nodes.iter().map(line).collect()
@@ -68,7 +68,7 @@ pub(crate) fn own_line(api: &Api) -> NodeLine {
     NodeLine { id, name, member, certificate_ends_s, ..NodeLine::default() }
 }
 
-fn seat_line(state: &Agreed, id: u64) -> SeatLine {
+fn role_line(state: &Agreed, id: u64) -> SeatLine {
     let DesiredRole { learner, drained, replaced_by } = state.desired_roles.role(id);
     SeatLine { standby: learner, drained, replaced_by }
 }

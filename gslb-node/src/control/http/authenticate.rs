@@ -124,7 +124,7 @@ pub(crate) async fn after_dns(api: Api, request: Request, next: Next) -> Result<
     Ok(next.run(request).await)
 }
 
-/// Lets whoever knocks without a name through, but not often from one address.
+/// Lets anonymous requests through, rate-limited by address.
 pub(crate) async fn slow_down(api: Api, request: Request, next: Next) -> Result<Response> {
     let line = request.extensions().get::<Line>();
     let from = line.map_or_else(String::new, |line| line.from.clone());

@@ -117,7 +117,7 @@ impl Api {
     /// The same with what the observers told that this node feeds.
     async fn demands(&self) -> Vec<ObserverReport> {
         let said = self.own_demand().await.into();
-        let mut words = self.parts.cluster.guest_demands();
+        let mut words = self.parts.cluster.observer_demands();
         words.push(ObserverReport { id: self.node_id(), age_ms: 0, said });
         words
     }

@@ -21,7 +21,7 @@ pub(crate) const ASK_WITHIN: Duration = Duration::from_millis(1500);
 /// The same of a node that did not answer last time, while somebody waits.
 const ASK_MISSING_WITHIN: Duration = Duration::from_millis(100);
 
-const ROLL_CALL: &str = "/v1/node";
+const HEARTBEAT_PATH: &str = "/v1/node";
 
 #[derive(Clone)]
 pub(crate) struct LastReport {
@@ -116,7 +116,7 @@ impl Heartbeats {
 
 impl Api {
     /// Asks the other nodes how they are, each second, for as long as the node lives: spawn it once.
-    pub async fn call_roll(self) {
+    pub async fn send_heartbeats(self) {
         let mut tick = interval(EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -124,7 +124,7 @@ impl Api {
             self.rates.sample(Instant::now(), self.parts.local.answers());
             // An observer asks the members only when it is asked itself: there may be hundreds.
             if !self.parts.cluster.is_observer() {
-                self.ask_each(ROLL_CALL, |_| ASK_WITHIN).await;
+                self.ask_each(HEARTBEAT_PATH, |_| ASK_WITHIN).await;
             }
         }
     }
@@ -163,7 +163,7 @@ impl Api {
         let trip = match &answer {
             // What has it wait for something says nothing of the way.
             Ok(Ok((403, _))) => Err((Miss::Removed, None)),
-            Ok(Ok(_)) => Ok((path == ROLL_CALL).then(|| asked.elapsed())),
+            Ok(Ok(_)) => Ok((path == HEARTBEAT_PATH).then(|| asked.elapsed())),
             Ok(Err(error)) => Err(miss(error)),
             Err(_) => Err((Miss::Silence, None)),
         };

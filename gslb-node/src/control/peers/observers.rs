@@ -3,7 +3,7 @@
 
 use crate::control::Api;
 use crate::control::cluster::nodes::observer_line;
-use gslb_api::{GuestLine, NodeLine, NodeReport, NodeStatus, SpaceLevel};
+use gslb_api::{NodeLine, NodeReport, NodeStatus, ObserverLine, SpaceLevel};
 use gslb_state::{Generation, Revision, State};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,12 +23,13 @@ impl Api {
     }
 
     /// What the observers said that are fed by this node, directly or through others.
-    pub(crate) fn guests(&self) -> Vec<GuestLine> {
-        let line = |guest: gslb_consensus::follow::ObserverReport| {
-            let report: NodeReport = serde_json::from_slice(&guest.said).ok()?;
-            (report.id == guest.id).then_some(GuestLine { heard_ms_ago: guest.age_ms, report })
+    pub(crate) fn observer_reports(&self) -> Vec<ObserverLine> {
+        let line = |observer: gslb_consensus::follow::ObserverReport| {
+            let report: NodeReport = serde_json::from_slice(&observer.said).ok()?;
+            (report.id == observer.id)
+                .then_some(ObserverLine { heard_ms_ago: observer.age_ms, report })
         };
-        self.parts.cluster.guests().into_iter().filter_map(line).collect()
+        self.parts.cluster.observer_reports().into_iter().filter_map(line).collect()
     }
 
     /// Every observer, as far as it was heard by any member that answers.
@@ -36,9 +37,9 @@ impl Api {
         if state.observers.is_empty() || self.parts.cluster.is_observer() {
             return Vec::new();
         }
-        let theirs: Vec<GuestLine> = self.listed_by_others("/v1/observers").await;
-        let mut heard: BTreeMap<u64, GuestLine> = BTreeMap::new();
-        for line in theirs.into_iter().chain(self.guests()) {
+        let theirs: Vec<ObserverLine> = self.listed_by_others("/v1/observers").await;
+        let mut heard: BTreeMap<u64, ObserverLine> = BTreeMap::new();
+        for line in theirs.into_iter().chain(self.observer_reports()) {
             let newer = heard.get(&line.report.id);
             if newer.is_none_or(|known| line.heard_ms_ago < known.heard_ms_ago) {
                 heard.insert(line.report.id, line);
@@ -46,7 +47,7 @@ impl Api {
         }
         let status = |(id, record): (&u64, &gslb_state::ObserverRecord)| {
             let node = observer_line(*id, record);
-            let Some(GuestLine { heard_ms_ago: ago, report }) = heard.remove(id) else {
+            let Some(ObserverLine { heard_ms_ago: ago, report }) = heard.remove(id) else {
                 return NodeStatus { node, heard: false, heard_ms_ago: None, report: None };
             };
             let ends_s = Some(report.certificate.ends_s).filter(|ends_s| *ends_s != 0);

@@ -1,4 +1,4 @@
-//! Endpoints by vantage, and overrides.
+//! Endpoints by probing node, and overrides.
 
 use super::clients::AnswersNow;
 use super::probes::{frozen, measured};
@@ -23,10 +23,10 @@ pub(crate) async fn health(
     let (agreed, read) = api.read(ask.consistency).await?;
     let now = api.answers_now(agreed).await;
     let state = &*now.state;
-    let vantage = |(node, vantage): (&u64, &gslb_state::Vantage)| VantageLine {
+    let probing_node = |(node, probing_node): (&u64, &gslb_state::ProbingNode)| VantageLine {
         node: *node,
         name: state.nodes.get(node).map_or_else(|| format!("node {node}"), |r| r.name.clone()),
-        live: vantage.live,
+        live: probing_node.live,
     };
     let chosen = Chosen::new(&state.config, &ask)?;
     let frozen = frozen(state);
@@ -59,7 +59,7 @@ pub(crate) async fn health(
         read,
         time_ms: state.time_ms,
         now_ms: now_ms(state),
-        vantages: state.health.vantages.iter().map(vantage).collect(),
+        vantages: state.health.probing_nodes.iter().map(probing_node).collect(),
         endpoints,
         overrides: override_lines(state),
         probes,
@@ -160,7 +160,7 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
     down
 }
 
-/// What the vantages saw that call an endpoint down, and whether their probes lack something.
+/// What the probing nodes saw that call an endpoint down, and whether their probes lack something.
 fn reason(state: &Agreed, endpoint: &EndpointId) -> String {
     let mut seen = seen(state, endpoint);
     if !seen.is_empty() && !state.withheld_from(endpoint).is_empty() {

@@ -144,12 +144,12 @@ fn node(api: &Api, line: NodeLine) -> NodeStatus {
         return NodeStatus { node: line, heard: true, heard_ms_ago: Some(0), report };
     }
     let last = api.roll.last(line.id);
-    let ago = last.as_ref().map(|sighting| sighting.at.elapsed());
+    let ago = last.as_ref().map(|last_heard| last_heard.at.elapsed());
     NodeStatus {
         node: line,
         heard: ago.is_some_and(|ago| ago < SILENT_AFTER),
         heard_ms_ago: ago.and_then(|ago| u64::try_from(ago.as_millis()).ok()),
-        report: last.map(|sighting| sighting.report),
+        report: last.map(|last_heard| last_heard.report),
     }
 }
 

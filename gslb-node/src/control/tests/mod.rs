@@ -4,8 +4,8 @@ mod callers;
 mod config_parts;
 mod documented;
 mod gslbctl;
-mod knocking;
 pub(crate) mod test_node;
+mod token_guessing;
 mod undo;
 
 use gslb_consensus::raft::Origin;
@@ -451,7 +451,7 @@ async fn the_shapes_of_v1_keep_their_fields() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_seat_that_the_voters_cannot_spare_is_refused_and_what_is_asked_is_listed() {
+async fn a_role_that_leaves_too_few_voters_is_refused_and_wanted_roles_are_listed() {
     let lab = TestNode::start().await;
     for (path, body, status, why) in [
         ("/v1/nodes/n1/seat", r#"{"standby": true}"#, 409, "n1 is the last voter"),

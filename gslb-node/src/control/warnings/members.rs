@@ -15,7 +15,7 @@ impl Members<'_> {
         alarms.extend(self.ailments(at));
         alarms.extend(self.lost_entries());
         alarms.extend(self.clocks());
-        alarms.extend(self.seats());
+        alarms.extend(self.node_roles());
         alarms
     }
 
@@ -45,17 +45,17 @@ impl Members<'_> {
     }
 
     /// What operators asked of nodes, until it is over.
-    fn seats(&self) -> Vec<String> {
+    fn node_roles(&self) -> Vec<String> {
         let mut told = Vec::new();
         for status in self.nodes {
-            let (node, seat) = (&status.node.name, status.node.seat);
-            if seat.drained {
+            let (node, role) = (&status.node.name, status.node.seat);
+            if role.drained {
                 told.push(format!(
                     "node {node} is drained: it cannot be leader, and /readyz answers 503. To end \
                      this: gslbctl node drain {node} --clear"
                 ));
             }
-            if let Some(by) = seat.replaced_by
+            if let Some(by) = role.replaced_by
                 && status.node.member == "voter"
             {
                 let by = self.name(by);

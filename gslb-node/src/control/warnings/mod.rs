@@ -76,7 +76,7 @@ impl Seen<'_> {
             ("override", overrides::override_warnings(state, now_ms)),
             ("old_weight", old_weights::old_weight_warnings(state)),
             ("secret_headers", secret_headers::withheld_warnings(state)),
-            ("vantage_out", probe_disagreement::vantage_warnings(state, nodes)),
+            ("vantage_out", probe_disagreement::probing_node_warnings(state, nodes)),
             ("probes_differ", probe_disagreement::dispute_warnings(state, now_ms)),
             ("places_refused", places::refused_warnings(nodes)),
             ("places_differ", places::differing_warnings(nodes)),

@@ -1,4 +1,4 @@
-//! Vantages that have said another thing than what is agreed for long: seldom the endpoint is at fault.
+//! Probing nodes that have said another thing than what is agreed for long: seldom the endpoint is at fault.
 
 use crate::control::cluster::names::{first_and_more, node_name, span_words};
 use gslb_api::NodeStatus;
@@ -6,7 +6,7 @@ use gslb_model::{EndpointId, PoolId};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A vantage that differs for less is told by `gslbctl health` only.
+/// A probing node that differs for less is told by `gslbctl health` only.
 const LONG_MS: u64 = 600_000;
 
 #[derive(Default)]
@@ -17,7 +17,7 @@ struct Dissent<'s> {
     first: Option<(u64, &'s str)>,
 }
 
-/// One line for each vantage that has differed for more than ten minutes, and by that keeps TTLs short.
+/// One line for each probing node that has differed for more than ten minutes, and by that keeps TTLs short.
 pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let mut by_node: BTreeMap<(u64, bool), Dissent<'_>> = BTreeMap::new();
     let pools = state.config.pools.values();
@@ -55,13 +55,13 @@ pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
 }
 
 /// Nodes that run and whose verdicts do not count all the same.
-pub(crate) fn vantage_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
     if state.config.pools.values().all(|pool| pool.monitor.is_none()) {
         return Vec::new();
     }
     let is_out = |node: &&NodeStatus| {
-        let vantage = state.health.vantages.get(&node.node.id);
-        node.heard && vantage.is_some_and(|vantage| !vantage.live)
+        let probing_node = state.health.probing_nodes.get(&node.node.id);
+        node.heard && probing_node.is_some_and(|probing_node| !probing_node.live)
     };
     let told = nodes.iter().filter(is_out).map(|node| {
         format!(
@@ -77,7 +77,7 @@ pub(crate) fn vantage_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Strin
 mod tests {
     use super::*;
     use crate::control::tests::test_node::{TRAFFIC, declared};
-    use gslb_state::{NodeRecord, Vantage, Vote};
+    use gslb_state::{NodeRecord, ProbingNode, Vote};
     use std::sync::Arc;
 
     const MINUTE: u64 = 60_000;
@@ -92,7 +92,7 @@ mod tests {
             let (name, at) = (format!("n{node}"), String::new());
             let record = NodeRecord { name, raft: at.clone(), api: at };
             Arc::make_mut(&mut state.nodes).insert(node, record);
-            health.vantages.insert(node, Vantage { incarnation: 1, seq: 1, live: true });
+            health.probing_nodes.insert(node, ProbingNode { incarnation: 1, seq: 1, live: true });
         }
         for (id, since) in [("web-fra-1", 5), ("web-iad-1", 6)] {
             let vote = |node| {
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vantage_that_differs_for_long_is_told_once_with_all_that_it_says() {
+    fn a_probing_node_that_differs_for_long_is_told_once_with_all_that_it_says() {
         let state = disputed();
         assert_eq!(dispute_warnings(&state, 15 * MINUTE), Vec::<String>::new());
         let one = dispute_warnings(&state, 15 * MINUTE + 1);
@@ -121,10 +121,10 @@ mod tests {
     }
 
     #[test]
-    fn a_vantage_that_is_silent_says_nothing_different() {
+    fn a_probing_node_that_is_silent_says_nothing_different() {
         let mut state = disputed();
         let health = Arc::make_mut(&mut state.health);
-        health.vantages.get_mut(&3).unwrap().live = false;
+        health.probing_nodes.get_mut(&3).unwrap().live = false;
         assert!(dispute_warnings(&state, 60 * MINUTE).is_empty());
     }
 }

@@ -6,7 +6,7 @@ use crate::raft::cluster::Cluster;
 use gslb_state::State;
 
 /// Breaks what a node agreed to, so that it is seen whether the judges of a simulation notice.
-pub trait Saboteur: Send + Sync {
+pub trait FaultInjector: Send + Sync {
     /// Changes the state that a node has come to, by an entry or by the feed.
     fn spoil(&self, state: &mut State);
 }

@@ -37,7 +37,7 @@ pub(crate) struct Published<'a> {
     pub(crate) state: &'a State,
 }
 
-pub(crate) struct Onlooker {
+pub(crate) struct Checker {
     lab: Arc<Lab>,
     judges: Mutex<Vec<Box<dyn Invariant>>>,
     past: Mutex<Past>,
@@ -59,7 +59,7 @@ struct Past {
     resyncs: u64,
 }
 
-impl Onlooker {
+impl Checker {
     pub(crate) fn new(lab: &Arc<Lab>) -> Arc<Self> {
         let judges = Mutex::new(invariants::all(&lab.plan));
         Arc::new(Self { lab: Arc::clone(lab), judges, past: Mutex::default() })
@@ -70,12 +70,12 @@ impl Onlooker {
         for node in self.lab.all() {
             tasks.spawn(Arc::clone(self).follow(Arc::clone(node)));
         }
-        let onlooker = Arc::clone(self);
+        let checker = Arc::clone(self);
         tasks.spawn(async move {
             let mut round = 0;
             loop {
                 round += 1;
-                onlooker.look(round % WHOLE == 0);
+                checker.look(round % WHOLE == 0);
                 pass(ROUND).await;
             }
         });

@@ -1,22 +1,22 @@
-//! What one vantage alone misses is not agreed to be down, if there are three that look.
+//! What one probing node alone misses is not agreed to be down, if there are three that look.
 
 use super::Invariant;
+use crate::checker::Published;
 use crate::endpoints::{Endpoints, Lot};
-use crate::onlooker::Published;
 
 /// The endpoint that one node alone misses, and the last entry that was judged.
-pub(super) struct LoneVantage {
+pub(super) struct LoneProbingNode {
     endpoint: String,
     judged: u64,
 }
 
-impl LoneVantage {
+impl LoneProbingNode {
     pub(super) fn new(endpoints: &Endpoints) -> Self {
         Self { endpoint: endpoints.with(Lot::Hidden), judged: 0 }
     }
 }
 
-impl Invariant for LoneVantage {
+impl Invariant for LoneProbingNode {
     fn name(&self) -> &'static str {
         "lone vantage"
     }

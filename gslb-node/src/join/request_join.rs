@@ -23,7 +23,7 @@ enum Said {
 }
 
 /// Asks the nodes at these addresses, one after the other, until one lets this one in.
-pub(super) async fn knock(
+pub(super) async fn request_join(
     token: &TokenFile,
     addresses: &[String],
     request: &str,

@@ -45,7 +45,7 @@ async fn run_round(lab: &Arc<Lab>, events: &[Event]) {
             lab.journal.tell(format_args!("is over: {fault:?}"));
         });
     }
-    // Alone it ends when it ends; otherwise clients and vantages go on.
+    // Alone it ends when it ends; otherwise clients and probing nodes go on.
     if events.len() != 1 {
         pass_ms(lab.plan.phase_ms).await;
     }

@@ -15,12 +15,14 @@ use std::sync::Arc;
 
 /// The nodes that can probe, each with its site; nodes that tell no site share one without a name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Vantages(BTreeMap<u64, String>);
+pub struct ProbingNodes(BTreeMap<u64, String>);
 
-impl Vantages {
+impl ProbingNodes {
     /// Those of a state: its members that report; one that was added may not run yet.
     pub fn of(state: &State) -> Self {
-        let reports = |id: &u64| state.health.vantages.get(id).is_some_and(|vantage| vantage.live);
+        let reports = |id: &u64| {
+            state.health.probing_nodes.get(id).is_some_and(|probing_node| probing_node.live)
+        };
         let site = |id: &u64| state.sites.get(id).cloned().unwrap_or_default();
         Self(state.nodes.keys().filter(|id| reports(id)).map(|id| (*id, site(id))).collect())
     }
@@ -79,11 +81,12 @@ impl State {
         if config.monitors.values().all(|monitor| monitor.vantages.is_none()) {
             return lost;
         }
-        let vantages = Vantages::of(self);
+        let probing_nodes = ProbingNodes::of(self);
         let health = Arc::make_mut(&mut self.health);
         for (pool, endpoint) in config.endpoints() {
             let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
-            let assigned = monitor.and_then(|monitor| vantages.assigned(&endpoint.id, monitor));
+            let assigned =
+                monitor.and_then(|monitor| probing_nodes.assigned(&endpoint.id, monitor));
             if let (Some(assigned), Some(votes)) = (assigned, health.votes.get_mut(&endpoint.id)) {
                 let before = votes.len();
                 votes.retain(|node, _| assigned.contains(node));
@@ -103,12 +106,12 @@ mod tests {
     use super::*;
     use gslb_model::Check;
 
-    fn monitor(vantages: Option<u16>) -> Monitor {
-        Monitor { vantages, ..Monitor::new("m".parse().unwrap(), Check::Icmp) }
+    fn monitor(probing_nodes: Option<u16>) -> Monitor {
+        Monitor { vantages: probing_nodes, ..Monitor::new("m".parse().unwrap(), Check::Icmp) }
     }
 
-    fn vantages(sites: &[(u64, &str)]) -> Vantages {
-        Vantages(sites.iter().map(|(node, site)| (*node, (*site).to_owned())).collect())
+    fn probing_nodes(sites: &[(u64, &str)]) -> ProbingNodes {
+        ProbingNodes(sites.iter().map(|(node, site)| (*node, (*site).to_owned())).collect())
     }
 
     fn endpoint(number: usize) -> EndpointId {
@@ -117,7 +120,7 @@ mod tests {
 
     #[test]
     fn all_probe_unless_a_number_is_given_that_leaves_some_out() {
-        let three = vantages(&[(1, ""), (2, ""), (3, "")]);
+        let three = probing_nodes(&[(1, ""), (2, ""), (3, "")]);
         assert_eq!(three.assigned(&endpoint(1), &monitor(None)), None);
         assert_eq!(three.assigned(&endpoint(1), &monitor(Some(3))), None);
         assert_eq!(three.assigned(&endpoint(1), &monitor(Some(2))).unwrap().len(), 2);
@@ -125,7 +128,7 @@ mod tests {
 
     #[test]
     fn the_sites_are_covered_before_one_of_them_has_two() {
-        let spread = vantages(&[(1, "a"), (2, "a"), (3, "a"), (4, "b"), (5, "c")]);
+        let spread = probing_nodes(&[(1, "a"), (2, "a"), (3, "a"), (4, "b"), (5, "c")]);
         for number in 0..200 {
             let three = spread.assigned(&endpoint(number), &monitor(Some(3))).unwrap();
             assert!(three.contains(&4) && three.contains(&5), "{three:?}");
@@ -137,7 +140,7 @@ mod tests {
     #[test]
     fn each_node_has_its_share_and_a_loss_moves_only_what_the_lost_one_had() {
         let all: Vec<(u64, &str)> = (1..=5).map(|node| (node, "")).collect();
-        let (five, four) = (vantages(&all), vantages(&all[..4]));
+        let (five, four) = (probing_nodes(&all), probing_nodes(&all[..4]));
         let two = monitor(Some(2));
         let mut count = BTreeMap::<u64, usize>::new();
         for number in 0..1_000 {

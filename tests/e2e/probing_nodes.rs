@@ -77,7 +77,11 @@ fn nodes_whose_own_network_fails_abstain_until_it_is_well(
         hosts.set_blind(node, server.address(), true);
     }
     cluster.operator.until("two nodes to abstain", "health", |health| {
-        list(&health["vantages"]).iter().filter(|vantage| vantage["live"] == false).count() == 2
+        list(&health["vantages"])
+            .iter()
+            .filter(|probing_node| probing_node["live"] == false)
+            .count()
+            == 2
     });
     for node in &cluster.nodes {
         assert!(gives(0)(&www().ask(node.dns())));

@@ -1,4 +1,4 @@
-//! The own pulse of a run: tells that it goes on, and when this process stood still itself.
+//! Reports that it goes on, and when this process stood still itself.
 
 use crate::board::{Board, lock};
 use crate::server::Server;

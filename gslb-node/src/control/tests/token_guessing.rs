@@ -1,4 +1,4 @@
-//! Who knocks with a token that nobody gave it is slowed down.
+//! Guessing tokens is rate-limited.
 
 use super::test_node::TestNode;
 use crate::control::http::authenticate::Line;
@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use tower::ServiceExt;
 
-/// Knocks with a token from an address; status, code of the error, and when to come back.
-async fn knock(lab: &TestNode, from: &str, token: &str) -> (u16, String, Option<u64>) {
+/// Sends a token from an address; status, code of the error, and when to come back.
+async fn ask_with_token(lab: &TestNode, from: &str, token: &str) -> (u16, String, Option<u64>) {
     let request = NodeKey::create().unwrap().request().unwrap();
     let body = json!({ "token": token, "request": request }).to_string();
     let line = Line { from: from.to_owned(), certificate: String::new() };
@@ -97,7 +97,7 @@ async fn invite(lab: &TestNode, name: &str) -> String {
 /// Guesses until it is slowed down; how many guesses were heard, and when to come back.
 async fn guess(lab: &TestNode, from: &str) -> (usize, Option<u64>) {
     for guesses in 0..1_000 {
-        match knock(lab, from, &token::generate("n2").unwrap()).await {
+        match ask_with_token(lab, from, &token::generate("n2").unwrap()).await {
             (401, code, None) if code == "unauthorized" => {}
             (429, code, again) if code == "too_many_requests" => return (guesses, again),
             unexpected => panic!("after {guesses} guesses: {unexpected:?}"),
@@ -120,19 +120,19 @@ async fn who_guesses_tokens_is_slowed_down_and_nobody_else_is() {
     let secret = loop {
         let secret = invite(&lab, &format!("n{number}")).await;
         guess(&lab, guesser).await;
-        match knock(&lab, guesser, &secret).await {
+        match ask_with_token(&lab, guesser, &secret).await {
             (429, ..) => break secret,
             heard => assert!(number < 7, "{heard:?}"),
         }
         number += 1;
     };
     // Elsewhere nobody notices.
-    assert_eq!(knock(&lab, other, &secret).await.0, 200);
+    assert_eq!(ask_with_token(&lab, other, &secret).await.0, 200);
     // It comes back by itself.
     let mut replies = Vec::new();
     let soon = Instant::now() + Duration::from_secs(20);
     while Instant::now() < soon && !replies.contains(&401) {
-        replies.push(knock(&lab, guesser, "gslb_n2_no").await.0);
+        replies.push(ask_with_token(&lab, guesser, "gslb_n2_no").await.0);
         tokio::task::yield_now().await;
     }
     assert!(replies.contains(&401), "{replies:?}");

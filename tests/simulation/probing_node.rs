@@ -1,4 +1,4 @@
-//! A node as a vantage: the product's probes, board and reporter, over endpoints of code.
+//! A node as a probing node: the product's probes, board and reporter, over endpoints of code.
 
 use crate::lab::Lab;
 use crate::node::Node;

@@ -1,6 +1,6 @@
 //! What breaks the agreed state of a node, once the node has got so far.
 
-use gslb_consensus::raft::simulation::Saboteur;
+use gslb_consensus::raft::simulation::FaultInjector;
 use gslb_state::{Override, OverrideTarget, State};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -12,7 +12,7 @@ const FROM: u64 = 40;
 #[derive(Default)]
 pub(crate) struct GoesBack(Mutex<Option<State>>);
 
-impl Saboteur for GoesBack {
+impl FaultInjector for GoesBack {
     fn spoil(&self, state: &mut State) {
         let mut kept = self.0.lock().unwrap();
         match kept.as_ref() {
@@ -27,7 +27,7 @@ impl Saboteur for GoesBack {
 #[derive(Default)]
 pub(crate) struct LocalApply(Mutex<u64>);
 
-impl Saboteur for LocalApply {
+impl FaultInjector for LocalApply {
     fn spoil(&self, state: &mut State) {
         let mut count = self.0.lock().unwrap();
         *count += 1;
@@ -41,7 +41,7 @@ impl Saboteur for LocalApply {
 #[derive(Default)]
 pub(crate) struct EndlessOverride(Mutex<BTreeMap<OverrideTarget, Override>>);
 
-impl Saboteur for EndlessOverride {
+impl FaultInjector for EndlessOverride {
     fn spoil(&self, state: &mut State) {
         let mut kept = self.0.lock().unwrap();
         kept.extend(state.overrides.iter().map(|(target, one)| (target.clone(), one.clone())));
@@ -55,7 +55,7 @@ impl Saboteur for EndlessOverride {
 /// Calls every endpoint up, or else down, whatever the votes say.
 pub(crate) struct TurnsByItself;
 
-impl Saboteur for TurnsByItself {
+impl FaultInjector for TurnsByItself {
     fn spoil(&self, state: &mut State) {
         if state.index >= FROM {
             let agreed = &mut Arc::make_mut(&mut state.health).agreed;

@@ -1,0 +1,95 @@
+//! Kills, freezes and cuts off nodes, as the plan says, and brings them back.
+
+use crate::board::Board;
+use crate::plan::{NodeFault, Plan};
+use crate::stage::{NAMES, NODES, Stage};
+use gslb_tests::client::Query;
+use gslb_tests::cluster::Cluster;
+use gslb_tests::wait;
+
+/// How old what a node heard of a quorum may be, ms, for it to be in touch.
+const IN_TOUCH_MS: u64 = 2_000;
+
+/// Has the node faults of the plan happen; at the end all nodes run.
+pub(crate) fn run(cluster: &mut Cluster, stage: &Stage, board: &Board, plan: &Plan) {
+    let mut late_ms = 0;
+    for node_fault in &plan.node_faults {
+        // What one takes longer than planned the next ones are later.
+        if !board.wait_ms(node_fault.at_ms + late_ms) {
+            return;
+        }
+        let (node, begin_ms) = (node_of(cluster, node_fault.what), board.elapsed_ms());
+        board.tell(&format!("begin {:?} at n{}", node_fault.what, node + 1));
+        begin(cluster, stage, board, node, node_fault.what);
+        board.wait_ms(begin_ms + node_fault.for_ms);
+        end(cluster, stage, board, node, node_fault.what);
+        wait_for_touch(stage, board);
+        board.tell(&format!("end   {:?} at n{}", node_fault.what, node + 1));
+        board.tally.note(word(node_fault.what));
+        let planned_ms = node_fault.at_ms + node_fault.for_ms;
+        late_ms = board.elapsed_ms().saturating_sub(planned_ms);
+    }
+}
+
+fn node_of(cluster: &Cluster, node_fault: NodeFault) -> usize {
+    match node_fault {
+        NodeFault::LeaderKilled => cluster.leader(),
+        NodeFault::Killed(node) | NodeFault::Frozen(node) | NodeFault::CutOff(node) => node,
+    }
+}
+
+fn begin(cluster: &mut Cluster, stage: &Stage, board: &Board, node: usize, node_fault: NodeFault) {
+    match node_fault {
+        NodeFault::LeaderKilled | NodeFault::Killed(_) => {
+            board.set_live(node, false);
+            cluster.nodes[node].kill();
+        }
+        NodeFault::Frozen(_) => {
+            board.set_live(node, false);
+            cluster.nodes[node].process().signal("STOP");
+        }
+        // It answers on.
+        NodeFault::CutOff(_) => stage.hosts.cut(node),
+    }
+}
+
+fn end(cluster: &mut Cluster, stage: &Stage, board: &Board, node: usize, node_fault: NodeFault) {
+    match node_fault {
+        NodeFault::LeaderKilled | NodeFault::Killed(_) => {
+            cluster.nodes[node].start();
+            let query = Query::new(NAMES[0].name, "A");
+            cluster.wait_for_answer(&[node], &query, |answer| !answer.answers.is_empty());
+            board.set_live(node, true);
+        }
+        NodeFault::Frozen(_) => {
+            cluster.nodes[node].process().signal("CONT");
+            board.set_live(node, true);
+        }
+        NodeFault::CutOff(_) => stage.hosts.mend(),
+    }
+}
+
+fn wait_for_touch(stage: &Stage, board: &Board) {
+    for node in 0..NODES {
+        wait::until("every node to be in touch", || {
+            if board.is_over() {
+                return Ok(());
+            }
+            let told = stage.apis[node].get("/v1/node")?;
+            match told["quorum_age_ms"].as_u64() {
+                Some(age_ms) if age_ms < IN_TOUCH_MS => Ok(()),
+                _ => Err(told.to_string()),
+            }
+        });
+    }
+}
+
+/// What it is called in the table.
+pub(crate) fn word(node_fault: NodeFault) -> &'static str {
+    match node_fault {
+        NodeFault::LeaderKilled => "leader killed",
+        NodeFault::Killed(_) => "node killed",
+        NodeFault::Frozen(_) => "node frozen",
+        NodeFault::CutOff(_) => "node cut off",
+    }
+}
