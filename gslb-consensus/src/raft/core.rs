@@ -103,8 +103,12 @@ impl Core {
     }
 
     pub(crate) fn metrics(&self) -> Option<Metrics> {
-        // Cloned at once: a borrow that is held stops Raft from publishing (openraft #1238).
-        self.raft.borrow().as_ref().map(|raft| raft.metrics().borrow_watched().clone())
+        self.read_metrics(Metrics::clone)
+    }
+
+    /// `read` must not wait or take a lock: Raft cannot publish meanwhile (openraft #1238).
+    fn read_metrics<T>(&self, read: impl FnOnce(&Metrics) -> T) -> Option<T> {
+        self.raft.borrow().as_ref().map(|raft| read(&raft.metrics().borrow_watched()))
     }
 
     /// How long ago a member answered this node as its leader; none: it has not.
@@ -163,15 +167,18 @@ impl Core {
         if let Some(part) = &self.observer {
             return part.quorum_age();
         }
-        let leads = |metrics: &Metrics| metrics.state == ServerState::Leader;
-        if let Some(metrics) = self.metrics().filter(leads) {
+        let as_leader = |metrics: &Metrics| {
+            if metrics.state != ServerState::Leader {
+                return None;
+            }
             let mut voters = metrics.membership_config.voter_ids();
             let is_alone = voters.next() == Some(metrics.id) && voters.next().is_none();
             let acked = metrics.last_quorum_acked.as_ref().map(|at| at.elapsed());
-            if let Some(age) = is_alone.then_some(Duration::ZERO).or(acked) {
-                self.hear_quorum(age);
-                return Some(age);
-            }
+            is_alone.then_some(Duration::ZERO).or(acked)
+        };
+        if let Some(age) = self.read_metrics(as_leader).flatten() {
+            self.hear_quorum(age);
+            return Some(age);
         }
         match self.heard.load(Ordering::Relaxed) {
             0 => None,
@@ -187,14 +194,14 @@ impl Core {
     /// Whether Raft runs, and has been without a quorum for longer than this.
     pub(crate) fn lacks_quorum_for(&self, time: Duration) -> bool {
         let age = || self.quorum_age().unwrap_or_else(|| self.started.elapsed());
-        self.metrics().is_some() && age() > time
+        self.raft().is_some() && age() > time
     }
 
     pub(crate) fn status_now(&self) -> RaftStatus {
         let stopped = RaftStatus::stopped(self.identity.node_id);
-        let mut status = match self.metrics() {
+        let mut status = match self.read_metrics(Self::status_of) {
             _ if self.observer.is_some() => RaftStatus { role: Role::Observer, ..stopped },
-            Some(metrics) => self.status_of(&metrics),
+            Some(status) => RaftStatus { clocks_apart_s: self.time.apart_s(), ..status },
             None => stopped,
         };
         status.applied_index = self.view.applied().unwrap_or(0);
@@ -208,7 +215,7 @@ impl Core {
         status
     }
 
-    fn status_of(&self, metrics: &Metrics) -> RaftStatus {
+    fn status_of(metrics: &Metrics) -> RaftStatus {
         // While the voters change, those of before and of after have to agree: a new one counts once that is over.
         let configs = metrics.membership_config.membership().get_joint_config();
         let votes = |id: &u64| configs.iter().all(|voters| voters.contains(id));
@@ -230,7 +237,6 @@ impl Core {
             term: metrics.current_term,
             last_log_index: metrics.last_log_index.unwrap_or(0),
             members: metrics.membership_config.nodes().map(member).collect(),
-            clocks_apart_s: self.time.apart_s(),
             ..RaftStatus::stopped(metrics.id)
         }
     }
