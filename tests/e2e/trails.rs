@@ -1,8 +1,9 @@
 //! A node that was away for more than the state remembers gets the audit trail from the others.
 
 use crate::traffic;
+use futures::{StreamExt as _, stream};
 use gslb_identity::AdminIdentity;
-use gslb_tests::cluster::Cluster;
+use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::find;
 use gslb_tests::wait;
 use serde_json::Value;
@@ -13,7 +14,10 @@ use std::path::Path;
 /// More changes than the state keeps.
 const CHANGES: u64 = 1_150;
 
-/// Sets a weight again and again, over one connection.
+/// Changes on their way at once.
+const AT_ONCE: usize = 8;
+
+/// Sets a weight again and again.
 fn change_often(cluster: &Cluster, node: usize) {
     let identity = AdminIdentity::load(cluster.operator.context().parent().unwrap()).unwrap();
     let host = format!("n{}.lab.gslb.internal", node + 1);
@@ -25,23 +29,21 @@ fn change_often(cluster: &Cluster, node: usize) {
         .build()
         .unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
-        let url = format!("https://{host}:{}/v1/weights", address.port());
-        for number in 0..CHANGES {
-            let weight = number % 900;
-            let body = format!("{{\"region\":\"iad\",\"weight\":{weight},\"reason\":\"CHG\"}}");
-            loop {
-                let ask = client.post(&url).header("content-type", "application/json");
-                let answer = ask.body(body.clone()).send().await.unwrap();
-                match answer.status().as_u16() {
-                    200 => break,
-                    // A voter that stands still for a while is needed while the third is away.
-                    429 | 503 | 504 => tokio::task::yield_now().await,
-                    _ => panic!("{}", answer.text().await.unwrap()),
-                }
+    let url = format!("https://{host}:{}/v1/weights", address.port());
+    runtime.block_on(stream::iter(0..CHANGES).for_each_concurrent(AT_ONCE, async |number| {
+        let weight = number % 900;
+        let body = format!("{{\"region\":\"iad\",\"weight\":{weight},\"reason\":\"CHG\"}}");
+        loop {
+            let ask = client.post(&url).header("content-type", "application/json");
+            let answer = ask.body(body.clone()).send().await.unwrap();
+            match answer.status().as_u16() {
+                200 => break,
+                // A voter that stands still for a while is needed while the third is away.
+                429 | 503 | 504 => tokio::task::yield_now().await,
+                _ => panic!("{}", answer.text().await.unwrap()),
             }
         }
-    });
+    }));
 }
 
 /// Has a node take the log for larger than its disk, so that it is purged at the next start.
@@ -73,7 +75,9 @@ fn verdict(cluster: &Cluster, name: &str) -> Value {
 
 #[test]
 fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_forged_record() {
-    let mut cluster = traffic::cluster(3);
+    let mut cluster = Cluster::form(&Setup::default());
+    // Without steered names, which each change would compile again.
+    cluster.apply(&traffic::base(traffic::ZONE));
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
     assert_eq!(cluster.nodes[2].stop(), Some(0));
     let leader = cluster.leader();

@@ -22,7 +22,7 @@ const RECEIVE_BUFFER: usize = 4 << 20;
 /// How long an answer is waited for, each time.
 const PATIENCE: Duration = Duration::from_secs(1);
 /// Between two looks at what is due and what has come.
-const TURN: Duration = Duration::from_micros(500);
+const TURN: Duration = Duration::from_millis(3);
 /// Between two looks for queries without an answer.
 const SWEEP: Duration = Duration::from_millis(50);
 /// Wrong answers that are kept for the report.

@@ -8,12 +8,12 @@ pub const PATIENCE: Duration = Duration::from_secs(40);
 
 const INTERVAL_MIN: Duration = Duration::from_millis(25);
 
-const INTERVAL_MAX: Duration = Duration::from_millis(200);
+const INTERVAL_MAX: Duration = Duration::from_millis(300);
 
-/// When to look again, if that long was waited already. A look may start a program: more of them would take the CPU
-/// from what is waited for.
-fn interval(waited: Duration) -> Duration {
-    (waited / 10).clamp(INTERVAL_MIN, INTERVAL_MAX)
+/// The pause after a look that took so long. A look may start a program: more of them would take the CPU from what is
+/// waited for.
+fn interval(waited: Duration, took: Duration) -> Duration {
+    (waited / 10).max(took * 3).clamp(INTERVAL_MIN, INTERVAL_MAX)
 }
 
 /// Looks again and again until `probe` gives a value.
@@ -31,12 +31,13 @@ pub fn until_within<T, E: Debug>(
 ) -> T {
     let start = Instant::now();
     loop {
+        let look = Instant::now();
         match probe() {
             Ok(value) => return value,
             Err(why) if start.elapsed() > patience => {
                 panic!("waited {patience:?} for {what}; the last look said: {why:?}")
             }
-            Err(_) => std::thread::park_timeout(interval(start.elapsed())),
+            Err(_) => std::thread::park_timeout(interval(start.elapsed(), look.elapsed())),
         }
     }
 }

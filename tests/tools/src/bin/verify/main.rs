@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "a program for the terminal of a developer")]
 
+mod disk;
 mod documentation;
 mod packages;
 mod released;
@@ -51,7 +52,7 @@ fn main() -> ExitCode {
         steps.iter().for_each(|step| runner.run(step));
         return runner.summary();
     }
-    tell_room();
+    disk::tell_room();
     // The build needs none of these programs.
     let mut installing = Some(thread::spawn(move || packages::set_up(!arguments.no_setup)));
     if arguments.released.is_some() && programs::find("xz").is_none() {
@@ -63,9 +64,11 @@ fn main() -> ExitCode {
     runner.run_together(&[&[BUILD]], &[]);
     let _ = installing.map(thread::JoinHandle::join);
     runner.are_built = true;
+    runner.temporary = disk::in_memory();
     runner.run_together(&FOREGROUND, &BACKGROUND);
     if arguments.release {
         runner.are_built = false;
+        runner.temporary = None;
         runner.run(&RELEASE);
         runner.take_down("installation", install);
     }
@@ -87,24 +90,4 @@ fn install() -> bool {
     let program = |name: &str| Command::new(folder.path().join("bin").join(name));
     succeeds(command.arg(folder.path()))
         && ["gslb-node", "gslbctl"].iter().all(|name| succeeds(program(name).arg("--version")))
-}
-
-/// Free disk that all steps together take if nothing is built yet, KiB.
-const ROOM_KIB: u64 = 9 << 20;
-
-/// Tells how much disk is free: what runs out of it fails with errors that do not say so.
-fn tell_room() {
-    let root = gslb_tools::tree::root();
-    let Ok(told) = Command::new("df").args(["-P", "-k", "."]).current_dir(root).output() else {
-        return;
-    };
-    // A heading, then: file system, size, used, available.
-    let told = String::from_utf8_lossy(&told.stdout).into_owned();
-    let free = told.lines().nth(1).and_then(|line| line.split_whitespace().nth(3)?.parse().ok());
-    let Some(free) = free else { return };
-    let gib = |kib: u64| kib as f64 / f64::from(1 << 20);
-    println!("{:.1} GiB of disk are free", gib(free));
-    if free < ROOM_KIB {
-        println!("  a build from nothing takes about {:.0} GiB: it may run out", gib(ROOM_KIB));
-    }
 }

@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 pub(crate) struct Runner {
     /// Whether the programs that tests start are built: else each of them looks, and waits for other builds.
     pub(crate) are_built: bool,
+    /// Where tests make their folders, if not where the system says.
+    pub(crate) temporary: Option<&'static str>,
     table: Vec<Took>,
 }
 
@@ -120,6 +122,7 @@ impl Runner {
             documentation::set_up(&mut command);
         }
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
+        command.envs(self.temporary.map(|folder| ("TMPDIR", folder)));
         // Tests of nodes wait for them much of the time: with three for each core they take half as long as with one.
         if std::env::var_os("RUST_TEST_THREADS").is_none() {
             let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
