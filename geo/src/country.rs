@@ -1,4 +1,4 @@
-//! What is known of every country: its continent and where its people live.
+//! The continent and population centre of each country.
 
 use crate::place::{Continent, Country, Place};
 use crate::point::Point;

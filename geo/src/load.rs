@@ -1,4 +1,4 @@
-//! Files of place data to one table.
+//! Loads GeoIP files into one table.
 
 use crate::edition::{Edition, EditionId};
 use crate::error::{LoadError, LoadFault};

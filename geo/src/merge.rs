@@ -1,4 +1,4 @@
-//! How what several sources say of one address becomes one place.
+//! Merges what several sources have for one address into one place.
 
 use crate::place::Place;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! What an operator knows better: prefixes with places, laid over a table.
+//! The operator's corrections: prefixes with places, which override a table.
 
 use crate::edition::Edition;
 use crate::merge::Interner;

@@ -1,4 +1,4 @@
-//! An address prefix: the unit in which place data, client subnets and scopes are told.
+//! An address prefix, as used in place data, client subnets and scopes.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

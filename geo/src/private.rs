@@ -1,4 +1,4 @@
-//! Address space that is private to a network: it tells nothing of a place.
+//! Private address ranges, which have no location.
 
 /// RFC 1918, shared (RFC 6598), loopback and link-local space: first address and length.
 pub(crate) const V4: [(u32, u8); 6] = [

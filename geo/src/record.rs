@@ -1,4 +1,4 @@
-//! What a record of a MaxMind DB file says of a place, in any of the schemas in use.
+//! Reads a place from a MaxMind DB record, in any of the schemas in use.
 //!
 //! Nested, as MaxMind and DB-IP write: `country.iso_code`, `location.latitude`, `subdivisions[0].iso_code`,
 //! `city.names.en`. Flat, as IPinfo, ip-location-db and tables of IP2Location have it: `country_code`, `lat`,

@@ -1,4 +1,4 @@
-//! The classes of one map, compiled: what the data path asks.
+//! The compiled classes of one map, as the data path looks them up.
 
 use crate::overlay::{OverlayError, stack, v6_key};
 use crate::place::Place;

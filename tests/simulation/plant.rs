@@ -77,7 +77,7 @@ impl Plant {
             Self::ObserverDiffers => "observers",
             Self::LongHold => "true health",
             Self::RareProbes => "prompt fall",
-            Self::OneDecides => "lone vantage",
+            Self::OneDecides => "lone probing node",
             Self::NoThresholds => "flap storm",
         }
     }

@@ -12,7 +12,7 @@
 //!   +-- judge                     what each node says of itself against what it answers
 //!   +-- turns                     turns of agreed health against the faults that explain them
 //!   |
-//! pulse      that the run goes on, and when this process stood still itself
+//! watchdog   that the run goes on, and when this process stood still itself
 //! board      what they tell each other, and what was broken
 //! ```
 //!

@@ -1,4 +1,4 @@
-//! Files that are either wholly there or not there at all.
+//! Atomic file writes.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

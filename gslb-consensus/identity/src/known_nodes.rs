@@ -1,4 +1,4 @@
-//! Where a node that is no member yet finds the others, and they find it.
+//! The addresses by which a joining node and the members find each other.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What a node shows and trusts in TLS at one time.
+//! A node's current TLS certificate and trusted authorities.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The ports of a node, where nothing else is said.
+//! The default ports of a node.
 
 pub const DNS_PORT: u16 = 53;
 pub const API_PORT: u16 = 8053;

@@ -1,4 +1,4 @@
-//! One authority takes over from another: for a while both are trusted.
+//! Rotation of the certificate authority: for a while both are trusted.
 //!
 //! ```text
 //!  ca.pem: old          ca.key: old

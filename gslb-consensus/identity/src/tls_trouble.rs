@@ -1,4 +1,4 @@
-//! Why two ends of a TLS connection do not trust each other, in words that name what to correct.
+//! Explains a failed TLS handshake, and what to correct.
 
 use std::error::Error;
 

@@ -1,4 +1,4 @@
-//! Until when certificates are valid.
+//! Certificate lifetimes.
 
 use rustls_pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, X509Certificate};

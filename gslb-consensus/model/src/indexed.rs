@@ -1,4 +1,4 @@
-//! Declared objects by id, with an index over them that is made when somebody first asks for it.
+//! Declared objects by id, with an index that is built on first use.
 
 use super::{EndpointId, PolicyId, Pool, PoolId, SteeredName};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The declared things: what an operator writes down and the nodes agree on.
+//! The configuration: what an operator declares and the nodes agree on.
 //!
 //! ```text
 //! zone ----- static records              monitor ---- how an endpoint is probed

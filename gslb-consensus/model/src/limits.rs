@@ -1,4 +1,4 @@
-//! Every bound of the declared things, in one place.
+//! All limits of the configuration.
 
 /// Largest region or endpoint weight.
 pub const WEIGHT_MAX: u16 = 1000;

@@ -1,4 +1,4 @@
-//! Moments as people read them. What the nodes agree on has them in ms since 1970.
+//! Formats timestamps for people. The agreed state has them in ms since 1970.
 
 use jiff::Timestamp;
 

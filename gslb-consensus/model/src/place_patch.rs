@@ -1,4 +1,4 @@
-//! What an operator says of the clients in a prefix, over the place data.
+//! The operator's location for a prefix, which overrides the place data.
 
 use geo::{Continent, Country, Point, Prefix, Subdivision};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! A part of a whole.
+//! A fraction.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,4 +1,4 @@
-//! How declared things are stored within larger formats: as JSON text.
+//! Declared objects are stored as JSON text within larger formats.
 //!
 //! A field that is added later is left out while it is at its default, so that bytes of old things
 //! stay as they are; one that is not known is an error, so that a node never follows half of what

@@ -1,4 +1,4 @@
-//! HTTP clients that show the certificate that this node has now.
+//! HTTP clients that use the node's current certificate.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

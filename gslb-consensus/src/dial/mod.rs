@@ -1,4 +1,4 @@
-//! Calls to other nodes, as all that make them begin: HTTP/2 over mutual TLS.
+//! Connections to other nodes: HTTP/2 over mutual TLS.
 //!
 //! ```text
 //! raft (log, votes, snapshots)  --+

@@ -1,4 +1,4 @@
-//! Why a node that was tried does not feed this one.
+//! Why an upstream node does not feed this one.
 
 use std::fmt;
 

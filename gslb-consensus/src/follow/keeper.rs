@@ -1,4 +1,4 @@
-//! Stores serving states a while after they came, so that no answer waits for a disk.
+//! Saves the serving state after a delay, so that no answer waits for the disk.
 
 use std::sync::Arc;
 use std::time::Duration;

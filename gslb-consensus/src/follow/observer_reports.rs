@@ -1,4 +1,4 @@
-//! What followers said of themselves, and when.
+//! The latest reports of observers, and their age.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,4 +1,4 @@
-//! In which order the nodes that feed are tried, and when again.
+//! The order and retry times for upstream nodes.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What observers may ask of a node that feeds.
+//! The routes that a node offers to observers.
 
 use std::sync::Arc;
 

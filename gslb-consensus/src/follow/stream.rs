@@ -1,4 +1,4 @@
-//! What one follower is sent, in its order.
+//! The ordered stream of frames for one follower.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

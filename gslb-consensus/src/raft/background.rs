@@ -1,4 +1,4 @@
-//! Work that blocks, kept away from the threads that keep Raft's time.
+//! Runs blocking work off the threads of Raft.
 //!
 //! On a runtime of one thread there is no other to go to: the work is done where it is asked for. That
 //! is how a simulation runs, whose clock must not move on while a file is read.

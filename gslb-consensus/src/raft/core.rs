@@ -1,4 +1,4 @@
-//! What all tasks of a node's part in the cluster share.
+//! The state that all Raft tasks of a node share.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! What a node starts in its place in the cluster: what the tasks share, then the tasks.
+//! Starts a node's Raft: the shared state, then the tasks.
 
 use std::net::TcpListener;
 use std::panic::AssertUnwindSafe;

@@ -1,4 +1,4 @@
-//! What a node says of its part in Raft.
+//! The Raft status of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 

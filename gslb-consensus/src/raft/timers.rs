@@ -1,4 +1,4 @@
-//! How patient the nodes are with each other: by the longest round trip between them.
+//! Heartbeat and election timeouts, by the longest round trip between the nodes.
 
 use std::time::Duration;
 

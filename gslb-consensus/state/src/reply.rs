@@ -1,4 +1,4 @@
-//! What became of a command.
+//! The result of a command.
 
 use super::revision::Revision;
 use gslb_model::Fault;

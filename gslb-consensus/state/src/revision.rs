@@ -1,4 +1,4 @@
-//! Which agreed state is meant.
+//! A position in the agreed history.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,4 +1,4 @@
-//! What came of checking the files of an audit trail.
+//! The result of checking the files of an audit trail.
 
 use serde::{Deserialize, Serialize};
 

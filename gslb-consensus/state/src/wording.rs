@@ -1,4 +1,4 @@
-//! Texts that stand in the agreed state: of refusals, and of what the audit trail tells.
+//! Texts that are part of the agreed state: refusals and audit records.
 //!
 //! Members of older versions put some of them in other words, and all members must come to the same state. So a text
 //! that is reworded keeps its old form for clusters that have such members.

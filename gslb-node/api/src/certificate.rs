@@ -1,4 +1,4 @@
-//! What a node says of its certificate.
+//! The status of a node's certificate.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Drills: what is asked for, and what is told of them.
+//! The status and reports of drills.
 
 use super::{ReadLabel, StayingNames, revision};
 use gslb_state::Revision;

@@ -1,4 +1,4 @@
-//! What a node says of the feed.
+//! The status of a node's feed.
 
 use super::NodeReport;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The configurations that were applied of late, and going back to them.
+//! The recently applied configurations, and undoing them.
 
 use super::{ObjectChange, ReadLabel, revision};
 use gslb_state::Revision;

@@ -1,4 +1,4 @@
-//! Invites of nodes, and what a node is told that joins by one.
+//! Invites, and the reply to a node that joins.
 
 use super::{ReadLabel, revision};
 use gslb_state::KnownNode;

@@ -1,4 +1,4 @@
-//! What a node says of itself, and the list of nodes.
+//! The report of a node, and the list of nodes.
 
 use super::{AnycastReport, CertificateReport, DiskPace, FeedLine, ReadLabel, Space, revision};
 use gslb_model::DnsName;

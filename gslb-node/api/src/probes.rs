@@ -1,4 +1,4 @@
-//! What probes measured, turns of agreed health, frozen verdicts and heartbeats.
+//! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
 use super::{Consistency, ReadLabel, revision};
 use gslb_state::Revision;

@@ -1,4 +1,4 @@
-//! What can be typed: the commands, a row each, and what goes before them.
+//! The command line: global options, and a row for each command.
 
 use crate::access::{UserCommand, tokens, whoami};
 use crate::anycast::AnycastCommand;

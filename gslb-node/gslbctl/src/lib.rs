@@ -1,4 +1,4 @@
-//! `gslbctl`: the operator's hand on the cluster.
+//! `gslbctl`: the command line for operators.
 //!
 //! ```text
 //! cli (what was typed) --> one file for each command --> client (any node, the next if it is silent)

@@ -1,4 +1,4 @@
-//! `gslbctl completions`, `man` and `api`: what the program says of itself, for other programs.
+//! `gslbctl completions`, `man` and `api`.
 
 use crate::cli::Cli;
 use crate::{CtlError, Result, Session};

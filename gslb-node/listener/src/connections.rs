@@ -1,4 +1,4 @@
-//! The open connections of a listener: nobody shuts out anybody else.
+//! The open connections of a listener, limited for each source.
 //!
 //! ```text
 //!  a new one --> room for its source? no: the source's longest idle one ends, or the new one is refused

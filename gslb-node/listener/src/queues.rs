@@ -1,4 +1,4 @@
-//! One at a time of each: whoever asks for much waits for itself, and keeps nobody else waiting.
+//! A queue for each client, so that a busy one delays no others.
 
 use std::collections::HashMap;
 use std::hash::Hash;

@@ -1,4 +1,4 @@
-//! Takes hickory's response as bytes.
+//! Captures hickory's response as bytes.
 
 use hickory_net::NetError;
 use hickory_proto::rr::Record;

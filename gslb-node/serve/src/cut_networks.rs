@@ -1,4 +1,4 @@
-//! The networks whose answers the rate limit cuts short or drops: a resolver among them is told to operators.
+//! The networks that are rate-limited, so that a resolver among them can be reported.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -1,4 +1,4 @@
-//! The handler that hickory calls: says no to operations, and asks the engine for the rest.
+//! The handler that hickory calls: refuses other operations, and passes queries to the engine.
 
 use super::capture::Capture;
 use super::operations::Operations;

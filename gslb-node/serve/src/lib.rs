@@ -1,4 +1,4 @@
-//! The sockets of the data path, and the cell in which it is handed what it answers by.
+//! The sockets of the data path, and the publication of its serving set.
 //!
 //! ```text
 //! server  bind, start, stop

@@ -1,4 +1,4 @@
-//! What clients ask for beside answers.
+//! Requests other than queries.
 
 use crate::Protocol;
 use std::fmt::Debug;

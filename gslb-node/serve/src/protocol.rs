@@ -1,4 +1,4 @@
-//! How a message came.
+//! The transport of a message.
 
 use hickory_net::xfer;
 

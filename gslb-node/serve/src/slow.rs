@@ -1,4 +1,4 @@
-//! The way of odd queries: off the fast threads, through a bounded channel, to hickory.
+//! The slow path: unusual queries go through a bounded channel to hickory.
 
 use super::capture::Capture;
 use super::handler::{Handler, is_transfer};

@@ -1,4 +1,4 @@
-//! What the routers are told of each prefix.
+//! What is announced for each prefix.
 
 use super::bgp::Level;
 use crate::config::Family;

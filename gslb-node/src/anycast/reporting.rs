@@ -1,4 +1,4 @@
-//! Has the cluster know whether a node answers at the anycast addresses.
+//! Reports to the cluster whether a node answers at the anycast addresses.
 
 use super::announcer::Announcer;
 use super::drain::ROUND;

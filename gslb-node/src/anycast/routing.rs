@@ -1,4 +1,4 @@
-//! Does with the routes what was decided.
+//! Announces and withdraws routes as decided.
 
 use super::announcer::Announcer;
 use super::bgp::Level;

@@ -1,4 +1,4 @@
-//! Does what the command line says.
+//! Runs the command.
 
 use clap::{CommandFactory, Parser};
 use std::ffi::OsString;

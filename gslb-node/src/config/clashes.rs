@@ -1,4 +1,4 @@
-//! Listeners of one file that cannot be opened beside each other.
+//! Finds listeners in one file whose addresses conflict.
 
 use std::net::{IpAddr, SocketAddr};
 

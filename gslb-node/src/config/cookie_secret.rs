@@ -1,4 +1,4 @@
-//! What DNS cookies are made with where other servers answer behind the same address.
+//! The secret of DNS cookies, shared with other servers behind the same address.
 
 use gslb_model::digest::unhex;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! IPv4 and IPv6, where they go apart.
+//! The address family: IPv4 or IPv6.
 
 use geo::Prefix;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! What a node is told by its file.
+//! The settings of a node.
 
 use super::anycast::AnycastConfig;
 use super::cookie_secret::CookieSecret;

@@ -1,4 +1,4 @@
-//! Where a node writes down who asked what.
+//! The settings of the query logs.
 
 use super::read::count;
 use gslb_model::document::input::Fields;

@@ -1,4 +1,4 @@
-//! `[[anycast.routers]]` of `node.toml`: whom the node tells of its routes, and how.
+//! `[[anycast.routers]]` of `node.toml`: the routers that get the node's routes.
 
 use super::family::Family;
 use gslb_model::document::input::{Address, Fields};

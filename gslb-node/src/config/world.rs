@@ -1,4 +1,4 @@
-//! Holds a node's file against the machine that it is to run on.
+//! Checks `node.toml` against the machine that it is to run on.
 
 use geo::PlaceTable;
 use gslb_consensus::raft::is_in_use;

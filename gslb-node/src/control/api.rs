@@ -1,4 +1,4 @@
-//! What a node gives the API.
+//! The parts of a node that the API uses.
 
 use crate::config::{Family, WhenStale};
 use crate::control::capacity::balancers::LastProbes;

@@ -1,4 +1,4 @@
-//! What ends the demo: a signal, or the end of whoever reads what it prints.
+//! What ends the demo: a signal, or a closed output.
 
 use crate::node::Signals;
 use rustix::event::{PollFd, PollFlags, poll};

@@ -1,4 +1,4 @@
-//! The question that a node asks which has nothing but its token.
+//! The request of a node that has only its token.
 
 use super::error::JoinError;
 use gslb_api::{ErrorBody, JoinReply, JoinRequest};

@@ -1,4 +1,4 @@
-//! Watches drills: starts those that are due, gives them up by what is answered, and notes when each step was served.
+//! Watches drills: starts those that are due, aborts them by their conditions, and notes when each step was served.
 
 use super::propose;
 use crate::control::Api;

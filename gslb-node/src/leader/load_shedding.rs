@@ -1,4 +1,4 @@
-//! Has each region keep what it can take, and gives up drills that ask too much of one.
+//! Sheds load from regions over their capacity, and aborts drills that overload one.
 
 use super::load_limits::LoadLimiter;
 use super::propose;

@@ -1,4 +1,4 @@
-//! Has the cluster know which observers answer at the anycast addresses: they have no part in Raft.
+//! Records which observers answer at the anycast addresses: they have no part in Raft.
 
 use super::propose;
 use crate::control::Api;

@@ -1,4 +1,4 @@
-//! Has all nodes answer by new place data at once, as soon as those that are heard have loaded it.
+//! Switches all nodes to new place data at once, when all reachable ones have loaded it.
 
 use super::propose;
 use crate::control::Api;

@@ -1,4 +1,4 @@
-//! Backups that this node makes by itself: one a while, in a folder, the oldest going first.
+//! Periodic backups in a folder; the oldest are removed first.
 
 use gslb_backup::{Backup, BackupError};
 use gslb_consensus::raft::Cluster;

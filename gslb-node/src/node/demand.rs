@@ -1,4 +1,4 @@
-//! Counts demand: takes what the workers noted, each second, and says how often they note.
+//! Counts demand: collects the workers' samples each second, and sets their sampling rate.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The trial on the leader: what cannot be served, or comes too early, is never committed.
+//! The dry run on the leader: what cannot be served, or comes too early, is never committed.
 
 use geo::PlaceTable;
 use gslb_consensus::raft::Gate;

@@ -1,4 +1,4 @@
-//! What the API is told of the parts beside it.
+//! The status of the node's other parts, for the API.
 
 use geo::PlaceTable;
 use gslb_model::{DnsName, EndpointId, MonitorId};

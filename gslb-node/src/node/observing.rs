@@ -1,4 +1,4 @@
-//! What an observer tells the node that feeds it.
+//! What an observer reports to its upstream node.
 
 use std::future::pending;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What a scrape tells of pools, regions and tiers that lack something; who is well has no line.
+//! Metrics of pools, regions and tiers that lack something; healthy ones have no series.
 
 use gslb_model::RegionId;
 use gslb_state::State;

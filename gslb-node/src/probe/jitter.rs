@@ -1,4 +1,4 @@
-//! Keeps probes out of step: each pause is shortened by a share that differs by target and turn.
+//! Jitter for probes: each pause is shortened by a share that differs by target and round.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Whether this node reaches anything, while no other node can bear out what its probes say.
+//! Whether this node reaches anything, while no other node can confirm its probes.
 
 use futures::stream::{FuturesUnordered, StreamExt};
 use gslb_model::{EndpointId, Monitor};

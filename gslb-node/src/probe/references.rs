@@ -1,4 +1,4 @@
-//! Whether this node's own network is well: without that, what its probes call down says nothing.
+//! Whether this node's own network works: otherwise its failed probes mean nothing.
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};

@@ -1,4 +1,4 @@
-//! Whose certificate a probe takes.
+//! The authorities that a probe trusts.
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};

@@ -1,4 +1,4 @@
-//! What one probing node holds of one endpoint, after thresholds.
+//! The verdict of one probing node on one endpoint, after thresholds.
 
 use gslb_model::Monitor;
 use std::time::{Duration, Instant};

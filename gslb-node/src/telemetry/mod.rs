@@ -1,4 +1,4 @@
-//! What the node says of itself: logs by tracing, metrics for Prometheus.
+//! Logs by tracing, and metrics for Prometheus.
 //!
 //! ```text
 //! tracing events ------> log      a line for people, or one JSON object

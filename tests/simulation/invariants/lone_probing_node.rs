@@ -18,7 +18,7 @@ impl LoneProbingNode {
 
 impl Invariant for LoneProbingNode {
     fn name(&self) -> &'static str {
-        "lone vantage"
+        "lone probing node"
     }
 
     fn published(&mut self, published: &Published) -> Result<(), String> {

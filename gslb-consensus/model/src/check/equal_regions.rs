@@ -1,4 +1,4 @@
-//! Rules that list several regions for a place, which nothing behind them puts in order.
+//! Finds rules that list several regions for a place when no later filter orders them.
 
 use crate::config::Config;
 use crate::fault::Fault;

@@ -1,4 +1,4 @@
-//! Fences over the pools that they are used with.
+//! Checks fences against the pools that use them.
 
 use crate::config::Config;
 use crate::fault::Faults;

@@ -1,4 +1,4 @@
-//! Pools whose clients do not get their fallback after every total failure: the brake holds the health of some.
+//! Finds pools where the mass-failure brake can keep clients from getting the fallback.
 
 use crate::config::Config;
 use crate::fault::Fault;

@@ -1,4 +1,4 @@
-//! Since which format generation members know what a configuration says: it is logged once all of them do.
+//! The format generation that each setting needs: it is logged only once all members support it.
 //!
 //! A kind of filter or monitor has its number in its own table. Any other field or rule that comes new has a row here.
 

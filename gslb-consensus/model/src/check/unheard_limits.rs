@@ -1,4 +1,4 @@
-//! Limits of regions whose load balancers nobody asks.
+//! Finds load limits of regions whose load balancers have no monitor.
 
 use crate::config::Config;
 use crate::fault::Fault;

@@ -1,4 +1,4 @@
-//! The rules of a configuration as a whole, but for those of its names.
+//! Checks a whole configuration, except its steered names.
 
 use super::{
     equal_regions, fences, held_fallbacks, host_names, names, pool_weights, same_endpoints,

@@ -1,4 +1,4 @@
-//! What a new document may not say, though a configuration that was agreed before may.
+//! Checks that apply to a new traffic file only, not to a stored configuration.
 
 use super::read_place::unassigned_codes;
 use crate::check;

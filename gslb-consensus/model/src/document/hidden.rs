@@ -1,4 +1,4 @@
-//! Secrets that probes send: shown to nobody, and kept by whoever applies what was exported.
+//! Secrets that probes send: hidden in exports, and kept when an export is applied.
 
 use crate::MonitorId;
 use crate::config::Config;

@@ -1,4 +1,4 @@
-//! A document of one zone, which its team declares alone: all else is as agreed.
+//! A traffic file for one zone, which leaves the rest of the configuration unchanged.
 
 use crate::check;
 use crate::zone::read::AliasLine;

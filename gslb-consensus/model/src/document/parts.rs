@@ -1,4 +1,4 @@
-//! A large configuration in parts, so that whoever declares it again sends only those that differ.
+//! Splits a large configuration, so that a later apply sends only the parts that changed.
 //!
 //! ```text
 //! node:   agreed configuration --> part: SHA-256 of its canonical text

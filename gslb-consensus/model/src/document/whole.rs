@@ -1,4 +1,4 @@
-//! What is wrong with a document as a whole, told where it stands in the text.
+//! Errors that concern a whole traffic file, with their positions.
 
 use super::input::{Lines, closest};
 use crate::DnsName;

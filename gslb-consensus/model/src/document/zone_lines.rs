@@ -1,4 +1,4 @@
-//! Where in its zone file a fault stands that was found in the zone as a whole.
+//! Finds the line in a zone file for an error that was found in the whole zone.
 
 use super::input::Fields;
 use super::read::Sources;

@@ -1,4 +1,4 @@
-//! The filters, and what each must answer.
+//! The list of filters, and their trait.
 
 use super::all::All;
 use super::asn::{self, Asn};

@@ -1,4 +1,4 @@
-//! What is known of the way from clients to regions, by rows for some clients and a region.
+//! Values for the path from clients to regions, in rows by client group and region.
 
 use crate::filter::Client;
 use crate::filter::subnet::Network;

@@ -1,4 +1,4 @@
-//! The rows of a table of measured round trips while it is made.
+//! Builds a table of measured round trips.
 
 use super::by_clients::{Clients, Row};
 use super::measured::{Extra, Measured};

@@ -1,4 +1,4 @@
-//! What one client network needs to one region beyond the usual time for the distance.
+//! The latency of one client network to one region, above what the distance explains.
 
 use super::by_clients::Clients;
 use geo::{Country, Prefix};

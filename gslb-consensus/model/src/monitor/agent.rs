@@ -1,4 +1,4 @@
-//! `agent`: a server that says in one line how it is, as agents of HAProxy do (`up 75%`, `drain`, `maint`).
+//! `agent`: a one-line status, as from the agents of HAProxy (`up 75%`, `drain`, `maint`).
 
 use super::fields::{number, optional, port, text};
 use super::table::{About, Kind};

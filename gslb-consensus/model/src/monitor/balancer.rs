@@ -1,4 +1,4 @@
-//! `haproxy`, `nginx` and `envoy`: what a load balancer says of itself and of the servers behind it.
+//! `haproxy`, `nginx` and `envoy`: the statistics of a load balancer and its servers.
 
 use super::http::{self, HttpCheck};
 use super::table::{About, Kind};

@@ -1,4 +1,4 @@
-//! Declared checks of endpoints: what one probe does, and when a verdict turns.
+//! Monitors: what a probe does, and when a verdict changes.
 //!
 //! ```text
 //! Monitor -- check ---- Http  Tcp  Tls  Dns  Grpc  Icmp    one probe
@@ -6,7 +6,7 @@
 //!    |          \------ Push                               the endpoint reports in
 //!    |          \------ Calculated                         from the verdicts of other monitors
 //!    |-- rise, fall, recheck, cooldown, hold               what one probing node makes of its probes
-//!    \-- quorum, probing nodes                                  what the cluster makes of its probing nodes
+//!    \-- quorum, vantages                                  what the cluster makes of its probing nodes
 //! ```
 //!
 //! A kind of check is one file here, and a row in `table.rs`.

@@ -1,4 +1,4 @@
-//! What the cluster makes of the verdicts of its probing nodes.
+//! Combines the verdicts of the probing nodes.
 
 use crate::document::input::choice;
 use serde::{Deserialize, Serialize};
@@ -76,7 +76,7 @@ impl FromStr for QuorumRule {
             (Ok(rule), _) => Ok(rule),
             (_, Ok(count)) if (1..=1_000).contains(&count) => Ok(Self::Count(count)),
             _ => Err(
-                "expected \"majority\", \"all\", \"any\" or a number of vantages, such as \"2\"",
+                "expected \"majority\", \"all\", \"any\" or a number of nodes, such as \"2\"",
             ),
         }
     }

@@ -1,4 +1,4 @@
-//! The kinds of checks, and what each must answer.
+//! The list of check kinds, and their trait.
 
 use super::agent::{self, AgentCheck};
 use super::balancer::{self, BalancerCheck, Program};

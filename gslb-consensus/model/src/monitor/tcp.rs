@@ -1,4 +1,4 @@
-//! `tcp`: a TCP connection that is accepted, and perhaps a few words on it.
+//! `tcp`: a TCP connection, with optional text to send and expect.
 
 use super::fields::{number, optional, port, text};
 use super::table::{About, Kind};

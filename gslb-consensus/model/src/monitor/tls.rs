@@ -1,4 +1,4 @@
-//! How a check speaks TLS.
+//! The TLS settings of a check.
 
 use super::fields::{host, number, optional};
 use crate::document::Sources;

@@ -1,4 +1,4 @@
-//! Names that records point to within their own zone, and whether anything is there.
+//! Checks that names which records point to within their zone exist.
 
 use super::declared::Zone;
 use crate::config::Config;

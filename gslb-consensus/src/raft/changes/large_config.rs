@@ -1,4 +1,4 @@
-//! A large configuration's way into the log: tried, cut, staged chunk by chunk, then put at once.
+//! Logs a large configuration: dry run, split, stage chunk by chunk, then apply at once.
 //!
 //! ```text
 //!  newest state -> trial -> cut -> StageChunk, those that are not staged yet, a few at a time

@@ -1,4 +1,4 @@
-//! What the leader refuses because the members that are left could not agree any more.
+//! Refuses changes that would leave the cluster without a quorum.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

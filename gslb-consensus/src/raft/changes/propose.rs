@@ -1,4 +1,4 @@
-//! A command's way into the log: to the leader, once, within a deadline.
+//! Proposes a command: to the leader, once, within a deadline.
 //!
 //! ```text
 //!  propose -> leader here?  yes -> gate -> stamp -> log -> applied -> Reply

@@ -1,4 +1,4 @@
-//! What a node has on its disk: log, snapshots, and what it does as the room runs out.
+//! A node's disk: log, snapshots, and what happens when space runs low.
 
 pub(in crate::raft) mod log;
 pub(in crate::raft) mod log_age;

@@ -1,4 +1,4 @@
-//! How much room the data folder has, and what a node does as it runs short.
+//! Free space in the data folder, and what a node does when it runs low.
 //!
 //! ```text
 //!  roomy --> low: snapshot, purge, compact; then refuse configurations

@@ -1,4 +1,4 @@
-//! Looks at the room of the data folder all the time, and takes the steps of [`super::space`].
+//! Watches the free space of the data folder, and takes the steps of [`super::space`].
 
 use std::sync::Arc;
 use std::time::Duration;

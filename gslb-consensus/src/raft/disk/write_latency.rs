@@ -1,4 +1,4 @@
-//! How long it takes until what a node writes to its log is on disk, over the last minute.
+//! The latency of log writes over the last minute.
 //!
 //! Every change waits for the disks of a majority, and a leader whose disk stands still for longer
 //! than an election takes loses the lead: a slow disk is told before it comes to that.

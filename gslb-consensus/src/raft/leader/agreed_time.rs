@@ -1,4 +1,4 @@
-//! Which stamp a command gets: that of the leader's clock, if the other voters' clocks agree.
+//! The timestamp of a command: the leader's clock, if the other voters' clocks agree.
 //!
 //! ```text
 //!            clocks of a majority were read

@@ -1,4 +1,4 @@
-//! Autopilot: a learner that stands by takes the vote of a voter that is dead.
+//! Autopilot: a standby learner replaces a dead voter.
 //!
 //! It acts only if all of this holds: it is switched on; one voter has been silent for the declared
 //! time while this node led; the other voters are a majority that was heard; a learner that an

@@ -1,4 +1,4 @@
-//! Brings Raft's membership to what the agreed state says of the nodes; only the leader does it.
+//! The leader brings Raft's membership in line with the agreed state.
 //!
 //! One step at a time (see `membership_steps`), each guarded by the membership that it was thought out for: a
 //! second leader or a second round cannot add a node twice or overtake another change.

@@ -1,4 +1,4 @@
-//! What is due between Raft's membership and what the agreed state says of the nodes.
+//! The next step from Raft's membership towards that of the agreed state.
 //!
 //! ```text
 //!  recorded --- hello ---> learner --- caught up, stable ---> voter (seven at most)

@@ -1,4 +1,4 @@
-//! What the observers read, as far as any member heard them within the hour.
+//! The formats that observers support, by their reports of the last hour.
 //!
 //! One that moves on to another member leaves its old word behind: the newest word of each counts, whoever
 //! has it.

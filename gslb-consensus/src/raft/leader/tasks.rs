@@ -1,4 +1,4 @@
-//! What the leader does unasked: ends of overrides, silent probing nodes; and what each node records.
+//! Background tasks: the leader expires overrides and silent probing nodes; each node records itself.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The lead goes to another node.
+//! Leadership transfer.
 
 use std::time::Duration;
 

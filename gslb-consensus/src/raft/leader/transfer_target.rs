@@ -1,4 +1,4 @@
-//! Which voter takes the lead: one that has room on its disk and all entries, if there is one.
+//! Chooses the next leader: a voter with free disk space and all entries, if there is one.
 //!
 //! ```text
 //!  may lead (not drained, not leaving), heard lately --> asked for its room: /cluster/v1/space

@@ -1,4 +1,4 @@
-//! A disk that is made of code.
+//! A simulated disk.
 
 use std::fmt::Debug;
 use std::io;

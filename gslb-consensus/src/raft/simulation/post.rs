@@ -1,4 +1,4 @@
-//! A network that is made of code: it brings calls to the routes of the node that they are for.
+//! A simulated network: it delivers calls to the routes of a node.
 
 use std::io;
 use std::sync::Arc;

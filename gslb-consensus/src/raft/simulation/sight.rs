@@ -1,4 +1,4 @@
-//! What a node holds at a moment, for those who judge it.
+//! A node's Raft state at one moment, for the invariants.
 
 use std::collections::BTreeSet;
 

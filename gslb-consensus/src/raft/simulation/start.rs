@@ -1,4 +1,4 @@
-//! A node that starts in a world of a test's.
+//! Starts a node in a simulation.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};

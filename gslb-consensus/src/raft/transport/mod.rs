@@ -1,4 +1,4 @@
-//! How nodes speak to each other: HTTP/2 over mutual TLS.
+//! The transport between nodes: HTTP/2 over mutual TLS.
 
 pub(in crate::raft) mod address_book;
 pub(in crate::raft) mod client;

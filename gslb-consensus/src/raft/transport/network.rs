@@ -1,4 +1,4 @@
-//! What openraft sees of the other nodes.
+//! The other nodes, as openraft's network traits need them.
 
 use std::future::Future;
 use std::sync::Arc;

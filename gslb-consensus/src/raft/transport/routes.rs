@@ -1,4 +1,4 @@
-//! What other nodes may ask of this one.
+//! The routes that a node offers to other nodes.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A line to a node that is slow, or stands still once it has carried so much: for tests.
+//! For tests: a link that is slow, or stalls after so many bytes.
 //!
 //! ```text
 //!  other node --TCP--> SlowLink --each connection at its own pace--> the node's listener

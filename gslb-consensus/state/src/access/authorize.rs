@@ -1,4 +1,4 @@
-//! Whether a caller may do what it asks for.
+//! Whether a caller may run a command.
 //!
 //! ```text
 //!  a request -> the node that took it: grant_of, may  (early, by its own state)

@@ -1,4 +1,4 @@
-//! A node tells whether it answers at the anycast addresses.
+//! A node reports whether it answers at the anycast addresses.
 
 use super::sites::{Announcer, Condition};
 use crate::command::change::{Change, Sender};

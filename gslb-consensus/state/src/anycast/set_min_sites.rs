@@ -1,4 +1,4 @@
-//! Sets how many sites stay announced, whatever checks and people say.
+//! Sets how many sites stay announced, regardless of checks and overrides.
 
 use crate::command::change::{Change, Sender, both};
 use crate::{Command, Generation, Reply, State};

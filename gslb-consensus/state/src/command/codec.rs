@@ -1,4 +1,4 @@
-//! Bytes of commands, and what is said of those that this version does not know.
+//! The encoding of commands, and the error for unknown ones.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

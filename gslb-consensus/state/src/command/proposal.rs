@@ -1,4 +1,4 @@
-//! A command as somebody asks for it: what must stand before it applies, and what it applies in spite of.
+//! A proposed command, with its precondition and its override of safety rules.
 
 use super::Command;
 use super::change::Sender;

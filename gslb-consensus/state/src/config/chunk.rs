@@ -1,4 +1,4 @@
-//! A piece of a large object on its way through the log, named by what it holds.
+//! A piece of a large object in the log, identified by its hash.
 
 use gslb_model::digest::sha256;
 use serde::de::Visitor;

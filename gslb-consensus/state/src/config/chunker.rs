@@ -1,4 +1,4 @@
-//! Cuts bytes where their content says so: what is inserted moves the cuts beside it and no others.
+//! Content-defined chunking: an insertion moves only the cuts next to it.
 //!
 //! Where the cuts lie is the proposer's own affair: whoever reads what was cut is told every length.
 

@@ -1,4 +1,4 @@
-//! What turns one configuration into another, as bytes: what both have is named, not repeated.
+//! The binary delta between two configurations.
 //!
 //! ```text
 //! delta   item ...

@@ -1,4 +1,4 @@
-//! Layout 1 of a configuration: monitors had two kinds of checks and no say over quorums.
+//! Layout 1 of a configuration: monitors had two kinds of checks and no quorum settings.
 //!
 //! It is read from old log entries and snapshots, and written as long as a configuration asks for
 //! nothing that it cannot hold, so that nodes of the version before can follow.

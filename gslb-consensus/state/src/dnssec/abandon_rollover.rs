@@ -1,4 +1,4 @@
-//! Has a zone keep its key, unless the parent has the DS record of the new one.
+//! Abandons a key rollover, unless the parent has the DS record of the new key.
 
 use super::Stage;
 use super::key_command::KeyCommand;

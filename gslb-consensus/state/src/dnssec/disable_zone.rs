@@ -1,4 +1,4 @@
-//! Has the nodes answer for a zone without signatures again, in steps that caches can follow.
+//! Stops signing a zone, in steps that caches can follow.
 //!
 //! ```text
 //!            parent has the DS record                  parent has none

@@ -1,4 +1,4 @@
-//! Has what does not exist in a signed zone proved by hashes of names, so that nobody can list them.
+//! Switches a signed zone to NSEC3, so that its names cannot be listed.
 
 use crate::command::change::{Change, Sender, both};
 use crate::{Command, Generation, Reply, State};

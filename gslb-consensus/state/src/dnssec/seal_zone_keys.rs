@@ -1,4 +1,4 @@
-//! Has the private keys of all signed zones sealed anew.
+//! Re-encrypts the private keys of all signed zones.
 
 use super::sign_zone::check_key;
 use crate::command::change::{Change, Sender};

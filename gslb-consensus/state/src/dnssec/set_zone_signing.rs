@@ -1,4 +1,4 @@
-//! Has the records of a zone signed by a new key of their own, or by the key of the zone again.
+//! Gives a zone a new zone-signing key, or goes back to a single key.
 
 use super::key_plan::check_every;
 use super::sign_zone::check_key;

@@ -1,4 +1,4 @@
-//! Has the nodes sign a zone.
+//! Starts signing a zone.
 
 use super::key_command::KeyCommand;
 use super::{SignedZone, Stage};

@@ -1,4 +1,4 @@
-//! What is agreed of a signed zone.
+//! The agreed state of a signed zone.
 
 use super::{Disabling, KeyPlan, Rollover, ZoneSigning};
 use crate::State;

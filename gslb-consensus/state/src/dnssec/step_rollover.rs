@@ -1,4 +1,4 @@
-//! The leader takes the next step of a rollover: caches have forgotten what was before.
+//! The leader takes the next step of a rollover, once the old records have expired from caches.
 
 use super::key_command::KeyCommand;
 use super::{Rollover, Stage};

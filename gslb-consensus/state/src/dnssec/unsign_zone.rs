@@ -1,4 +1,4 @@
-//! Has the nodes answer for a zone without signatures again at once.
+//! Stops signing a zone at once.
 
 use super::key_command::KeyCommand;
 use crate::{Reply, State};

@@ -1,4 +1,4 @@
-//! A key of its own for the records of a zone, so that it is replaced without the parent (RFC 6781 4.1.1.1).
+//! A separate zone-signing key, which is replaced without the parent (RFC 6781 4.1.1.1).
 //!
 //! ```text
 //!  SetZoneSigning: the next key is published --caches know it--> it signs, the one before stays published

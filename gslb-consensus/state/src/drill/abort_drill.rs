@@ -1,4 +1,4 @@
-//! The leader gives a drill up, for what only it can see.
+//! The leader aborts a drill, for a reason that is not in the agreed state.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};

@@ -1,4 +1,4 @@
-//! When a drill gives up, in the operator's words: `share(us-east)>60% or healthy(iad)<50%`.
+//! The abort condition of a drill: `share(us-east)>60% or healthy(iad)<50%`.
 
 use gslb_model::RegionId;
 use gslb_model::limits::DRILL_TESTS_MAX;

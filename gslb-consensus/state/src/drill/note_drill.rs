@@ -1,4 +1,4 @@
-//! The leader adds to a drill's report what became of a step.
+//! The leader adds the result of a step to a drill's report.
 
 use super::record::Note;
 use crate::command::change::{Change, Sender};

@@ -1,4 +1,4 @@
-//! What `apply` does with drills: takes due steps, gives up, and keeps the reports.
+//! What `apply` does with drills: takes due steps, aborts, and keeps the reports.
 
 use super::condition::{Condition, Test};
 use super::record::{Drill, End, Refusal};

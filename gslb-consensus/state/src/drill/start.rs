@@ -1,4 +1,4 @@
-//! Starts a drill, if nothing speaks against it.
+//! Starts a drill, if its checks pass.
 
 use super::condition::Condition;
 use super::plan::{WHOLE, plan};

@@ -1,4 +1,4 @@
-//! Where a serving state stands.
+//! The position of a serving state in the feed.
 
 use super::sum::Sum;
 use crate::Revision;

@@ -1,4 +1,4 @@
-//! What an observer is told: of the agreed state all that answers follow from, and nothing else.
+//! The feed for observers: the part of the agreed state that answers depend on.
 //!
 //! ```text
 //! State (a member's) --[Difference]--> Objects, Commit --[Frame]--> stream --[Frames]--> Assembly

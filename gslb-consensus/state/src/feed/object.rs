@@ -1,4 +1,4 @@
-//! One thing that answers follow from.
+//! One object of the feed.
 
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;

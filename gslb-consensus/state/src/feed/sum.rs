@@ -1,4 +1,4 @@
-//! A hash of many objects that moves with each of them.
+//! An incremental hash of many objects.
 
 use super::object::Object;
 use aws_lc_rs::digest::{SHA256, digest};

@@ -1,4 +1,4 @@
-//! Which form of the feed two nodes speak.
+//! The feed version that two nodes use.
 //!
 //! Version 1 has no traffic dials, anycast routes or signed zones: who speaks only that is fed while there are none.
 //! Version 4 has no measured round trips, no addresses behind host names and no shares of servers: the same holds. Nor

@@ -1,4 +1,4 @@
-//! What the health checks say of the endpoints, whatever operators or the brake make of it.
+//! The results of health checks, before overrides and the brake.
 
 use crate::State;
 use gslb_model::{EndpointId, Pool};

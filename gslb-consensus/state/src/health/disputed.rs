@@ -1,4 +1,4 @@
-//! What may change soon by the agreed state: then answers are given for a shorter time.
+//! Health that may change soon: answers get a shorter TTL meanwhile.
 
 use crate::drill::plan::WHOLE;
 use crate::{Generation, State, Why};
@@ -20,7 +20,7 @@ impl fmt::Display for Unsettled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Frozen(pool) => write!(f, "the verdicts of pool {pool} are frozen by the brake"),
-            Self::Disputed(endpoint) => write!(f, "the vantages do not agree on {endpoint}"),
+            Self::Disputed(endpoint) => write!(f, "the probing nodes do not agree on {endpoint}"),
             Self::Ramping(region) => write!(f, "{region} gets more or fewer answers step by step"),
         }
     }

@@ -1,4 +1,4 @@
-//! The leader drops a node's probe results, for it went silent.
+//! The leader drops the probe results of a node that went silent.
 
 use super::ProbingNode;
 use crate::command::change::{Change, Sender};

@@ -1,4 +1,4 @@
-//! Health checks of a region rest for a while: what was agreed of its endpoints stays.
+//! Pauses the health checks of a region: its endpoints keep their last verdicts.
 
 use crate::command::change::{Change, Scope, Sender, both, or_none};
 use crate::expiry::Ended;

@@ -1,4 +1,4 @@
-//! Writes down which part of its servers a load balancer has up.
+//! Records the share of servers that a load balancer has up.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};

@@ -1,4 +1,4 @@
-//! The last turns of agreed health, each with its reason.
+//! The latest health transitions, each with its reason.
 
 use crate::audit::push_newest;
 use gslb_model::EndpointId;

@@ -1,4 +1,4 @@
-//! What leads from a configuration back to the one before it.
+//! The reverse delta from a configuration to the one before it.
 
 use crate::command::codec::append;
 use crate::config::changes::Changes;

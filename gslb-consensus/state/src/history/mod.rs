@@ -1,4 +1,4 @@
-//! The configurations that were applied of late, so that each can be taken back.
+//! The recently applied configurations, so that each can be undone.
 //!
 //! ```text
 //!  PutConfig --> AppliedConfig: when, who, why, and Back: what leads to the configuration before

@@ -1,4 +1,4 @@
-//! Going back: without one applied configuration, or to all as it was.
+//! Undoes one applied configuration, or restores an earlier one.
 
 use super::back::{Back, weight_told};
 use crate::Generation;

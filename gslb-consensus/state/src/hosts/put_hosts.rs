@@ -1,4 +1,4 @@
-//! Writes down which addresses host names have now.
+//! Records the current addresses of host names.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};

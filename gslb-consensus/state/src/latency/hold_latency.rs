@@ -1,4 +1,4 @@
-//! Brings the table of measured round trips back that was there before, and keeps it.
+//! Rolls back to the previous table of measured round trips, and keeps it.
 
 use super::{Held, Latency};
 use crate::command::change::{Change, Sender, both, or_none};

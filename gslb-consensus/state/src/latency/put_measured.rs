@@ -1,4 +1,4 @@
-//! Brings the next table of measured round trips, whose chunks are staged.
+//! Stores the next table of measured round trips from its staged chunks.
 
 use crate::command::change::{Change, Sender};
 use crate::{ChunkBytes, ChunkName, Generation, Reply, State};

@@ -1,4 +1,4 @@
-//! Has all nodes answer by the next table of measured round trips.
+//! Switches all nodes to the next table of measured round trips.
 
 use super::Latency;
 use crate::command::change::{Change, Sender};

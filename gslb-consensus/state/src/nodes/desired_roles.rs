@@ -1,4 +1,4 @@
-//! What an operator wants of each node: whether it votes, leads, or makes place for another.
+//! The role that an operator wants for each node: voter, standby, drained or replaced.
 
 use crate::{Generation, State};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The disk of a node: how much room there is, and how fast it is.
+//! The free space and write latency of a node's disk.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

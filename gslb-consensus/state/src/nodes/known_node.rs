@@ -1,4 +1,4 @@
-//! A node as others are told of it before it is a member.
+//! The record of a node before it is a member.
 
 use serde::{Deserialize, Serialize};
 

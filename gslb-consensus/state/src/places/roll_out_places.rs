@@ -1,4 +1,4 @@
-//! Has the nodes load other place data, to answer by it once all have it.
+//! Starts a rollout of place data: it is used once all nodes have loaded it.
 
 use super::{PlaceData, Rollout, names};
 use crate::command::change::{Change, Sender, both};

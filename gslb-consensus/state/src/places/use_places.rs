@@ -1,4 +1,4 @@
-//! Has all nodes answer by the place data that they have loaded.
+//! Switches all nodes to the place data that they have loaded.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};

@@ -1,4 +1,4 @@
-//! What the traffic file says against records beside it.
+//! Conflicts between the traffic file and single records.
 
 use crate::Reply;
 use gslb_model::record::rtype;

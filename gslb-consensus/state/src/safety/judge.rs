@@ -1,4 +1,4 @@
-//! Whether a command made something worse by a safety rule.
+//! Whether a command violates a safety rule more than before.
 
 use super::remaining::Remaining;
 use super::rule::Rule;

@@ -1,4 +1,4 @@
-//! What is left of a pool for its clients once a region goes.
+//! What is left of a pool without one region.
 //!
 //! Drains, weights, drills, `apply` and `undo` are judged by [`State::remaining`], and by it `status` knows which names stay
 //! on a region that was taken out.

@@ -1,4 +1,4 @@
-//! Times of the week by agreed time, at a fixed distance from UTC.
+//! Times of the week by agreed time, at a fixed offset from UTC.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

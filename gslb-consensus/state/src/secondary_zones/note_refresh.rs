@@ -1,4 +1,4 @@
-//! What the leader found when it asked the primaries of a zone, and transferred nothing.
+//! The result of a refresh that transferred nothing.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};

@@ -1,4 +1,4 @@
-//! Brings what a zone transfer changed.
+//! Applies the changes of a zone transfer.
 
 use super::{SecondaryZone, catalog};
 use crate::command::change::{Change, Sender};

@@ -1,4 +1,4 @@
-//! Has a secondary zone transferred whole, whatever serial its primary has.
+//! Forces a full transfer of a secondary zone, whatever serial its primary has.
 
 use crate::command::change::{Change, Scope, Sender};
 use crate::config::ChangedObject;

@@ -1,4 +1,4 @@
-//! What of an endpoint counts now, and why.
+//! The effective state of an endpoint, and why.
 
 use crate::{Override, OverrideKind, OverrideTarget, State};
 use gslb_model::{Endpoint, Pool};

@@ -1,4 +1,4 @@
-//! What follows from traffic settings by itself, brought up to date here after each command.
+//! State that is derived from traffic settings, recomputed after each command.
 //!
 //! ```text
 //! command --> weights, overrides, configuration --+--> regions that wait for an operator after a failover

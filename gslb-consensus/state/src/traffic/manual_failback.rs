@@ -1,4 +1,4 @@
-//! Regions that were left for another and stay so until an operator resumes them.
+//! Regions that failed over and stay out until an operator fails back.
 //!
 //! ```text
 //! up --[its probes call it down, and a region behind it is up]--> left --[resume]--> up

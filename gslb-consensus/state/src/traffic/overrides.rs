@@ -1,4 +1,4 @@
-//! What operators say over health: always with a reason, an owner and an end.
+//! Overrides of health: always with a reason, an owner and an end.
 
 use super::{ClearOverride, SetOverride};
 use crate::command::change::{Scope, or_none};

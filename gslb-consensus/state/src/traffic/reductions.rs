@@ -1,4 +1,4 @@
-//! What takes a part of its answers from a region that is up: every cause stands here, and nowhere else.
+//! All causes that reduce the traffic of a region that is up.
 //!
 //! A weight is no reduction: it is what operators want.
 

@@ -1,4 +1,4 @@
-//! The leader sets what part of their traffic regions keep for their capacity.
+//! The leader sets the share of traffic that overloaded regions keep.
 
 use super::load_shedding::WHOLE;
 use crate::command::change::{Change, Sender, both};

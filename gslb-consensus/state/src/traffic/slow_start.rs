@@ -1,4 +1,4 @@
-//! Regions that come back get their answers in steps, so that cold caches and pools are not run over.
+//! Slow start: recovered regions get their traffic in steps, so that cold caches are not overloaded.
 //!
 //! ```text
 //! in --[too few endpoints are up, or an operator took it out]--> out --[enough are up]--> starting --> in

@@ -87,7 +87,7 @@ fn an_operator_gives_a_region_back_slowly_too_and_so_does_the_end_of_an_override
 #[test]
 fn an_endpoint_is_disputed_while_a_probing_node_says_another_thing_than_what_is_agreed() {
     let mut bench = cluster(3, "", "");
-    let disputed = "the vantages do not agree on iad-1";
+    let disputed = "the probing nodes do not agree on iad-1";
     assert_eq!(bench.unsettled(), None);
     bench.vote(1, false, &["iad-1"]);
     assert_eq!((bench.unsettled(), bench.down()), (None, vec!["iad-1"]), "who is alone decides");

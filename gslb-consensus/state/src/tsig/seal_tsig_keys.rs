@@ -1,4 +1,4 @@
-//! Has the secrets of all keys for DNS updates encrypted anew, because the cluster key is replaced.
+//! Re-encrypts all TSIG secrets when the cluster key is rotated.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};

@@ -1,4 +1,4 @@
-//! Switches on or off that a learner replaces a dead voter.
+//! Switches autopilot on or off: a learner replaces a dead voter.
 
 use super::{Asked, Result, optional_duration};
 use gslb_state::Command;

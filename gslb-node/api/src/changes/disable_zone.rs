@@ -1,4 +1,4 @@
-//! Has the nodes answer for a zone without signatures again.
+//! Stops signing a zone.
 
 use super::{Asked, RequestError, Result, zone_name};
 use crate::{DS_TTL_S, ParentLine};

@@ -1,4 +1,4 @@
-//! Hides the names of a signed zone, or no longer.
+//! Switches a signed zone between NSEC and NSEC3.
 
 use super::{Asked, Result, zone_name};
 use gslb_state::Command;

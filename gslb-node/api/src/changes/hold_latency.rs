@@ -1,4 +1,4 @@
-//! Rolls the table of measured round trips back, or has new ones come again.
+//! Rolls the table of measured round trips back, or resumes its updates.
 
 use super::{Asked, RequestError, Result};
 use gslb_state::Command;

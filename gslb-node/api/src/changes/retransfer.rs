@@ -1,4 +1,4 @@
-//! Has a secondary zone transferred whole.
+//! Forces a full transfer of a secondary zone.
 
 use super::{Asked, Result, zone_name};
 use gslb_state::Command;

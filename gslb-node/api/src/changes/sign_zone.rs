@@ -1,4 +1,4 @@
-//! Has the nodes sign a zone.
+//! Starts signing a zone.
 
 use super::{Asked, Result, optional, zone_name};
 use gslb_state::Command;

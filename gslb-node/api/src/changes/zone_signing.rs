@@ -1,4 +1,4 @@
-//! Has the records of a zone signed by a key of their own, or by the key of the zone again.
+//! Gives a zone a zone-signing key, or goes back to a single key.
 
 use super::{Asked, Result, duration, zone_name};
 use gslb_state::Command;

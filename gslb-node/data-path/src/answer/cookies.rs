@@ -1,4 +1,4 @@
-//! What a worker gives and knows of DNS cookies: who sends back what it got here did not forge its address.
+//! A worker's DNS cookies: a client that sends one back did not forge its address.
 
 use super::engine::Meta;
 use super::worker::Worker;

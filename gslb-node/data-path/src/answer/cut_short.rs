@@ -1,4 +1,4 @@
-//! The answer of a client that gets too many of them: only that it should ask again by TCP, which no forged query can.
+//! The truncated answer for a rate-limited client: it retries over TCP, which a forged source cannot.
 
 use super::parsed_query::ParsedQuery;
 use super::worker::Worker;

@@ -1,4 +1,4 @@
-//! What a node says of itself when it is asked: NSID and the CHAOS names (RFC 4892, RFC 5001).
+//! The identity of a node: NSID and the CHAOS names (RFC 4892, RFC 5001).
 
 use crate::wire::code::{class, rtype};
 

@@ -1,4 +1,4 @@
-//! The first look at a message: what it asks, and what that leads to.
+//! Parses a query and looks its name up.
 //!
 //! A worker looks at a whole batch at once, step by step, and only then answers one query after the
 //! other: see [`look_at_all`].

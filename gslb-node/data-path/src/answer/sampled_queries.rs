@@ -1,4 +1,4 @@
-//! One query in so many, handed from a worker to whoever counts demand.
+//! Samples of queries, passed from a worker to the thread that counts demand.
 
 use crate::demand::{ClientPrefix, SampledQuery};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! Answers of signed zones to who asks for signatures (RFC 4035 3.1). All that is signed was so before the query came.
+//! Answers of signed zones to queries with the DO bit (RFC 4035 3.1). Everything is signed in advance.
 
 use super::engine::{Meta, Verdict, reply};
 use super::parsed_query::ParsedQuery;

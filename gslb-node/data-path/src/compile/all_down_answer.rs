@@ -1,4 +1,4 @@
-//! What is resorted to while no region of a pool is up.
+//! The fallback while no region of a pool is up.
 
 use crate::wire::ede::Ede;
 

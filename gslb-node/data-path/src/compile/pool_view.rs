@@ -1,4 +1,4 @@
-//! What counts of a pool at one revision: weights of its regions, state of its endpoints.
+//! A pool at one revision: the effective weights of its regions and states of its endpoints.
 
 use crate::steer::classifier::regions_of;
 use crate::steer::{Basis, RegionStatus};

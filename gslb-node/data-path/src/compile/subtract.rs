@@ -1,4 +1,4 @@
-//! What a node that is cut off leaves out because its own probes alone call it down.
+//! The endpoints that a cut-off node removes because its own probes fail.
 //!
 //! ```text
 //! agreed: up, own probes: down --+-- a sound region stays in the pool --> counts as down

@@ -1,4 +1,4 @@
-//! What is asked for, by what the answers follow from: few numbers, whoever asked.
+//! Demand, grouped by what the answers depend on.
 
 use super::decider::Decider;
 use super::projector::Projector;

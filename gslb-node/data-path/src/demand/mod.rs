@@ -1,4 +1,4 @@
-//! What is asked for, and which region it leads to: by the state of now, or by one that does not stand yet.
+//! Demand, and the regions that it goes to: now, or after a planned change.
 //!
 //! ```text
 //! workers --[one steered query in so many: name, client prefix, type]--> ring --[each second]--> Sample

@@ -1,4 +1,4 @@
-//! Clients that are led elsewhere than they would be if everything was up.
+//! Clients that go to another region than they would if everything was up.
 
 use super::decider::{Decider, share_of};
 use crate::compile::names_by_group;

@@ -1,4 +1,4 @@
-//! Who would be led elsewhere by other place data.
+//! The clients that other place data would move.
 
 use super::decider::share_of;
 use super::projector::Projector;

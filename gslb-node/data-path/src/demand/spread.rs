@@ -1,4 +1,4 @@
-//! What every region has to give away so that none is asked for more than it can take.
+//! How much load each region has to shed so that none is over its capacity.
 //!
 //! ```text
 //! loads of now --> over its capacity: keeps less --> what it gives away leads elsewhere --> loads of then --+

@@ -1,4 +1,4 @@
-//! What is asked for by name and place. Who asked is not in it, so that other nodes may be told.
+//! Demand by name and place. It has no client addresses, so it can be sent to other nodes.
 
 use super::sample::Sample;
 use geo::{Place, PlaceTable};

@@ -1,4 +1,4 @@
-//! The steps of a decision, told one by one by the code that decides.
+//! The steps of a decision, recorded by the code that decides.
 
 use super::choice::RegionStatus;
 use super::classifier::Ranks;

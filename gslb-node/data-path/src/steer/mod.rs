@@ -1,4 +1,4 @@
-//! Deciding: which region a client is led to.
+//! Chooses the region for a client.
 //!
 //! ```text
 //! place --[classifier: ranks by place, one u8 a region and filter]--> class

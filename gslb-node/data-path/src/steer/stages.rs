@@ -1,4 +1,4 @@
-//! Failover tiers that share what is asked: how much each keeps, and where the rest goes.
+//! Failover tiers that share traffic: how much each keeps, and where the rest goes.
 
 use super::blend::{Part, WHOLE};
 use super::choice::{Basis, Choice, RegionStatus, choose};

@@ -1,4 +1,4 @@
-//! Why an answer is as it is, for whoever looks at it (RFC 8914).
+//! Extended DNS Errors (RFC 8914).
 
 /// An extended error: its code in the registry, and text for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! What stands around every page, and the answer that a page becomes.
+//! The layout around every page, and its HTTP response.
 
 use super::serve::Console;
 use crate::CtlError;

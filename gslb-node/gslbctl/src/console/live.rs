@@ -1,4 +1,4 @@
-//! Tells open pages that the cluster is heard, and that something has changed.
+//! Tells open pages whether the cluster is reachable, and when something has changed.
 
 use super::figures::clock;
 use super::frame::Failure;

@@ -1,4 +1,4 @@
-//! What regions answered over the last day, and what is to come if the next hours are like those of a day before.
+//! The load of regions over the last day, and a forecast from the day before.
 
 use super::bar;
 use super::figures::rate;

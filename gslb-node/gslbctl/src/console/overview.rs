@@ -1,4 +1,4 @@
-//! The first page: what clients feel, where they go, and what needs a look.
+//! The first page: what clients get, where they go, and what needs attention.
 
 use super::bar;
 use super::events::{EventLine, latest};

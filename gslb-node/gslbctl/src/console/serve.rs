@@ -1,4 +1,4 @@
-//! Starts the console and leads each path to its page.
+//! Starts the console and routes its paths.
 
 use super::frame::Failure;
 use super::guard::{Guard, enter, guard as check};

@@ -1,4 +1,4 @@
-//! Text as a terminal shows it: how wide it is, where it breaks, and what in it would steer the terminal.
+//! Text on a terminal: its width, line breaks and control characters.
 
 use std::borrow::Cow;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};

@@ -1,4 +1,4 @@
-//! What only the machine of a node can do is done by the program `gslb-node` there.
+//! Runs `gslb-node` for the work that needs a node's data folder.
 
 use crate::{CtlError, Result};
 use std::ffi::OsString;

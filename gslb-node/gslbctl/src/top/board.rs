@@ -1,4 +1,4 @@
-//! What is selected and what is being typed. It knows keys and fields, and asks for the rest.
+//! The selection and input of the screen, and its keys.
 
 use crate::change::ChangeForm;
 use gslb_model::document::units::parse_ms;

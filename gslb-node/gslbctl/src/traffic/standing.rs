@@ -1,4 +1,4 @@
-//! What operators set on a region, endpoint or node, each with the command that ends it: a help beside an error.
+//! The overrides and weights of a region, endpoint or node, with the commands that end them: hints for errors.
 
 use super::overrides::word;
 use crate::client::Client;

@@ -1,4 +1,4 @@
-//! Which thread runs where and before which others, and memory that goes back to the system.
+//! CPU affinity and priority of threads, and returning memory to the system.
 
 #![expect(unsafe_code, reason = "calls that the standard library does not have")]
 

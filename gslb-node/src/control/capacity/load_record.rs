@@ -1,4 +1,4 @@
-//! Writes down each minute what the regions answered, and tells it.
+//! Records the load of the regions each minute, and serves that history.
 
 use crate::control::reads::regions::answers;
 use crate::control::reads::status::known_nodes;

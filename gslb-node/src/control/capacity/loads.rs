@@ -1,4 +1,4 @@
-//! What the regions are asked for, by the demand of all nodes. A change by hand that would overload one is refused.
+//! The load of the regions, by the demand of all nodes. A manual change that would overload one is refused.
 
 use super::projection::{after, without};
 use crate::control::{Api, ApiError, Result};

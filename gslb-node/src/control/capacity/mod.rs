@@ -1,4 +1,4 @@
-//! What regions are asked for, and what they can take.
+//! The load and capacity of regions.
 
 pub(crate) mod balancers;
 pub(crate) mod load_record;

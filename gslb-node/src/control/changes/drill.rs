@@ -1,4 +1,4 @@
-//! Drills: start, stop, and what is told of them.
+//! Starts and stops drills, and reports on them.
 
 use super::make::{proposal, propose};
 use super::staying::staying_after;

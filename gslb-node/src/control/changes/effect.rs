@@ -1,4 +1,4 @@
-//! What a change of traffic did to the answers, in one sentence for who made it.
+//! What a change of traffic did to the answers, in one sentence for the caller.
 //!
 //! It rests on the queries of the last minutes, as a plan does. While nobody has asked for a steered name,
 //! every country counts alike, and the sentence says so.

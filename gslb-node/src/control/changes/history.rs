@@ -1,4 +1,4 @@
-//! The configurations that were applied of late, and going back to them.
+//! The recently applied configurations, and undoing them.
 
 use super::config::{self, expected, replace};
 use super::config_diff::diff;

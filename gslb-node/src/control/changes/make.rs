@@ -1,4 +1,4 @@
-//! Every change of an operator goes this way: the command that a request means, what to know of it, and the reply.
+//! Handles every change: builds its command, adds notes for the caller, and replies.
 //!
 //! ```text
 //! POST /v1/changes --+--> ChangeRequest --> proposal -> role, capacity --> Raft --> reply with what it did

@@ -1,4 +1,4 @@
-//! What others have changed since a file was exported, and the file takes back.
+//! Changes since a file was exported, which applying it would revert.
 
 use crate::control::changes::config_diff::diff;
 use gslb_api::{ConfigParams, ObjectChange, TakenBack};

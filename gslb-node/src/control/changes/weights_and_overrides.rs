@@ -1,4 +1,4 @@
-//! Notes for who sets a weight or an override.
+//! Notes for the caller that sets a weight or an override.
 
 use crate::control::cluster::names::span_words;
 use crate::control::now_ms;

@@ -1,4 +1,4 @@
-//! Invites of nodes, and the one door for a node that has nothing but its token.
+//! Invites, and the one route for a node that has only its token.
 
 use super::nodes::unnumbered;
 use super::tsig_keys;

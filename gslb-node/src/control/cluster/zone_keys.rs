@@ -1,4 +1,4 @@
-//! Makes the keys of signed zones, and has them encrypted for another cluster key.
+//! Generates the keys of signed zones, and re-encrypts them for a new cluster key.
 
 use super::tsig_keys;
 use crate::control::Api;

@@ -1,4 +1,4 @@
-//! Who asks: by certificate or by token, with what role, and not too often.
+//! Authenticates a caller by certificate or token, and applies its rate limit.
 //!
 //! ```text
 //!  connection: Peer, Line --+

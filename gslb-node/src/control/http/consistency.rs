@@ -1,4 +1,4 @@
-//! Reads of the agreed state: of what the node has, or of all that was accepted.
+//! Local and linearizable reads of the agreed state.
 
 use super::error::{ApiError, Result};
 use crate::control::api::Shared;

@@ -1,4 +1,4 @@
-//! What goes wrong with a request, and the status that says so.
+//! API errors and their HTTP status.
 
 use crate::control::api::Api;
 use axum::Json;

@@ -1,4 +1,4 @@
-//! JSON as it is meant: a number or a yes in quotes, a word in another letter case.
+//! Lenient JSON: numbers and booleans in quotes, words in another letter case.
 //!
 //! Only what cannot be read strictly is read so: nothing that has a meaning gets another one.
 

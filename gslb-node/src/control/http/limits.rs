@@ -1,4 +1,4 @@
-//! What one caller may ask for: how often, and how deep its JSON may be.
+//! Limits for one caller: the rate of requests, and the depth of JSON.
 //!
 //! ```text
 //!  a request --> its caller's bucket: so many drops fit, so many come back a second

@@ -1,4 +1,4 @@
-//! Who asks, over what connection, and how often: what every request passes before it is answered.
+//! What every request passes first: connection, authentication and limits.
 
 pub(crate) mod authenticate;
 pub(crate) mod consistency;

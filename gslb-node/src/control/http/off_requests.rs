@@ -1,4 +1,4 @@
-//! Work that takes long, beside the threads that answer requests.
+//! Runs long work off the threads that answer requests.
 
 use super::error::{ApiError, Result};
 use tokio::task::spawn_blocking;

@@ -1,4 +1,4 @@
-//! Who asks for a change, and once.
+//! The caller of a change, and the id of its request.
 
 use super::authenticate::{Who, nobody};
 use super::error::ApiError;

@@ -1,4 +1,4 @@
-//! A node that was removed knows old things only: it says so with every answer, and takes no changes.
+//! A removed node has stale state: it says so in every reply, and accepts no changes.
 
 use axum::extract::Request;
 use axum::http::{HeaderValue, Method};

@@ -1,4 +1,4 @@
-//! Which requests are one and the same: a change that is sent again applies once.
+//! Recognises repeated requests, so that a change that is sent again applies once.
 //!
 //! A caller numbers its changes under an id of its own. Requests overlap and overtake each other, ids are shared by
 //! several connections, and a script may begin its numbers again: so the number alone says nothing. Only the same

@@ -1,4 +1,4 @@
-//! Whose token a text is.
+//! Finds the owner of a bearer token.
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use gslb_identity::token::{PREFIX, sha256};

@@ -1,4 +1,4 @@
-//! What the nodes are asked for: members ask each other, an observer tells the node that feeds it.
+//! Collects demand: members ask each other, an observer reports to its upstream node.
 //!
 //! Each node tells a tally of its own, and nobody adds two of them up before they come together: so the
 //! newest word of an observer counts once, whoever fed it before.

@@ -1,4 +1,4 @@
-//! What this node says of itself.
+//! The report of this node.
 
 use crate::control::Api;
 use crate::control::cluster::tsig_keys;

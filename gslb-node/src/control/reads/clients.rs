@@ -1,4 +1,4 @@
-//! What clients get now, by all that this node knows: everybody who tells it asks here.
+//! What clients get now: the one source for status, metrics and the console.
 //!
 //! ```text
 //! agreed state, without what this node leaves out by its own probes --+

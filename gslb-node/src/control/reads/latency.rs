@@ -1,4 +1,4 @@
-//! What load balancers measured: taken in, and told.
+//! Accepts and shows the round trips that load balancers measured.
 
 use crate::control::peers::round_trips::hour;
 use crate::control::{Api, ApiError, Body, Operator, Params, Result};

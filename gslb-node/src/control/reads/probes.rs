@@ -1,4 +1,4 @@
-//! What probes measured, turns of agreed health, frozen verdicts and heartbeats.
+//! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
 use crate::control::peers::heartbeats::ASK_WITHIN;
 use crate::control::{Api, ApiError, Operator, Params, Result, now_ms};

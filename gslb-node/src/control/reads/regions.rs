@@ -1,4 +1,4 @@
-//! The regions as `status` tells them: what is up, what they are asked for, what operators say.
+//! The regions in `status`: health, load and overrides.
 
 use super::clients::AnswersNow;
 use super::health::override_line;

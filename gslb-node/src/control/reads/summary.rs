@@ -1,4 +1,4 @@
-//! The first line of `status`: that all is well, or what clients feel.
+//! The first line of `status`: that all is well, or how clients are affected.
 
 use crate::config::WhenStale;
 use crate::control::cluster::names::{heard_reports, span_words};

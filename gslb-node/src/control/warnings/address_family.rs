@@ -1,4 +1,4 @@
-//! Regions that are up and have nothing sound for one kind of client.
+//! Regions that are up and have no healthy endpoint for one address family.
 
 use gslb_model::{Endpoint, Pool, RegionId, Target};
 use gslb_state::{EndpointState, State};

@@ -1,4 +1,4 @@
-//! Probing nodes that have said another thing than what is agreed for long: seldom the endpoint is at fault.
+//! Probing nodes that have long disagreed with the others: the endpoint is seldom at fault.
 
 use crate::control::cluster::names::{first_and_more, node_name, span_words};
 use gslb_api::NodeStatus;

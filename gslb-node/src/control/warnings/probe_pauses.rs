@@ -1,4 +1,4 @@
-//! Regions whose health checks rest.
+//! Regions whose health checks are paused.
 
 use crate::control::cluster::names::span_words;
 use gslb_model::RegionId;

@@ -1,4 +1,4 @@
-//! Who does not hear whom, whose way to whom is long, and what to do.
+//! Nodes that cannot reach each other or have slow links, and what to do.
 //!
 //! ```text
 //!  not heard by the asked node:  added, never joined --> start it

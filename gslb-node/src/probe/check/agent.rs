@@ -1,4 +1,4 @@
-//! Agents of servers, which say in one line how these are.
+//! Agent checks: a server sends its status in one line.
 
 use gslb_model::monitor::AgentCheck;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! What people write, from the bytes of a file to the value of a field.
+//! Reads user input, from the bytes of a file to the value of a field.
 //!
 //! ```text
 //!  bytes --encoding--> text --reading: TOML, or JSON--> tables with positions --fields--> values

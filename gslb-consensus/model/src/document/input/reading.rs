@@ -1,4 +1,4 @@
-//! A text being read, and what was found wrong with it.
+//! A text that is being parsed, and the errors found in it.
 
 use super::encoding::first_stray;
 use super::fields::Fields;

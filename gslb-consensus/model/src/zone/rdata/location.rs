@@ -1,4 +1,4 @@
-//! LOC: where something stands on the earth (RFC 1876).
+//! LOC: a geographic position (RFC 1876).
 
 use super::kind::{Flaw, Input, Kind, NoText, take_array, wrong};
 use crate::zone::read::Word;

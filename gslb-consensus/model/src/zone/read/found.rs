@@ -1,4 +1,4 @@
-//! What reading a zone brings to light besides its records.
+//! Warnings and other results of reading a zone, besides its records.
 
 use crate::fault::{Fault, Faults};
 use crate::limits::FAULTS_MAX;

@@ -1,4 +1,4 @@
-//! What stands between the owner of a record and its data: TTL, class and type.
+//! The TTL, class and type of a record.
 
 use super::lexer::Word;
 use crate::zone::rdata::number_of;

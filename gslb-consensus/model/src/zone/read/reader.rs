@@ -1,4 +1,4 @@
-//! A zone file from its first line to its last.
+//! Reads a zone file entry by entry.
 
 use super::found::Found;
 use super::head::{ALIAS, Head, head};

@@ -1,4 +1,4 @@
-//! The redb file: what lies in it, the whole check at opening, and one commit for many changes.
+//! The redb file: its tables, the check when it is opened, and group commit.
 
 use std::collections::BTreeMap;
 use std::fs::File;

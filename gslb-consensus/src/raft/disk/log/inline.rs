@@ -1,4 +1,4 @@
-//! The writer of the log as a task, for a simulation: it works on the clock of the others.
+//! The log writer as a task, for the simulation, where time is paused.
 //!
 //! A thread would not do: simulated time moves on while nobody but a thread has something to do.
 

@@ -1,4 +1,4 @@
-//! Where the log of a folder lies: in a file, or on the disk of a simulation.
+//! The storage of the log: a file, or the disk of a simulation.
 
 use std::io::{self, Read as _};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! What openraft sees of the log.
+//! The log, as openraft's storage traits need it.
 
 use std::fmt::Debug;
 use std::io;

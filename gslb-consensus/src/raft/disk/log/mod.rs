@@ -1,4 +1,4 @@
-//! The log and the vote on disk: what this node has promised to the others.
+//! The Raft log and vote on disk.
 //!
 //! ```text
 //!   openraft core ----- append, vote, truncate, purge -----> Writer (one thread, one order)

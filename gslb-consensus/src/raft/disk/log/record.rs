@@ -1,4 +1,4 @@
-//! How one value lies in the database: its checksum, then its bytes.
+//! The encoding of one value in the database: its checksum, then its bytes.
 //!
 //! redb checks its pages only in a repair or a full check, so each value carries its own CRC-32.
 //! An entry's covers its index too: a value under the wrong key is found as well.

@@ -1,4 +1,4 @@
-//! Looks at a data folder and changes nothing in it: what is checked, and the first damage.
+//! Checks a data folder without changing it, and reports the first damage.
 //!
 //! ```text
 //!  LOCK ------ held by a node? then its log moves: not looked at
