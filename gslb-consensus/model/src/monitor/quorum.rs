@@ -75,9 +75,7 @@ impl FromStr for QuorumRule {
         match (choice(text, &known), text.parse()) {
             (Ok(rule), _) => Ok(rule),
             (_, Ok(count)) if (1..=1_000).contains(&count) => Ok(Self::Count(count)),
-            _ => Err(
-                "expected \"majority\", \"all\", \"any\" or a number of nodes, such as \"2\"",
-            ),
+            _ => Err("expected \"majority\", \"all\", \"any\" or a number of nodes, such as \"2\""),
         }
     }
 }

@@ -17,7 +17,7 @@ const fn step(heading: &'static str, line: &'static str) -> Step {
 
 pub(crate) const BUILD: Step = step("build and lints", "build --locked --workspace --all-targets");
 
-/// Lists that run at the same time. Their steps have deadlines, and wait much of the time.
+/// Lists that run at the same time. Most of their steps have deadlines, and wait much of the time.
 pub(crate) const FOREGROUND: [&[Step]; 2] = [
     &[
         step("faults", "test --locked --workspace --test faults"),
@@ -25,6 +25,12 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
     ],
     &[
         step("trial", "test --locked --workspace --test trial"),
+        // It begins with a build of a minute, during which no other step can start.
+        step(
+            "instruction counts",
+            "bench --locked --workspace --profile dev --bench answer \
+             --config gslb-node/data-path/benches/answer/profile.toml -- --check",
+        ),
         // With the programs that the build has made; `--release` looks at a million with optimised ones.
         step(
             "many names",
@@ -36,13 +42,7 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
 /// Lists that only compute, with the CPU that the others leave.
 pub(crate) const BACKGROUND: [&[Step]; 2] = [
     &[step("simulation", "test --locked --workspace --test simulation")],
-    // Last, since it begins with a long build, during which no other step can start.
     &[
-        step(
-            "instruction counts",
-            "bench --locked --workspace --profile dev --bench answer \
-             --config gslb-node/data-path/benches/answer/profile.toml -- --check",
-        ),
         Step { flag: Some(documentation::VARIABLE), ..step("documentation", DOC_TESTS) },
         step("doc tests", DOC_TESTS),
         step("format", "fmt --all --check"),
