@@ -107,6 +107,9 @@ fn each_fault_is_named_with_its_cause() {
     assert!(!found.iter().any(is_calm), "{found:#?}");
     hosts.mend();
     delegate(SERVERS);
+    hosts.filter(0, "out tcp sport 53 meta length > 600 drop");
+    finds(&operator, &line, 1, &["fault dns: node n1 ... a large answer fails over TCP"]);
+    hosts.mend();
     without_any_api(&mut cluster, &parent, &line);
 }
 

@@ -128,6 +128,16 @@ mod tests {
             json!({ "nodes": [{ "id": 2, "name": "b", "raft": "", "api": "", "member": member,
                 "leads": false, "heard": false }] })
         };
+        let reporting = |field: &str, value: Value| {
+            let mut reply = silent("voter");
+            reply["nodes"][0]["heard"] = json!(true);
+            reply["nodes"][0]["report"] = json!({ "id": 2, "name": "b", "version": "1", "role": "follower", "term": 1,
+                "revision": "1.42", "served": "1.42", "uptime_ms": 1, "answers": {}, "dns": [], field: value,
+                "places": { "label": "x", "id": "a", "built_s": 0, "coarse": false } });
+            reply
+        };
+        let signing =
+            |ends_in_s: u64| reporting("signing", json!({ "keys": "k", "ends_in_s": ends_in_s }));
         let region = json!({ "regions": [{ "id": "fra", "state": "down", "weight": 1, "declared": 1, "pools": [],
             "answers_last_minute": 0 }] });
         for (changed, state) in [
@@ -137,6 +147,9 @@ mod tests {
             (silent("observer"), Severity::Warning),
             (silent("member"), Severity::Warning),
             (silent("voter"), Severity::Critical),
+            (reporting("halted", json!("the disk is full")), Severity::Critical),
+            (signing(SIGNATURES_LOW_S), Severity::Ok),
+            (signing(SIGNATURES_LOW_S - 1), Severity::Critical),
             (region, Severity::Critical),
             (json!({ "warnings": ["x"], "codes": ["verdicts_frozen"] }), Severity::Critical),
             (json!({ "leader": null }), Severity::Critical),
