@@ -213,6 +213,33 @@ fn an_observer_answers_with_signatures_and_has_no_key() {
     assert!(!edge.config().with_file_name("identity").join("cluster.key").exists());
 }
 
+fn signature(node: &Node) -> Result<String, String> {
+    let query = Query::new("text.shop.example.", "TXT").dnssec();
+    let answer = query.send(node.dns()).map_err(|error| error.to_string())?;
+    let signature = answer.answers.iter().find(|of| of.contains("RRSIG"));
+    signature.cloned().ok_or_else(|| format!("{answer:?}"))
+}
+
+#[test]
+fn a_node_whose_clock_is_ahead_signs_validly_without_the_others() {
+    let Some(()) = programs::need(&["unbound"]).and(programs::need_wrong_clock()) else { return };
+    let mut cluster = Cluster::form(&Setup { nodes: 2, ..Setup::default() });
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
+    let clock = cluster.write("clock", "+40d");
+    cluster.nodes.iter_mut().for_each(|node| assert_eq!(node.stop(), Some(0)));
+    let node = &mut cluster.nodes[0];
+    node.clock = Some(clock.clone().into());
+    node.start();
+    let first = wait::until("a signature", || signature(node));
+    validates(&anchor, node.dns());
+    // The clock jumps past the end of these signatures while the node runs.
+    std::fs::write(clock, "+80d").unwrap();
+    wait::until_true("new signatures", || signature(node).is_ok_and(|now| now != first));
+    validates(&anchor, node.dns());
+}
+
 #[test]
 fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
     let Some(()) = programs::need_wrong_clock() else { return };
@@ -228,12 +255,6 @@ fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
     cluster.wait_for_voters();
     cluster.apply(&traffic::with_zone(ZONE, &[]));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    let signature = |node: &Node| {
-        let query = Query::new("text.shop.example.", "TXT").dnssec();
-        let answer = query.send(node.dns()).map_err(|error| error.to_string())?;
-        let signature = answer.answers.iter().find(|of| of.contains("RRSIG"));
-        signature.cloned().ok_or_else(|| format!("{answer:?}"))
-    };
     let old = wait::until("a signature", || signature(&cluster.nodes[0]));
     cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
     std::fs::write(&clock, "+20d").unwrap();

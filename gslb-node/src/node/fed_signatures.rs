@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::compiling::Compiling;
-use super::zone_keys::GOOD_FOR_S;
+use super::signature_validity::GOOD_FOR_S;
 
 /// How often an observer asks which zones are signed.
 const LOOK: Duration = Duration::from_secs(5);
@@ -73,6 +73,11 @@ fn fed(store: &SignatureStore) -> BTreeMap<DnsName, Option<FedKey>> {
     let told = store.zones().borrow().clone();
     let zones: Vec<FedZone> = postcard::from_bytes(&told).unwrap_or_default();
     zones.into_iter().collect()
+}
+
+/// The inception of the signatures in the store, for each zone.
+pub(super) fn inceptions(store: &SignatureStore) -> impl Iterator<Item = u32> {
+    fed(store).into_values().flatten().map(|key| key.inception)
 }
 
 /// The keys of the signed zones of a state; `signer` has the signatures of a zone.

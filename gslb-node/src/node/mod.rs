@@ -39,6 +39,7 @@ mod served_keys;
 mod shortages;
 mod signals;
 mod signature_file;
+mod signature_validity;
 mod signatures;
 mod signatures_end;
 mod sockets;

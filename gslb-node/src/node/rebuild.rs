@@ -110,7 +110,7 @@ impl Rebuild {
     async fn follow(mut self, clocks: Duration) {
         let mut served: Option<Arc<Config>> = None;
         let mut corrections = self.compiling.keys.clock().corrections();
-        // With a wrong clock it would sign what does not hold yet, or no longer.
+        // Signatures that are made before the clocks were compared may have to be made again.
         if self.signatures.feed.is_none() && !self.states.borrow().dnssec.is_empty() {
             let _ = timeout(clocks, corrections.wait_for(Option::is_some)).await;
         }

@@ -1,31 +1,23 @@
-//! The signed zones with their keys, and from when to when their signatures hold. Members open the keys; observers have
-//! none, see [`super::fed_signatures`].
+//! The signed zones with their keys. Members open the keys; observers have none, see [`super::fed_signatures`].
 
 use bytes::Bytes;
 use gslb_api::SigningReport;
 use gslb_consensus::follow::SignatureStore;
 use gslb_consensus::raft::WallClock;
-use gslb_data_path::compile::{Names, Sign, Steered, ZoneKeys, signing};
+use gslb_data_path::compile::{Names, Sign, ZoneKeys, signing};
 use gslb_identity::{Identity, ZoneKey};
 use gslb_model::limits::REGIONS_MAX;
 use gslb_model::{DnsName, SigningAlgorithm, SteeredName};
 use gslb_state::State;
 use gslb_state::dnssec::SignedZone;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::fed_signatures;
 use super::served_keys::ServedKeys;
+use super::signature_validity::{self, SigningTime};
 use gslb_clock as clock;
-
-/// How often signatures are made anew, s.
-const PERIOD_S: u64 = 3 * 86_400;
-/// How long they hold from the beginning of a period on, s.
-const LIFE_S: u64 = 14 * 86_400;
-/// How long before it they begin to hold: clocks of resolvers differ.
-const EARLY_S: u64 = 3_600;
-/// How long signatures hold at least that a node gives out now, s.
-pub(super) const GOOD_FOR_S: u64 = LIFE_S - PERIOD_S - 86_400;
 
 /// Knows what zones are signed with; clones are the same one.
 #[derive(Clone, Default)]
@@ -40,8 +32,9 @@ struct Inner {
     open: Mutex<BTreeMap<Vec<u8>, Arc<dyn Sign>>>,
     last: Mutex<Arc<ZoneKeys>>,
     served: Mutex<ServedKeys>,
-    /// Tells from when to when signatures hold.
     clock: WallClock,
+    /// The last time that most voters' clocks confirmed, s since 1970; at the start, that of the stored signatures.
+    confirmed_s: AtomicU64,
 }
 
 /// How many signatures the signed zones need at most: one for each set of records and its proof, and for each steered
@@ -70,8 +63,9 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Keyring {
     pub(super) fn new(identity: &Arc<Identity>, store: &Arc<SignatureStore>) -> Self {
+        let confirmed_s = signature_validity::confirmed_s(fed_signatures::inceptions(store)).into();
         let (identity, store) = (Some(Arc::clone(identity)), Arc::clone(store));
-        Self(Arc::new(Inner { identity, store, ..Inner::default() }))
+        Self(Arc::new(Inner { identity, store, confirmed_s, ..Inner::default() }))
     }
 
     /// The keys of the signed zones of a state; an observer was `fed` them.
@@ -118,13 +112,9 @@ impl Keyring {
 
     /// The keys that a member opens.
     pub(super) fn own(&self, state: &State) -> ZoneKeys {
-        // What this node's clock says may be wrong, and so is one that is behind what is agreed.
-        let now_s = self.0.clock.voters_ms().max(state.time_ms) / 1_000;
+        let time = self.signing_time(state);
         let key = |(zone, signed): (&DnsName, &SignedZone)| {
-            // Not all zones in the same hour.
-            let jitter = Steered::key_of(zone.wire()) % PERIOD_S;
-            let begun = (now_s + jitter) / PERIOD_S * PERIOD_S - jitter;
-            let seconds = |at: u64| u32::try_from(at).unwrap_or(u32::MAX);
+            let (inception, expiration) = time.validity(zone);
             let other = |public: &[u8], sealed: &[u8], dnskey: Vec<u8>| {
                 let signer = self.open((public, sealed))?;
                 Some(signing::OtherKey { dnskey: dnskey.into(), signer })
@@ -147,8 +137,8 @@ impl Keyring {
             let published = signing.and_then(|of| of.published());
             let key = signer.map(|signer| signing::ZoneKey {
                 dnskey: signed.dnskey().into(),
-                inception: seconds(begun - EARLY_S),
-                expiration: seconds(begun + LIFE_S),
+                inception,
+                expiration,
                 cds: match () {
                     () if signed.disabling.is_some() => signing::Cds::Delete,
                     () if signed.ds_allowed => signing::Cds::Key,
@@ -163,6 +153,17 @@ impl Keyring {
             (zone.clone(), key)
         };
         state.dnssec.iter().map(key).collect()
+    }
+
+    fn signing_time(&self, state: &State) -> SigningTime {
+        // A clock that is behind the agreed time is wrong.
+        let seconds = |ms: u64| ms.max(state.time_ms) / 1_000;
+        if let Some(now_s) = self.0.clock.confirmed_ms().map(seconds) {
+            self.0.confirmed_s.store(now_s, Ordering::Relaxed);
+            return SigningTime { now_s, confirmed_s: now_s };
+        }
+        let confirmed_s = seconds(self.0.confirmed_s.load(Ordering::Relaxed) * 1_000);
+        SigningTime { now_s: seconds(self.0.clock.voters_ms()), confirmed_s }
     }
 
     fn open(&self, (public, sealed): (&[u8], &[u8])) -> Option<Arc<dyn Sign>> {

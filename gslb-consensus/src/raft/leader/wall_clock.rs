@@ -46,8 +46,12 @@ impl WallClock {
 
     /// What time it is by most voters' clocks; until they were read, by this one.
     pub fn voters_ms(&self) -> u64 {
-        let known = *self.voters.borrow();
-        known.map_or_else(|| self.ms(), |of| of.voters_ms.saturating_add(ms(of.at.elapsed())))
+        self.confirmed_ms().unwrap_or_else(|| self.ms())
+    }
+
+    /// The same; none until they were read.
+    pub fn confirmed_ms(&self) -> Option<u64> {
+        self.voters.borrow().map(|of| of.voters_ms.saturating_add(ms(of.at.elapsed())))
     }
 
     /// What this clock shows when it is `voters_ms` by the voters' clocks, if it is not set until then.
