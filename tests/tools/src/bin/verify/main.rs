@@ -5,6 +5,7 @@
 mod disk;
 mod documentation;
 mod packages;
+mod panics;
 mod released;
 mod run;
 mod steps;

@@ -1,6 +1,7 @@
 //! Runs steps, one after the other or some at the same time, and says how long each took.
 
 use super::documentation;
+use super::panics::Panics;
 use super::steps::Step;
 use gslb_tools::{programs, tree};
 use std::io::{BufRead as _, BufReader};
@@ -23,6 +24,8 @@ struct Took {
     heading: &'static str,
     passed: bool,
     time: Duration,
+    /// Where and why its tests failed, for the summary: the end of a long log is what people see.
+    panics: Vec<String>,
 }
 
 impl Runner {
@@ -36,7 +39,7 @@ impl Runner {
     pub(crate) fn take_down(&mut self, heading: &'static str, work: impl FnOnce() -> bool) {
         println!("\n== {heading} ==");
         let start = Instant::now();
-        let took = Took { heading, passed: work(), time: start.elapsed() };
+        let took = Took { heading, passed: work(), time: start.elapsed(), panics: Vec::new() };
         took.tell();
         self.table.push(took);
     }
@@ -69,20 +72,21 @@ impl Runner {
         started: &mpsc::Sender<()>,
     ) -> Took {
         let (start, mut text) = (Instant::now(), format!("\n== {} ==\n", step.heading));
-        let mut has_warnings = false;
+        let (mut has_warnings, mut panics) = (false, Panics::default());
         let passed = self.piped(step, yields, |line| {
             // Cargo counts those of each crate.
             has_warnings |= line.starts_with("warning: `") && line.contains(" generated ");
             if line.trim_start().starts_with("Running") {
                 let _ = started.send(());
             }
+            panics.read(line);
             text.push_str(line);
             if is_first {
                 print!("{}", std::mem::take(&mut text));
             }
         });
-        let took =
-            Took { heading: step.heading, passed: passed && !has_warnings, time: start.elapsed() };
+        let (passed, time) = (passed && !has_warnings, start.elapsed());
+        let took = Took { heading: step.heading, passed, time, panics: panics.lines };
         let _ = started.send(());
         // In one piece, for others print as well.
         println!("{text}{}", took.in_words());
@@ -133,10 +137,13 @@ impl Runner {
 
     /// Prints the table of all steps.
     pub(crate) fn summary(&self) -> ExitCode {
+        let failed = self.table.iter().filter(|took| !took.passed);
+        for took in failed.clone().filter(|took| !took.panics.is_empty()) {
+            println!("\n== failures in {} ==\n{}", took.heading, took.panics.join("\n"));
+        }
         println!("\n== summary ==");
         self.table.iter().for_each(Took::tell);
-        let failed = self.table.iter().filter(|took| !took.passed).map(|took| took.heading);
-        let failed: Vec<&str> = failed.collect();
+        let failed: Vec<&str> = failed.map(|took| took.heading).collect();
         if failed.is_empty() {
             println!("\nall passed");
             return ExitCode::SUCCESS;

@@ -1,0 +1,44 @@
+//! Picks the panic messages out of the output of a test run.
+
+/// The location and the start of the message; the rest stays in the log.
+const LINES_EACH: usize = 5;
+const LINES_MAX: usize = 40;
+const CHARACTERS_MAX: usize = 600;
+
+#[derive(Default)]
+pub(crate) struct Panics {
+    pub(crate) lines: Vec<String>,
+    /// How many more lines are taken of the current panic.
+    left: usize,
+}
+
+impl Panics {
+    pub(crate) fn read(&mut self, line: &str) {
+        let line = line.trim_end();
+        if line.starts_with("thread '") && line.contains(" panicked at ") {
+            self.left = LINES_EACH;
+        } else if ["stack backtrace:", "note: ", "-----"].iter().any(|end| line.starts_with(end)) {
+            self.left = 0;
+        }
+        if self.left > 0 && self.lines.len() < LINES_MAX {
+            self.left -= 1;
+            self.lines.push(line.chars().take(CHARACTERS_MAX).collect());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_is_kept_without_its_backtrace_and_cut_to_size() {
+        let (head, long) = ("thread 'a::b' (7) panicked at a.rs:1:5:", "é".repeat(700));
+        let mut panics = Panics::default();
+        let output = ["test a::b ... FAILED\n", head, &long, "stack backtrace:\n", "0: main\n"];
+        output.iter().for_each(|line| panics.read(line));
+        assert_eq!(panics.lines, [head, &"é".repeat(CHARACTERS_MAX)]);
+        (0..100).for_each(|_| panics.read(head));
+        assert_eq!(panics.lines.len(), LINES_MAX);
+    }
+}
