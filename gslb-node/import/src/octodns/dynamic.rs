@@ -27,7 +27,13 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
             _ => Endpoint::target_of(text),
         };
         let target = target.map_err(|why| draft.left_out(&record.origin, why)).ok()?;
-        let weight = value.text("weight").and_then(|text| text.parse::<u16>().ok()).map(u64::from);
+        let written = value.text("weight");
+        let weight = written.and_then(|text| text.parse::<u16>().ok()).map(u64::from);
+        if let (Some(written), None) = (written, weight) {
+            let why =
+                format!("{text}: weight {written} is not a whole number up to 65535: 1 is used");
+            draft.guess(&record.origin, why);
+        }
         let monitor = Some(monitor.clone()).filter(|_| status != "up");
         Some(Endpoint { weight, monitor, ..Endpoint::new(region, target) })
     };

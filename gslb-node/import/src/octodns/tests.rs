@@ -131,6 +131,15 @@ fn a_narrow_rule_is_not_lost_to_that_of_a_continent() {
 }
 
 #[test]
+fn an_invalid_weight_is_reported() {
+    for weight in ["2.5", "-1", "heavy", "65536"] {
+        let text = DYNAMIC.replace("weight: 3", &format!("weight: {weight}"));
+        let imported = import("octodns", &[("example.com.yaml", &text)]);
+        imported.assert_guessed(&[&format!("192.0.2.1: weight {weight} is not a whole number")]);
+    }
+}
+
+#[test]
 fn geo_records_fall_back_to_wider_places_and_status_up_is_not_checked() {
     let text = "
 old:
