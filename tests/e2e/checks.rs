@@ -84,7 +84,7 @@ impl Greeter {
 fn seen(cluster: &Cluster, endpoint: &str) -> Option<(bool, String)> {
     let health = cluster.operator.json("health");
     let up = list(&find(&health["endpoints"], "id", endpoint)["votes"]).first()?["up"] == true;
-    // A verdict keeps the words of the probe that turned it, which may only have been late.
+    // A verdict keeps the words of the probe that changed it, which may only have been late.
     let reason = &find(&health["probes"], "endpoint", endpoint)["reason"];
     Some((up, reason.as_str()?.to_owned()))
 }
@@ -325,8 +325,8 @@ fn a_flapping_endpoint_is_held_down_and_its_flaps_are_counted() {
         wait_for(&cluster, "web", true, "HTTP 200");
     }
     let history = cluster.operator.json("health --history");
-    let turns = list(&history["turns"]).iter().rev();
-    let times: Vec<u64> = turns.map(|turn| turn["at_ms"].as_u64().unwrap()).collect();
+    let transitions = list(&history["turns"]).iter().rev();
+    let times: Vec<u64> = transitions.map(|of| of["at_ms"].as_u64().unwrap()).collect();
     // up, then three times down and up.
     let [_, d1, u1, d2, u2, d3, u3] = times[..] else { panic!("{history}") };
     let held = [u1 - d1, u2 - d2, u3 - d3];

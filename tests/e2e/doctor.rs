@@ -119,7 +119,7 @@ fn without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &str) {
     let other = parent.operator.context().with_file_name("ca.pem");
     let text = fs::read_to_string(&ours).unwrap().replace("\"ca.pem\"", &format!("{other:?}"));
     fs::write(ours.with_file_name("other.toml"), text).unwrap();
-    let stranger = Operator::new(&ours.with_file_name("other.toml"));
+    let outsider = Operator::new(&ours.with_file_name("other.toml"));
     let wanted = [
         "fault api: 10.77.0.1:8053: the port is open, but its certificate belongs to another cluster",
         "ok dns: ... 10.77.0.2 answers on UDP and TCP 53",
@@ -127,7 +127,7 @@ fn without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &str) {
         "unknown cluster",
         "unknown clock",
     ];
-    finds(&stranger, &format!("{line} --zone shop.example"), 1, &wanted);
+    finds(&outsider, &format!("{line} --zone shop.example"), 1, &wanted);
     cluster.nodes.iter_mut().for_each(|node| node.kill());
     let mut later = Command::new("faketime");
     later.args(["-f", "+6y"]).arg(programs::gslbctl()).args(["doctor", "--context"]).arg(ours);

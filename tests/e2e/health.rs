@@ -88,12 +88,13 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
     wait_for_all(&cluster, "fra", "up");
     assert!(servers.iter().all(|s| s.requests() > 6), "every node probes every endpoint");
 
-    let turns = cluster.operator.json("health --history")["turns"].as_array().cloned().unwrap();
-    let of_fra: Vec<(bool, &str)> = turns
+    let transitions =
+        cluster.operator.json("health --history")["turns"].as_array().cloned().unwrap();
+    let of_fra: Vec<(bool, &str)> = transitions
         .iter()
         .rev()
-        .filter(|turn| turn["endpoint"] == "web-fra-4")
-        .map(|turn| (turn["up"] == true, turn["reason"].as_str().unwrap_or_default()))
+        .filter(|of| of["endpoint"] == "web-fra-4")
+        .map(|of| (of["up"] == true, of["reason"].as_str().unwrap_or_default()))
         .collect();
     let [first, down, brake, accepted, back] = of_fra[..] else { panic!("{of_fra:?}") };
     assert!(first.0 && back.0 && brake.0 && !down.0 && !accepted.0, "{of_fra:?}");
@@ -134,8 +135,8 @@ fn a_region_with_most_of_the_endpoints_that_dies_is_followed_and_the_brake_stays
     // And all regions but one.
     servers[1].answer_with(500);
     cluster.wait_for_answer(&ALL, &www, gives(2));
-    let turns = cluster.operator.json("health --history")["turns"].to_string();
-    assert!(!turns.contains("the brake"), "{turns}");
+    let transitions = cluster.operator.json("health --history")["turns"].to_string();
+    assert!(!transitions.contains("the brake"), "{transitions}");
 }
 
 /// The nodes that have a verdict on each endpoint.

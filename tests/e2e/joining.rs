@@ -16,7 +16,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 /// A node that has a folder and nothing in it.
-fn stranger(cluster: &Cluster, name: &str) -> Node {
+fn new_node(cluster: &Cluster, name: &str) -> Node {
     Node::new(name, cluster.folder().join(name), loopback::fresh(), 5353)
 }
 
@@ -71,7 +71,7 @@ fn a_token_is_spent_once(cluster: &Cluster, token: &Path) {
 
 /// Its first answer is lost before it is written whole: what lies there serves the next time.
 fn a_node_that_was_cut_off_while_it_joined_gets_its_number(cluster: &mut Cluster) {
-    let mut node = stranger(cluster, "n4");
+    let mut node = new_node(cluster, "n4");
     let token = cluster.token(&node, "1h");
     fs::create_dir_all(&node.folder).unwrap();
     node.write_config(&[]);
@@ -138,7 +138,7 @@ fn a_first_node_without_its_data_takes_the_others_into_no_new_cluster() {
 }
 
 fn who_is_not_meant_stays_out(cluster: &Cluster) {
-    let node = stranger(cluster, "n5");
+    let node = new_node(cluster, "n5");
     let token = cluster.token(&node, "1h");
     let folder = cluster.folder().join("n5");
     // For another node.
@@ -185,7 +185,7 @@ fn who_is_not_meant_stays_out(cluster: &Cluster) {
 }
 
 fn an_invite_ends_by_time(cluster: &Cluster) {
-    let node = stranger(cluster, "n7");
+    let node = new_node(cluster, "n7");
     let token = cluster.token(&node, "1s");
     cluster
         .operator
@@ -353,7 +353,7 @@ fn the_key_of_the_nodes_and_the_cluster_key_are_changed_and_nodes_without_it_are
     assert!(cluster.operator.run("node invites", &[]).out.contains("cannot sign certificates"));
     cluster.operator.run("cluster issuer --reason CHG-1", &[]);
     assert!(cluster.operator.run("node invites", &[]).out.contains("sign certificates until"));
-    let waiting = stranger(&cluster, "n3");
+    let waiting = new_node(&cluster, "n3");
     let token = cluster.token(&waiting, "1h");
     cluster.operator.run("cluster issuer --reason CHG-2", &[]);
     let told = cluster.operator.run("audit", &[]).out;

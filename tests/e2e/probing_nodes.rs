@@ -35,7 +35,7 @@ fn an_endpoint_that_one_node_alone_cannot_reach_is_given_on() {
     let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
     cluster.apply(&traffic::file(&servers));
     wait_for(&cluster.operator, "fra", "up", 0);
-    // The network of one node: its vote turns, and nothing else.
+    // The network of one node: its vote changes, and nothing else.
     hosts.set_blind(1, servers[0].address(), true);
     wait_for(&cluster.operator, "fra", "up", 1);
     for node in &cluster.nodes {
@@ -48,14 +48,14 @@ fn an_endpoint_that_one_node_alone_cannot_reach_is_given_on() {
     hosts.set_blind(1, servers[0].address(), false);
     wait_for(&cluster.operator, "fra", "up", 1);
     cluster.wait_for_answer(&ALL, &www(), gives(0));
-    assert_eq!(turns_of_fra(&cluster), 3, "up, down, up");
+    assert_eq!(transitions_of_fra(&cluster), 3, "up, down, up");
     hosts.set_blind(2, servers[0].address(), false);
     nodes_whose_own_network_fails_abstain_until_it_is_well(&mut cluster, &hosts, &servers[0]);
 }
 
-fn turns_of_fra(cluster: &Cluster) -> usize {
+fn transitions_of_fra(cluster: &Cluster) -> usize {
     let history = cluster.operator.json("health --history");
-    list(&history["turns"]).iter().filter(|turn| turn["endpoint"] == "web-fra-4").count()
+    list(&history["turns"]).iter().filter(|of| of["endpoint"] == "web-fra-4").count()
 }
 
 /// And then they look anew.
@@ -87,7 +87,7 @@ fn nodes_whose_own_network_fails_abstain_until_it_is_well(
         assert!(gives(0)(&www().ask(node.dns())));
     }
     let history = cluster.operator.json("health --history");
-    let down = list(&history["turns"]).iter().filter(|turn| turn["up"] == false).count();
+    let down = list(&history["turns"]).iter().filter(|of| of["up"] == false).count();
     assert_eq!(down, 2, "one of each family, and none more: {history}");
     // Their network is well again, and Frankfurt still not to be reached: now that counts.
     [1, 2].into_iter().for_each(|node| hosts.set_blind(node, reference.address(), false));
@@ -108,7 +108,7 @@ fn probes_go_on_without_a_leader_and_what_they_saw_counts_once_there_is_one() {
     let before = servers[0].requests();
     wait::until_true("probes to go on", || servers[0].requests() > before + 10);
     servers[0].answer_with(500);
-    left.until("its own verdict to turn", "health --probes", |health| {
+    left.until("its own verdict to change", "health --probes", |health| {
         let probe = find(&health["probes"], "endpoint", "web-fra-4");
         probe["phase"] == "down" && probe["node"] == 3
     });

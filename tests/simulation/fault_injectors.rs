@@ -53,9 +53,9 @@ impl FaultInjector for EndlessOverride {
 }
 
 /// Calls every endpoint up, or else down, whatever the votes say.
-pub(crate) struct TurnsByItself;
+pub(crate) struct HealthWithoutVotes;
 
-impl FaultInjector for TurnsByItself {
+impl FaultInjector for HealthWithoutVotes {
     fn spoil(&self, state: &mut State) {
         if state.index >= FROM {
             let agreed = &mut Arc::make_mut(&mut state.health).agreed;

@@ -5,7 +5,7 @@
 //! with every run of the simulation; the product has no part in it but the seam of `World`.
 
 use crate::clock::pass_ms;
-use crate::fault_injectors::{EndlessOverride, GoesBack, LocalApply, TurnsByItself};
+use crate::fault_injectors::{EndlessOverride, GoesBack, HealthWithoutVotes, LocalApply};
 use crate::lab::Lab;
 use clap::ValueEnum;
 use gslb_consensus::raft::simulation::{FaultInjector, force_voters};
@@ -31,8 +31,8 @@ pub(crate) enum Plant {
     RevisionBack,
     /// A node keeps overrides beyond their end.
     EndlessOverride,
-    /// A node turns agreed health though nobody voted.
-    TurnsByItself,
+    /// A node changes agreed health though nobody voted.
+    HealthWithoutVotes,
     /// Voters are changed though too few of the new ones were heard.
     ForcedVoters,
     /// Most clocks are wrong.
@@ -71,7 +71,7 @@ impl Plant {
             Self::LocalApply => "equal state",
             Self::RevisionBack | Self::ObserverBack => "feed",
             Self::EndlessOverride | Self::ForcedVoters => "safety rules",
-            Self::TurnsByItself => "agreed health",
+            Self::HealthWithoutVotes => "agreed health",
             Self::FastClocks => "agreed time",
             Self::NewNumbers | Self::StaleReads => "acknowledged writes",
             Self::ObserverDiffers => "observers",
@@ -111,7 +111,7 @@ impl Plant {
             (Self::LocalApply, 2, false) | (Self::ObserverDiffers, _, true) => {
                 Some(Arc::new(LocalApply::default()))
             }
-            (Self::TurnsByItself, 2, false) => Some(Arc::new(TurnsByItself)),
+            (Self::HealthWithoutVotes, 2, false) => Some(Arc::new(HealthWithoutVotes)),
             (Self::EndlessOverride, 2, false) => Some(Arc::new(EndlessOverride::default())),
             _ => None,
         }

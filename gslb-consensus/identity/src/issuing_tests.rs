@@ -67,7 +67,7 @@ fn handshake_by(client: ClientConfig, server: &Identity, name: &str) -> Result<P
 }
 
 #[test]
-fn nodes_of_both_kinds_take_each_other_and_no_strangers() {
+fn nodes_of_both_kinds_take_each_other_and_none_of_another_cluster() {
     let (dir, ours) = lab();
     let by = ours.make_issuing_key().unwrap();
     let now = SystemTime::now();
@@ -86,8 +86,8 @@ fn nodes_of_both_kinds_take_each_other_and_no_strangers() {
     }
     // Another authority that calls itself the same cluster.
     let theirs = successor(&ours);
-    let stranger = theirs.make_issuing_key().unwrap();
-    let five = joined(&dir.path().join("n5"), &theirs, &stranger, 5, now);
+    let foreign_key = theirs.make_issuing_key().unwrap();
+    let five = joined(&dir.path().join("n5"), &theirs, &foreign_key, 5, now);
     handshake(&five, &one, &one.host_of(1)).unwrap_err();
     handshake(&one, &five, &five.host_of(5)).unwrap_err();
     // The chain of another key behind a certificate of this one.

@@ -79,8 +79,8 @@ pub const REGEX_BYTES_MAX: usize = 1 << 20;
 pub const EXPIRY_DAYS_MAX: u16 = 365;
 /// Longest name of a site, bytes.
 pub const SITE_LEN_MAX: usize = 63;
-/// Most turns of agreed health that are remembered.
-pub const TURNS_MAX: usize = 1_000;
+/// Most health transitions that are kept.
+pub const HEALTH_TRANSITIONS_MAX: usize = 1_000;
 /// Longest time within which falls of a pool may count as one failure, agreed ms.
 pub const BRAKE_WINDOW_MS_MAX: u64 = 300_000;
 /// How long what falls is followed once an operator accepted it, agreed ms.

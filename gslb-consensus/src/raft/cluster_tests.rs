@@ -206,14 +206,15 @@ async fn a_wiped_node_never_comes_back_under_its_number() {
     assert_eq!(three.state().index, 0);
     assert_eq!(three.status().term, 0);
     let mut status = three.status_changes();
-    let told = timeout(Duration::from_secs(20), status.wait_for(|status| status.is_stranger));
+    let told =
+        timeout(Duration::from_secs(20), status.wait_for(|status| status.has_wrong_data_folder));
     drop(told.await.expect("it learns that it is not what joined").unwrap());
-    assert!(!one.status().is_stranger);
+    assert!(!one.status().has_wrong_data_folder);
     shutdown([one, two, three]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stranger_and_an_operator_may_not_speak_raft() {
+async fn a_non_member_and_an_operator_may_not_speak_raft() {
     let lab = TestCluster::new();
     let one = lab.start(1);
     let client = |authority: &Authority, name| {

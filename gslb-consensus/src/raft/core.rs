@@ -60,8 +60,8 @@ pub(crate) struct Core {
     pub(crate) time: Timekeeper,
     /// Held by who raises the generation.
     pub(crate) raising: tokio::sync::Mutex<()>,
-    /// Whether another node meant a data folder that is not here.
-    pub(crate) stranger: AtomicBool,
+    /// Whether the other nodes expect another data folder than this one.
+    pub(crate) wrong_data_folder: AtomicBool,
     /// Who spoke to this node last though it is no member any more, and when.
     pub(crate) stray: Mutex<Option<(u64, Instant)>>,
     pub(crate) lost: Arc<LostEntries>,
@@ -142,9 +142,8 @@ impl Core {
         self.heard.fetch_max(at, Ordering::Relaxed);
     }
 
-    /// Takes down whether the data folder is one that the other nodes do not mean.
-    pub(crate) fn set_stranger(&self, is_stranger: bool) {
-        if self.stranger.swap(is_stranger, Ordering::Relaxed) != is_stranger {
+    pub(crate) fn set_wrong_data_folder(&self, is_wrong: bool) {
+        if self.wrong_data_folder.swap(is_wrong, Ordering::Relaxed) != is_wrong {
             self.refresh_status();
         }
     }
@@ -208,7 +207,7 @@ impl Core {
         status.quorum_age_ms = self.quorum_age().map(ms);
         status.halted = self.view.halted();
         status.space = *self.space.borrow();
-        status.is_stranger = self.stranger.load(Ordering::Relaxed);
+        status.has_wrong_data_folder = self.wrong_data_folder.load(Ordering::Relaxed);
         status.stray = self.stray();
         status.lost_entries = self.lost.recent();
         status.disk = self.disk.read(Instant::now());

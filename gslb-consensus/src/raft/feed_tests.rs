@@ -160,7 +160,7 @@ async fn an_observer_and_one_behind_it_follow_and_a_third_is_too_far() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_observer_is_cut_off_and_a_stranger_is_refused() {
+async fn a_removed_observer_is_cut_off_and_a_non_member_is_refused() {
     let lab = TestCluster::new().await;
     let gone = lab.observer("gone").await;
     let id = gone.node_id;
@@ -176,8 +176,8 @@ async fn a_removed_observer_is_cut_off_and_a_stranger_is_refused() {
     let next = lab.observer("next").await;
     assert!(next.node_id > id);
     let member = identity(lab.dir.path(), &lab.authority, 77);
-    let stranger = start(lab.dir.path(), "stranger", member, Vec::new());
-    assert!(stranger.feed_status().is_none());
+    let outsider = start(lab.dir.path(), "outsider", member, Vec::new());
+    assert!(outsider.feed_status().is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -40,7 +40,7 @@ impl Core {
         let answer = self.messenger.call(Lane::Log, route, id, own, HELLO).await;
         let (status, body) = answer.map_err(|error| error.to_string())?;
         if status == StatusCode::CONFLICT {
-            self.set_stranger(true);
+            self.set_wrong_data_folder(true);
         }
         Ok((status, String::from_utf8_lossy(&body).into_owned()))
     }

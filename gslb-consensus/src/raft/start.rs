@@ -81,7 +81,7 @@ pub(super) fn new_core(
         started: Instant::now(),
         time: Timekeeper::new(config.clock.clone()),
         raising: tokio::sync::Mutex::new(()),
-        stranger: AtomicBool::new(false),
+        wrong_data_folder: AtomicBool::new(false),
         stray: Mutex::default(),
         lost: Arc::default(),
         feed_server,

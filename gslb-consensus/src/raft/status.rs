@@ -50,7 +50,7 @@ pub struct RaftStatus {
     pub halted: Option<String>,
     /// Whether the data folder is another one than that which joined the cluster under this number: it was
     /// emptied or swapped, and the node gets nothing and votes for nobody.
-    pub is_stranger: bool,
+    pub has_wrong_data_folder: bool,
     /// A node that is no member any more, removed or of before a restore, and spoke to this one lately.
     pub stray: Option<u64>,
     /// The nodes that lately lacked log entries which they had confirmed to this one.
@@ -76,7 +76,7 @@ impl RaftStatus {
             members: Vec::new(),
             quorum_age_ms: None,
             halted: None,
-            is_stranger: false,
+            has_wrong_data_folder: false,
             stray: None,
             lost_entries: BTreeSet::new(),
             space: Space::default(),

@@ -43,7 +43,7 @@ pub struct ProbeLine {
     pub monitor: String,
     /// Where its verdict stands: `up`, `falling`, `down`, `rising`, `held` or `unknown`.
     pub phase: String,
-    /// How often it turned down without having been calm between.
+    /// How often it went down without a stable period in between.
     pub flaps: u32,
     /// Probes made since it is probed.
     pub probes: u64,
@@ -109,32 +109,32 @@ pub struct TurnsReply {
     pub read: ReadLabel,
     /// The asked node's clock, but never before agreed time: ages are told by it.
     pub now_ms: u64,
-    /// The turns, the newest first.
+    /// The health transitions, newest first.
     pub turns: Vec<TurnLine>,
 }
 
-/// One turn of agreed health.
+/// One transition of agreed health.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TurnLine {
-    /// Log index of the command that turned it.
+    /// Log index of the command that caused it.
     pub index: u64,
     /// When.
     pub at_ms: u64,
     /// The endpoint.
     pub endpoint: String,
-    /// What it turned to.
+    /// The new state.
     pub up: bool,
     /// Probing nodes that said up.
     pub ups: u16,
     /// Probing nodes that said down.
     pub downs: u16,
-    /// What the newest of those that decided saw.
+    /// The reason of the newest deciding vote.
     pub reason: String,
 }
 
 /// The answer to `POST /v1/pulses/{endpoint}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PulseReply {
-    /// The nodes that took it down.
+    /// The nodes that recorded it.
     pub heard_by: Vec<u64>,
 }

@@ -65,7 +65,7 @@ pub fn operator_routes(api: Api) -> Router {
         .route("/v1/node", get(wait::node))
         .route("/v1/wait", get(wait::wait))
         .route("/v1/health", get(health::health))
-        .route("/v1/turns", get(probes::turns))
+        .route("/v1/turns", get(probes::transitions))
         .route("/v1/pulses/{endpoint}", post(probes::heartbeat))
         .route("/v1/explain", get(explain::explain))
         .route("/v1/queries", get(queries::queries))

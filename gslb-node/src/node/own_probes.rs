@@ -64,10 +64,10 @@ pub(super) struct OwnProbes {
 impl OwnProbes {
     /// Gives out the verdicts that count, until the board or the state is gone.
     pub(super) async fn run(mut self, when: WhenStale, counting: watch::Sender<OwnVerdicts>) {
-        let mut turned = self.board.watch();
+        let mut verdicts_changed = self.board.watch();
         let mut found = Findings::default();
         loop {
-            turned.mark_unchanged();
+            verdicts_changed.mark_unchanged();
             let (verdicts, next) = match when {
                 WhenStale::Failover => self.not_agreed(&mut found).await,
                 _ if *self.lost.borrow_and_update() => (self.board.verdicts(), None),
@@ -81,7 +81,7 @@ impl OwnProbes {
                 }
             };
             let goes_on = tokio::select! {
-                changed = turned.changed() => changed.is_ok(),
+                changed = verdicts_changed.changed() => changed.is_ok(),
                 changed = self.states.changed() => changed.is_ok(),
                 changed = self.lost.changed() => changed.is_ok(),
                 () = due => true,

@@ -12,7 +12,7 @@ use super::failure::Evidence;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Held {
     pub up: bool,
-    /// What the probe that turned it said.
+    /// What the probe that changed it reported.
     pub reason: String,
     /// While it is down: the most that the failures since then say of the endpoint.
     pub evidence: Evidence,
@@ -69,11 +69,11 @@ impl Rule {
     }
 }
 
-/// The own verdicts, and a signal that one turned.
+/// The own verdicts, and a signal that one changed.
 #[derive(Debug, Default)]
 pub struct Board {
     endpoints: Mutex<BTreeMap<EndpointId, Entry>>,
-    turned: watch::Sender<u64>,
+    changes: watch::Sender<u64>,
     renewals: watch::Sender<Renewals>,
 }
 
@@ -92,7 +92,7 @@ struct Entry {
 }
 
 impl Board {
-    /// Takes down how the verdicts of all endpoints follow; what is not among them is forgotten.
+    /// Records how the verdicts of all endpoints follow; what is not among them is forgotten.
     pub fn follow(&self, rules: BTreeMap<EndpointId, Rule>) {
         self.with(|endpoints| {
             endpoints.retain(|id, _| rules.contains_key(id));
@@ -104,26 +104,26 @@ impl Board {
             }
         });
         // A rule that changed may change a verdict.
-        self.turned.send_modify(|count| *count += 1);
+        self.changes.send_modify(|count| *count += 1);
     }
 
-    pub fn turn(&self, endpoint: &EndpointId, monitor: &MonitorId, held: Held) {
+    pub fn set_verdict(&self, endpoint: &EndpointId, monitor: &MonitorId, held: Held) {
         self.with(|endpoints| {
             if let Some(entry) = endpoints.get_mut(endpoint) {
                 entry.probes.insert(monitor.clone(), held);
             }
         });
-        self.turned.send_modify(|count| *count += 1);
+        self.changes.send_modify(|count| *count += 1);
     }
 
     /// Notes what another failure says of an endpoint that is down by that probe.
-    pub fn bear_out(&self, endpoint: &EndpointId, monitor: &MonitorId, evidence: Evidence) {
+    pub fn confirm_failure(&self, endpoint: &EndpointId, monitor: &MonitorId, evidence: Evidence) {
         let says_more = self.with(|endpoints| {
             let probe = endpoints.get_mut(endpoint)?.probes.get_mut(monitor)?;
             (!probe.up && probe.evidence < evidence).then(|| probe.evidence = evidence)
         });
         if says_more.is_some() {
-            self.turned.send_modify(|count| *count += 1);
+            self.changes.send_modify(|count| *count += 1);
         }
     }
 
@@ -168,9 +168,9 @@ impl Board {
         self.renewals.send_modify(|renewals| renewals.done = done);
     }
 
-    /// Wakes whenever a verdict may have turned.
+    /// Wakes whenever a verdict may have changed.
     pub fn watch(&self) -> watch::Receiver<u64> {
-        self.turned.subscribe()
+        self.changes.subscribe()
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, Entry>) -> T) -> T {
@@ -183,10 +183,10 @@ mod tests {
     use super::*;
 
     impl Board {
-        /// Notes that the verdict of a probe turned, by what says nothing for sure.
+        /// Notes that the verdict of a probe changed, by what says nothing for sure.
         pub fn set(&self, endpoint: &EndpointId, monitor: &MonitorId, up: bool, reason: &str) {
             let held = Held { up, reason: reason.to_owned(), evidence: Evidence::Doubtful };
-            self.turn(endpoint, monitor, held);
+            self.set_verdict(endpoint, monitor, held);
         }
     }
 
@@ -231,7 +231,7 @@ mod tests {
             for (monitor, failure) in ["a", "b"].into_iter().zip(failures) {
                 let monitor = monitor.parse().unwrap();
                 board.set(&id, &monitor, failure.is_none(), "x");
-                board.bear_out(&id, &monitor, failure.unwrap_or_default());
+                board.confirm_failure(&id, &monitor, failure.unwrap_or_default());
             }
             let held = &board.all()[&id];
             assert_eq!((held.up, held.evidence), (false, evidence), "{need:?} {failures:?}");
@@ -242,19 +242,19 @@ mod tests {
     fn later_failures_can_only_say_more() {
         let (board, id) = board(Need::All, false, 1);
         let monitor = "a".parse().unwrap();
-        let (turns, evidence) = (board.watch(), || board.all()[&id].evidence);
+        let (changes, evidence) = (board.watch(), || board.all()[&id].evidence);
         board.set(&id, &monitor, false, "no answer within 2s");
         for (seen, kept, signals) in [
             (Evidence::Silence, Evidence::Silence, 3),
             (Evidence::Refusal, Evidence::Refusal, 4),
             (Evidence::Doubtful, Evidence::Refusal, 4),
         ] {
-            board.bear_out(&id, &monitor, seen);
-            assert_eq!((evidence(), *turns.borrow()), (kept, signals));
+            board.confirm_failure(&id, &monitor, seen);
+            assert_eq!((evidence(), *changes.borrow()), (kept, signals));
         }
         board.set(&id, &monitor, true, "connected");
-        board.bear_out(&id, &monitor, Evidence::Refusal);
-        assert_eq!(evidence(), Evidence::Doubtful, "one failure turns nothing");
+        board.confirm_failure(&id, &monitor, Evidence::Refusal);
+        assert_eq!(evidence(), Evidence::Doubtful, "one failure changes nothing");
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub struct Measured {
     pub errors_permille: u16,
     pub probes: u64,
     pub phase: Phase,
-    /// How often it turned down without having been calm between.
+    /// How often it went down without a stable period in between.
     pub flaps: u32,
     pub reason: String,
     /// What is to be said although it passed.

@@ -67,10 +67,10 @@ impl Reporter {
 
     /// Reports until the agreed state's sender is gone.
     pub async fn run(mut self) {
-        let mut turned = self.board.watch();
+        let mut verdicts_changed = self.board.watch();
         let mut pause = RETRY_FIRST;
         loop {
-            turned.borrow_and_update();
+            verdicts_changed.borrow_and_update();
             let state = Arc::clone(&self.states.borrow_and_update());
             self.outdo_earlier_starts(&state);
             let own = self.board.all();
@@ -93,7 +93,7 @@ impl Reporter {
                 doubted.into_iter().filter(|(_, held)| held.evidence >= least).collect();
             if changes.is_none() && confirmed.is_empty() {
                 tokio::select! {
-                    _ = turned.changed() => {}
+                    _ = verdicts_changed.changed() => {}
                     changed = self.states.changed() => if changed.is_err() { return },
                     () = sleep_until(Instant::now() + LOOK), if reached == Some(false) => {}
                 }

@@ -159,7 +159,7 @@ async fn the_first_edge_goes_at_once_and_later_ones_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unaccepted_report_is_sent_again_with_all_that_turned_meanwhile() {
+async fn an_unaccepted_report_is_sent_again_with_all_that_changed_meanwhile() {
     let agreed = Agreed::new();
     *agreed.refuse.lock().unwrap() = 2;
     let board = start(&agreed);
@@ -283,10 +283,10 @@ async fn where_the_brake_holds_later_failures_confirm_what_is_down() {
         votes.filter(|(_, votes)| votes[&1].is_confirmed).map(|(id, _)| id.to_string()).collect()
     };
     let mut states = agreed.state.subscribe();
-    board.bear_out(&id("a"), &m(), Evidence::Refusal);
+    board.confirm_failure(&id("a"), &m(), Evidence::Refusal);
     states.wait_for(|state| confirmed(state) == ["a"]).await.unwrap();
     // Silence says something only if the node's own network is well.
-    board.bear_out(&id("b"), &m(), Evidence::Silence);
+    board.confirm_failure(&id("b"), &m(), Evidence::Silence);
     let hour = Duration::from_secs(3_600);
     assert!(timeout(hour, states.wait_for(|state| confirmed(state).len() > 1)).await.is_err());
     reached.store(true, Ordering::SeqCst);

@@ -258,14 +258,14 @@ mod tests {
     const GONE: [u16; 2] = [1, 2];
 
     async fn holds(board: &Board, want: &[(&str, bool)]) {
-        let mut turned = board.watch();
+        let mut changes = board.watch();
         loop {
             let all = board.all();
             let now: Vec<(&str, bool)> = all.iter().map(|(id, h)| (id.as_str(), h.up)).collect();
             if now == want {
                 return;
             }
-            turned.changed().await.unwrap();
+            changes.changed().await.unwrap();
         }
     }
 
@@ -283,12 +283,12 @@ mod tests {
         // Another interval keeps the verdict of `a`; `b` is no longer declared.
         scheduler.follow(&state(config(&[("a", gone), ("slow", slow_port)], "200ms")));
         assert_eq!(board.all().len(), 1);
-        let turns = *board.watch().borrow();
+        let before = *board.watch().borrow();
         // Another port is another target: its first verdict comes anew.
         scheduler.follow(&state(config(&[("a", GONE[1])], "100ms")));
         assert!(board.all().is_empty());
         holds(&board, &[("a", false)]).await;
-        assert_eq!(*board.watch().borrow(), turns + 2, "another rule and one verdict");
+        assert_eq!(*board.watch().borrow(), before + 2, "another rule and one verdict");
     }
 
     /// A pool of one endpoint with the monitors of `text`, the first of which is the pool's.
@@ -382,11 +382,11 @@ mod tests {
         scheduler.follow(&state(monitored(text)));
         let heartbeats = Arc::clone(&scheduler.shared.outlets.heartbeats);
         let endpoint: EndpointId = "a".parse().unwrap();
-        let mut turned = board.watch();
+        let mut changes = board.watch();
         // Nobody who never reported in is down, however long it takes.
         let silent = tokio::time::timeout(
             Duration::from_secs(3_600),
-            turned.wait_for(|_| board.all().contains_key(&endpoint)),
+            changes.wait_for(|_| board.all().contains_key(&endpoint)),
         );
         assert!(silent.await.is_err());
         while !heartbeats.beat(&endpoint) {

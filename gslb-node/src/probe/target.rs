@@ -19,7 +19,7 @@ pub struct Target {
     pub address: SocketAddr,
     /// The host name that this address is behind, and all that are. Without any there is no such name.
     pub host: Option<(DnsName, Vec<IpAddr>)>,
-    /// How, how often, and when the verdict turns.
+    /// How, how often, and when the verdict changes.
     pub monitor: Arc<Monitor>,
     /// Whether it is not probed for now, and its last verdict stays.
     pub rests: bool,

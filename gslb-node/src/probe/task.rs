@@ -46,15 +46,17 @@ impl Shared {
 
     /// Tells everybody of the result of a probe.
     fn note(&self, target: &Target, verdict: &mut Verdict, observation: &Observation) {
-        let turned = verdict.observe(observation.ok, &target.monitor, clock::now());
+        let changed = verdict.observe(observation.ok, &target.monitor, clock::now());
         let Outlets { board, measures, watcher, .. } = &self.outlets;
         let (endpoint, monitor) = (&target.endpoint, &target.monitor.id);
-        match turned {
+        match changed {
             Some(up) => {
                 let (reason, evidence) = (observation.reason.clone(), observation.evidence);
-                board.turn(endpoint, monitor, Held { up, reason, evidence });
+                board.set_verdict(endpoint, monitor, Held { up, reason, evidence });
             }
-            None if !observation.ok => board.bear_out(endpoint, monitor, observation.evidence),
+            None if !observation.ok => {
+                board.confirm_failure(endpoint, monitor, observation.evidence)
+            }
             None => {}
         }
         measures.note(target.id(), observation, verdict.phase(), verdict.flaps());

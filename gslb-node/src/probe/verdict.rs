@@ -18,8 +18,8 @@ use std::time::{Duration, Instant};
 /// ```
 ///
 /// With `fall` or `rise` 1 the state in between is skipped. The counts are the results in a row. A
-/// verdict that turned down is held there for the cooldown, and for twice as long each time that it
-/// turns down again soon: only the way up is ever delayed.
+/// verdict that went down is held there for the cooldown, and for twice as long each time that it
+/// goes down again soon: only the way up is ever delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// No verdict yet, after so many failures; the endpoint counts as what was agreed before.
@@ -30,7 +30,7 @@ pub enum Phase {
     Down,
     /// Down, and so many successes towards up.
     Rising(u8),
-    /// Down, though it answers: it turned down too short ago.
+    /// Down, though it answers: it went down too recently.
     Held,
 }
 
@@ -38,7 +38,7 @@ pub enum Phase {
 pub struct Verdict {
     phase: Phase,
     since: Instant,
-    /// How often it turned down since it was last calm.
+    /// How often it went down since it was last stable.
     flaps: u32,
     /// Until when it is held down; none: it has not been down.
     held_until: Option<Instant>,
@@ -49,7 +49,7 @@ impl Verdict {
         Self { phase: Phase::default(), since: now, flaps: 0, held_until: None }
     }
 
-    /// Takes the result of a probe; `Some(up)` if the verdict turned by it, or is the first.
+    /// Takes the result of a probe; `Some(up)` if the verdict changed by it, or is the first.
     pub fn observe(&mut self, ok: bool, monitor: &Monitor, now: Instant) -> Option<bool> {
         self.calm_down(monitor, now);
         let held = self.held_until.is_some_and(|until| now < until);
@@ -67,7 +67,7 @@ impl Verdict {
         is
     }
 
-    /// How long the verdict that has just turned down is held there.
+    /// How long the verdict that has just gone down is held there.
     fn hold(&self, monitor: &Monitor) -> Duration {
         let doubled = 1_u64.checked_shl(self.flaps.saturating_sub(1)).unwrap_or(u64::MAX);
         Duration::from_millis(monitor.cooldown_ms.saturating_mul(doubled).min(monitor.hold_ms))
@@ -193,7 +193,7 @@ mod tests {
         (Phase::Held, false, false, Phase::Down, None, INTERVAL),
     ];
 
-    /// Turns up and down after so many results, with the times above.
+    /// Goes up and down after so many results, with the times above.
     fn monitor(rise: u8, fall: u8) -> Monitor {
         let mut monitor = Monitor::new("m".parse().unwrap(), Check::Icmp);
         (monitor.rise, monitor.fall) = (rise, fall);
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn thresholds_of_one_turn_at_once_and_without_cooldown_back_at_once() {
+    fn thresholds_of_one_switch_at_once_and_without_cooldown_back_at_once() {
         let now = gslb_clock::now();
         let mut verdict = Verdict::new(now);
         let at_once = Monitor { cooldown_ms: 0, ..monitor(1, 1) };
@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(verdict.observe(false, &monitor(2, 2), now), Some(false));
     }
 
-    /// Turns the verdict down at `now` and gives how long it is held there.
+    /// Takes the verdict down at `now` and gives how long it is held there.
     fn hold_after_a_fall(verdict: &mut Verdict, now: &mut Instant) -> Duration {
         let one = monitor(1, 1);
         assert_eq!(verdict.observe(false, &one, *now), Some(false));

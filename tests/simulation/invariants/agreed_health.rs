@@ -1,7 +1,7 @@
-//! Agreed health follows the quorum rule at every revision, and nothing turns without a reason.
+//! Agreed health follows the quorum rule at every revision, and nothing changes without a reason.
 //!
 //! The rule is written here once more, apart from the product: of the live probing nodes that voted more than
-//! half decide, a tie and no vote keep what was; frozen verdicts never turn down. Where some nodes are
+//! half decide, a tie and no vote keep what was; frozen verdicts never go down. Where some nodes are
 //! asked only, what was may stand until each of them has voted.
 
 use super::Invariant;
@@ -30,7 +30,7 @@ impl Invariant for AgreedHealth {
         match before {
             // Of two states with others between only the later one can be judged.
             Some((known, before)) if known == start && before.index + 1 == state.index => {
-                turns_for_a_reason(&before, state).map_err(at)
+                changes_for_a_reason(&before, state).map_err(at)
             }
             _ => Ok(()),
         }
@@ -56,22 +56,22 @@ fn follows_the_rule(state: &State) -> Result<(), String> {
             let id = &endpoint.id;
             return Err(format!("{id} is agreed {agreed:?}, {ups} of {} votes say up", of.len()));
         }
-        let last = state.health_transitions.newest().find(|turn| turn.endpoint == endpoint.id);
-        if let Some(turn) = last.filter(|turn| Some(turn.up) != agreed) {
-            return Err(format!("{} is agreed {agreed:?} behind {turn:?}", endpoint.id));
+        let last = state.health_transitions.newest().find(|of| of.endpoint == endpoint.id);
+        if let Some(transition) = last.filter(|transition| Some(transition.up) != agreed) {
+            return Err(format!("{} is agreed {agreed:?} behind {transition:?}", endpoint.id));
         }
     }
     Ok(())
 }
 
-/// Whether something changed by which health may turn, if it has.
-fn turns_for_a_reason(before: &State, state: &State) -> Result<(), String> {
-    let turned = |id| {
+/// Whether something changed by which health may change, if it has.
+fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
+    let changed = |id| {
         let of = |state: &State| state.health.agreed.get(id).map(|health| health.up);
         of(before) != of(state)
     };
     let mut endpoints = state.config.endpoints();
-    let Some((pool, endpoint)) = endpoints.find(|(_, endpoint)| turned(&endpoint.id)) else {
+    let Some((pool, endpoint)) = endpoints.find(|(_, endpoint)| changed(&endpoint.id)) else {
         return Ok(());
     };
     let live = |state: &State| {
@@ -84,5 +84,5 @@ fn turns_for_a_reason(before: &State, state: &State) -> Result<(), String> {
     if voted || braked || declared {
         return Ok(());
     }
-    Err(format!("{} turned without a vote, an end of one, or the brake", endpoint.id))
+    Err(format!("{} changed without a vote, an end of one, or the brake", endpoint.id))
 }

@@ -1,4 +1,4 @@
-//! An endpoint that flaps turns agreed health a few times only: it is held down longer each time.
+//! An endpoint that flaps changes agreed health a few times only: it is held down longer each time.
 
 use super::Invariant;
 use crate::checker::Published;
@@ -6,13 +6,13 @@ use crate::lab::Lab;
 use gslb_model::EndpointId;
 use std::collections::BTreeMap;
 
-/// How often agreed health of an endpoint may turn in a run.
-const TURNS: usize = 16;
+/// How often agreed health of an endpoint may change in a run.
+const TRANSITIONS_MAX: usize = 16;
 
-/// How often agreed health turned, by endpoint, and the last entry that was judged.
+/// How often agreed health changed, by endpoint, and the last entry that was judged.
 #[derive(Default)]
 pub(super) struct FlapStorm {
-    turns: BTreeMap<EndpointId, usize>,
+    transitions: BTreeMap<EndpointId, usize>,
     judged: u64,
 }
 
@@ -23,18 +23,21 @@ impl Invariant for FlapStorm {
 
     fn published(&mut self, published: &Published) -> Result<(), String> {
         let state = published.state;
-        for turn in state.health_transitions.newest().take_while(|turn| turn.index > self.judged) {
-            *self.turns.entry(turn.endpoint.clone()).or_default() += 1;
+        for transition in state.health_transitions.newest().take_while(|of| of.index > self.judged)
+        {
+            *self.transitions.entry(transition.endpoint.clone()).or_default() += 1;
         }
         self.judged = self.judged.max(state.index);
-        match self.turns.iter().find(|(_, turns)| **turns > TURNS) {
-            Some((endpoint, turns)) => Err(format!("{endpoint} has turned {turns} times")),
+        match self.transitions.iter().find(|(_, transitions)| **transitions > TRANSITIONS_MAX) {
+            Some((endpoint, transitions)) => {
+                Err(format!("{endpoint} has changed {transitions} times"))
+            }
             None => Ok(()),
         }
     }
 
     fn finish(&mut self, lab: &Lab) -> Result<(), String> {
-        lab.journal.tell(format_args!("turns: {:?}", self.turns));
+        lab.journal.tell(format_args!("transitions: {:?}", self.transitions));
         Ok(())
     }
 }

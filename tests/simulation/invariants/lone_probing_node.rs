@@ -23,11 +23,14 @@ impl Invariant for LoneProbingNode {
 
     fn published(&mut self, published: &Published) -> Result<(), String> {
         let state = published.state;
-        let new = state.health_transitions.newest().take_while(|turn| turn.index > self.judged);
-        let mut falls = new.filter(|turn| !turn.up && turn.endpoint.as_str() == self.endpoint);
-        let by_one = falls.find(|turn| turn.votes.0 + turn.votes.1 >= 3);
-        if let Some(turn) = by_one {
-            return Err(format!("node {}: one node alone has missed it: {turn:?}", published.node));
+        let new = state.health_transitions.newest().take_while(|of| of.index > self.judged);
+        let mut falls = new.filter(|of| !of.up && of.endpoint.as_str() == self.endpoint);
+        let by_one = falls.find(|of| of.votes.0 + of.votes.1 >= 3);
+        if let Some(transition) = by_one {
+            return Err(format!(
+                "node {}: one node alone has missed it: {transition:?}",
+                published.node
+            ));
         }
         self.judged = self.judged.max(state.index);
         Ok(())

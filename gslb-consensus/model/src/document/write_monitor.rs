@@ -27,7 +27,7 @@ pub(super) fn monitor(out: &mut String, monitor: &Monitor) {
     out.push('\n');
 }
 
-/// When the verdict of a monitor that sees for itself turns.
+/// The thresholds of a monitor that sends probes.
 fn thresholds(out: &mut String, monitor: &Monitor) {
     for (key, ms) in [
         ("interval", monitor.interval_ms),

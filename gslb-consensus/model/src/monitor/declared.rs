@@ -10,7 +10,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// How endpoints are probed, and when a verdict turns.
+/// How endpoints are probed, and when a verdict changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Monitor {
@@ -24,13 +24,13 @@ pub struct Monitor {
     pub timeout_ms: u64,
     /// Time between probes after a first failure until the verdict is clear, ms.
     pub recheck_ms: u64,
-    /// Successes in a row that turn the verdict up.
+    /// Successes in a row after which the verdict is up.
     pub rise: u8,
-    /// Failures in a row that turn the verdict down.
+    /// Failures in a row after which the verdict is down.
     pub fall: u8,
     /// How long a verdict stays down at least, ms.
     pub cooldown_ms: u64,
-    /// How long a verdict that flaps is held down at most, ms: each turn doubles the cooldown up to it.
+    /// How long a verdict that flaps is held down at most, ms: each flap doubles the cooldown up to it.
     pub hold_ms: u64,
     /// Kinds of addresses that are probed although they are refused otherwise.
     pub allow: BTreeSet<Allowed>,
@@ -120,7 +120,7 @@ impl Monitor {
         }
     }
 
-    /// How far verdicts of one cause turn down apart at most, ms: one probe comes at once and is refused, the
+    /// The longest time between two down verdicts with the same cause, ms: one probe comes at once and is refused, the
     /// other comes last and has no answer. Heartbeats end at once, and were an interval apart.
     pub fn apart_ms(&self) -> u64 {
         let each = self.recheck_ms.max(self.timeout_ms);

@@ -152,9 +152,9 @@ fn admit(
     // Some messages are meant for whatever runs there, and say nothing of its folder.
     if let Some(meant) = meant {
         // A wiped node is not the member that it was: it must never vote under its number.
-        let is_stranger = meant.as_bytes() != core.data_uuid.as_bytes();
-        core.set_stranger(is_stranger);
-        if is_stranger {
+        let is_wrong_folder = meant.as_bytes() != core.data_uuid.as_bytes();
+        core.set_wrong_data_folder(is_wrong_folder);
+        if is_wrong_folder {
             let why = "this node's data folder is not the one that joined the cluster";
             return Err(Refusal::new(StatusCode::MISDIRECTED_REQUEST, why));
         }

@@ -59,7 +59,7 @@ impl State {
         let brake = Brake { since_ms, accepted_ms: Some(now_ms), ends_ms: None };
         brakes.insert(pool.id.clone(), brake);
         for (endpoint, up) in self.all_due(pool, monitor) {
-            self.turn(&endpoint, up, monitor);
+            self.set_agreed_health(&endpoint, up, monitor);
         }
         // What was followed is not taken back for what falls later.
         let fallen = &mut Arc::make_mut(&mut self.brakes).fallen;

@@ -13,7 +13,7 @@
 //!
 //! At once is within the time by which two verdicts of one cause can lie apart, by the monitor's own
 //! interval, timeout and thresholds. Braked: what fell in that time counts as up again, nothing of the
-//! pool turns down, all turns up are followed. Accepted: everything is followed. A region that had nothing
+//! pool goes down, all recoveries are followed. Accepted: everything is followed. A region that had nothing
 //! up before plays no part; with one region left there is nothing to compare, and the brake holds nothing.
 //! So a region that dies alone, and all but one that die, are followed at once; and when the load of one
 //! that died breaks another one later, the dead one stays out.
@@ -42,7 +42,7 @@ pub struct Brake {
 pub struct Brakes {
     /// Pools whose verdicts are frozen, or were and are followed.
     pub pools: BTreeMap<PoolId, Brake>,
-    /// When endpoints turned from up to down, agreed ms since 1970; older ones are let go.
+    /// When endpoints went down lately, agreed ms since 1970.
     pub(crate) fallen: BTreeMap<EndpointId, u64>,
 }
 
@@ -63,14 +63,14 @@ enum Outage {
     Confirmed,
 }
 
-/// What votes make of an endpoint that turns by them.
+/// What votes make of an endpoint whose health they change.
 pub(crate) type Due = (EndpointId, bool);
 
 /// By how much a report may come later than the one before it for no reason of the endpoints, ms.
 const REPORT_MS: u64 = 1_000;
 
 impl State {
-    /// What of `due` is followed in a pool, and what else turns by the brake.
+    /// What of `due` is followed in a pool, and what else the brake changes.
     pub(crate) fn brake(&mut self, pool: &Pool, monitor: &Monitor, due: Vec<Due>) -> Vec<Due> {
         let mut is_braked = false;
         if let Some(brake) = self.brakes.pools.get(&pool.id) {

@@ -72,7 +72,7 @@ impl State {
     /// endpoints whose health is then to be drawn anew, of these and of `lost`, which lost a vote already.
     ///
     /// These are the ones on which all that are asked have voted. Of the others it is drawn when the node
-    /// that took over has looked: what was agreed is not to turn by the one vote that is left till then.
+    /// that took over has probed: until then the one remaining vote must not change agreed health.
     pub(crate) fn drop_unassigned(
         &mut self,
         mut lost: BTreeSet<EndpointId>,

@@ -2,31 +2,31 @@
 
 use crate::audit::push_newest;
 use gslb_model::EndpointId;
-use gslb_model::limits::TURNS_MAX;
+use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthTransition {
-    /// Log index of the command that turned it.
+    /// Log index of the command that caused it.
     pub index: u64,
     pub at_ms: u64,
     pub endpoint: EndpointId,
     pub up: bool,
     /// How many probing nodes that count said up, and how many down.
     pub votes: (u16, u16),
-    /// What the newest of those that decided saw, or what else turned it.
+    /// The reason of the newest deciding vote, or what else caused it.
     pub reason: String,
 }
 
-/// The last turns, oldest first; those before are let go.
+/// The latest transitions, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthTransitions(VecDeque<Arc<HealthTransition>>);
 
 impl HealthTransitions {
-    pub(crate) fn add(&mut self, turn: HealthTransition) {
-        push_newest(&mut self.0, Arc::new(turn), TURNS_MAX);
+    pub(crate) fn add(&mut self, transition: HealthTransition) {
+        push_newest(&mut self.0, Arc::new(transition), HEALTH_TRANSITIONS_MAX);
     }
 
     /// The newest first.
@@ -41,10 +41,10 @@ mod tests {
 
     #[test]
     fn the_oldest_are_let_go() {
-        let mut turns = HealthTransitions::default();
-        for index in 0..=TURNS_MAX as u64 {
+        let mut transitions = HealthTransitions::default();
+        for index in 0..=HEALTH_TRANSITIONS_MAX as u64 {
             let (endpoint, reason) = ("e".parse().unwrap(), String::new());
-            turns.add(HealthTransition {
+            transitions.add(HealthTransition {
                 index,
                 at_ms: 0,
                 endpoint,
@@ -53,8 +53,8 @@ mod tests {
                 reason,
             });
         }
-        assert_eq!(turns.newest().count(), TURNS_MAX);
-        assert_eq!(turns.newest().next().unwrap().index, TURNS_MAX as u64);
-        assert_eq!(turns.newest().last().unwrap().index, 1);
+        assert_eq!(transitions.newest().count(), HEALTH_TRANSITIONS_MAX);
+        assert_eq!(transitions.newest().next().unwrap().index, HEALTH_TRANSITIONS_MAX as u64);
+        assert_eq!(transitions.newest().last().unwrap().index, 1);
     }
 }

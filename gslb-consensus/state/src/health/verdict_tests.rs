@@ -155,7 +155,7 @@ fn only_the_votes_of_assigned_nodes_count_and_another_takes_the_place_of_a_silen
     assert!(votes.keys().all(|node| now.contains(node)), "{votes:?}");
     now.iter().for_each(|node| bench.vote(*node, true, &["fra-1"]));
     assert!(bench.down().is_empty());
-    // One whose own path is broken turns nothing when the other one is gone.
+    // One whose own path is broken changes nothing when the other one is gone.
     bench.vote(b, false, &["fra-1"]);
     bench.done(Command::RemoveNode(RemoveNode { id: *now.iter().find(|id| **id != b).unwrap() }));
     assert!(bench.down().is_empty());
@@ -198,7 +198,10 @@ fn a_node_takes_over_once_it_is_there_and_what_was_agreed_stands_until_it_has_lo
     bench.vote(3, true, &[]);
     let taken: Vec<&str> = ALL.into_iter().filter(|id| bench.assigned(id) == [2, 3]).collect();
     assert!(!taken.is_empty());
-    assert!(bench.down().is_empty(), "one that is left does not turn what another looks at soon");
+    assert!(
+        bench.down().is_empty(),
+        "one remaining vote changes nothing that another node will probe soon"
+    );
     bench.vote(3, false, &taken);
     assert_eq!(bench.down(), taken);
     // Taken for silent and heard again, it has its place again.
@@ -340,13 +343,13 @@ fn while_the_upgrade_is_not_finished_there_is_no_brake_and_no_history() {
 }
 
 #[test]
-fn turns_are_told_with_who_said_so_and_why() {
+fn a_transition_has_its_votes_and_its_reason() {
     let mut bench = all_up("");
     agreed(&mut bench, false, &["fra-1"]);
     let newest = bench.state.health_transitions.newest().next().unwrap();
     assert_eq!((newest.endpoint.as_str(), newest.up, newest.votes), ("fra-1", false, (1, 2)));
     assert_eq!(newest.reason, "refused");
-    assert_eq!(bench.state.health_transitions.newest().filter(|turn| turn.up).count(), 6);
+    assert_eq!(bench.state.health_transitions.newest().filter(|of| of.up).count(), 6);
 }
 
 #[test]

@@ -154,7 +154,7 @@ impl State {
             due = self.brake(pool, monitor, due);
         }
         for (endpoint, up) in due {
-            self.turn(&endpoint, up, monitor);
+            self.set_agreed_health(&endpoint, up, monitor);
         }
         endpoints.iter().for_each(|endpoint| self.follow_dispute(endpoint));
         self.leave(pool);
@@ -181,16 +181,16 @@ impl State {
         votes.filter(move |(node, _)| live(node)).map(|(node, vote)| (*node, vote))
     }
 
-    /// Lets agreed health be `up`, and takes that down if it was not; `monitor` is that of its pool.
-    pub(crate) fn turn(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
+    /// Records the transition, if it is one; `monitor` is that of the endpoint's pool.
+    pub(crate) fn set_agreed_health(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
         let before = self.health.agreed.get(endpoint).map(|health| health.up);
         if before == Some(up) {
             return;
         }
         let since_ms = self.time_ms;
         if self.generation > Generation::FIRST {
-            let turn = self.told(endpoint, up, monitor);
-            Arc::make_mut(&mut self.health_transitions).add(turn);
+            let transition = self.transition(endpoint, up, monitor);
+            Arc::make_mut(&mut self.health_transitions).add(transition);
             if before == Some(true) {
                 let fallen = &mut Arc::make_mut(&mut self.brakes).fallen;
                 fallen.insert(endpoint.clone(), since_ms);
@@ -201,9 +201,9 @@ impl State {
         self.follow_dispute(endpoint);
     }
 
-    fn told(&self, endpoint: &EndpointId, up: bool, monitor: &Monitor) -> HealthTransition {
+    fn transition(&self, endpoint: &EndpointId, up: bool, monitor: &Monitor) -> HealthTransition {
         let counted: Vec<(u64, &Vote)> = self.counted(endpoint).collect();
-        // What turns against the votes turns by the brake.
+        // Only the brake changes health against the votes.
         let is_against = self.wanted(endpoint, monitor) == Some(!up);
         let for_it = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
         let newest = for_it.max_by_key(|(node, vote)| (vote.since_ms, *node));

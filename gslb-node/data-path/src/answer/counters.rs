@@ -148,7 +148,7 @@ impl Counters {
         match sender {
             Sender::New => new.add(),
             Sender::Known => known.add(),
-            Sender::Stranger => unknown.add(),
+            Sender::Unverified => unknown.add(),
         }
     }
 

@@ -146,7 +146,7 @@ fn answer_cookie(
     let at = edns.cookie.filter(|_| edns.version == 0 && !edns.malformed)?;
     let at = header::LENGTH + usize::from(at.get());
     let (_, sender) = worker.look_at_cookie(buffer, at, meta)?;
-    let code = if sender == Sender::Stranger { rcode::BADCOOKIE } else { rcode::NOERROR };
+    let code = if sender == Sender::Unverified { rcode::BADCOOKIE } else { rcode::NOERROR };
     Some(Reply::without_question(code).write(
         worker,
         buffer,

@@ -39,7 +39,7 @@ pub enum Sender {
     /// It got one here, so its address is its own.
     Known,
     /// What it sends is too old, or nobody here gave it.
-    Stranger,
+    Unverified,
 }
 
 impl CookieSecrets {
@@ -62,10 +62,10 @@ impl CookieSecrets {
             Ok(server) => match self.age_of(server, own, client, now_s) {
                 Some(..=RENEWED_S) => (*server, Sender::Known),
                 Some(_) => (self.make(own, [1, 0, 0, 0], now_s, client), Sender::Known),
-                None => (self.make(own, [1, 0, 0, 0], now_s, client), Sender::Stranger),
+                None => (self.make(own, [1, 0, 0, 0], now_s, client), Sender::Unverified),
             },
             Err(_) => {
-                let sender = if server.is_empty() { Sender::New } else { Sender::Stranger };
+                let sender = if server.is_empty() { Sender::New } else { Sender::Unverified };
                 (self.make(own, [1, 0, 0, 0], now_s, client), sender)
             }
         };
@@ -172,18 +172,18 @@ mod tests {
             for (now_s, sender) in [
                 (at_s + 1_801, Sender::Known),
                 (at_s + 3_600, Sender::Known),
-                (at_s + 3_601, Sender::Stranger),
-                (at_s - 301, Sender::Stranger),
+                (at_s + 3_601, Sender::Unverified),
+                (at_s - 301, Sender::Unverified),
             ] {
                 let (renewed, now) = at(now_s);
                 assert!(renewed != given && now == sender, "{now_s}");
             }
             let other = secrets.answer(&given, "192.0.2.9".parse().unwrap(), at_s).unwrap().1;
-            assert_eq!(other, Sender::Stranger);
+            assert_eq!(other, Sender::Unverified);
             for at in 0..LENGTH {
                 let mut forged = given;
                 forged[at] ^= 1;
-                assert_eq!(secrets.answer(&forged, client, at_s).unwrap().1, Sender::Stranger);
+                assert_eq!(secrets.answer(&forged, client, at_s).unwrap().1, Sender::Unverified);
             }
         }
     }

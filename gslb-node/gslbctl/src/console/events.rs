@@ -36,19 +36,19 @@ pub(super) struct Past {
 pub(super) async fn latest(console: &Console, most: usize) -> Result<Past, Failure> {
     let read = ReadParams::default();
     let newest = AuditParams { limit: Some(50), ..AuditParams::default() };
-    let (turns, audit, history) = tokio::join!(
+    let (lines, audit, history) = tokio::join!(
         console.client.get::<TurnsReply>("/v1/turns", &read),
         console.client.get::<AuditReply>("/v1/audit", &newest),
         console.client.get::<HistoryReply>("/v1/history", &read),
     );
-    let (turns, audit, history) = (turns?.turns, audit?.entries, history?);
+    let (lines, audit, history) = (lines?.turns, audit?.entries, history?);
     let applied = history.applied.iter().filter(|of| of.undone.is_none()).map(|of| of.revision);
     let undoable: BTreeSet<Revision> =
         applied.chain(history.changes.iter().map(|of| of.revision)).collect();
     let may_change = console.may_change();
     let changes =
         audit.iter().rev().map(|of| change(of, may_change && undoable.contains(&of.revision)));
-    let mut events: Vec<EventLine> = transitions(&turns).into_iter().chain(changes).collect();
+    let mut events: Vec<EventLine> = transitions(&lines).into_iter().chain(changes).collect();
     events.sort_by_key(|event| std::cmp::Reverse(event.at_ms));
     // Of the steps of a drill only the newest is news.
     let is_news = |of: &EventLine| of.undo.is_some() || !of.detail.is_empty();
@@ -74,7 +74,7 @@ fn change(of: &AuditLine, can_undo: bool) -> EventLine {
 }
 
 /// Transitions, those together that came together.
-pub(super) fn transitions(turns: &[TurnLine]) -> Vec<EventLine> {
+pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
     let is_together =
         |a: &TurnLine, b: &TurnLine| a.up == b.up && a.at_ms.abs_diff(b.at_ms) < TOGETHER_MS;
     let event = |group: &[TurnLine]| {
@@ -94,7 +94,7 @@ pub(super) fn transitions(turns: &[TurnLine]) -> Vec<EventLine> {
             undo: None,
         })
     };
-    turns.chunk_by(is_together).filter_map(event).collect()
+    lines.chunk_by(is_together).filter_map(event).collect()
 }
 
 #[cfg(test)]
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn endpoints_that_fail_together_are_one_event() {
-        let turn = |endpoint: &str, up, at_ms| TurnLine {
+        let transition = |endpoint: &str, up, at_ms| TurnLine {
             index: 1,
             at_ms,
             endpoint: endpoint.to_owned(),
@@ -112,15 +112,15 @@ mod tests {
             downs: u16::from(!up) * 3,
             reason: "connection refused".to_owned(),
         };
-        let turns = [
-            turn("a", true, 90_000),
-            turn("a", false, 10_000),
-            turn("b", false, 9_000),
-            turn("c", false, 9_000),
-            turn("d", false, 8_000),
-            turn("e", false, 1_000),
+        let lines = [
+            transition("a", true, 90_000),
+            transition("a", false, 10_000),
+            transition("b", false, 9_000),
+            transition("c", false, 9_000),
+            transition("d", false, 8_000),
+            transition("e", false, 1_000),
         ];
-        let told: Vec<String> = transitions(&turns).into_iter().map(|of| of.what).collect();
+        let told: Vec<String> = transitions(&lines).into_iter().map(|of| of.what).collect();
         assert_eq!(told, ["a is up", "a, b, c and 1 more are down", "e is down"]);
     }
 }

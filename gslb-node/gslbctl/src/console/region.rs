@@ -62,15 +62,15 @@ pub(super) async fn region(State(console): State<Arc<Console>>, Path(id): Path<S
     let Some(region) = status.regions.iter().find(|region| region.id == id) else {
         return Err(Failure::new(StatusCode::NOT_FOUND, format!("there is no region {id}")));
     };
-    let (health, turns, loads, pools) = tokio::join!(
+    let (health, history, loads, pools) = tokio::join!(
         console.client.get::<HealthReply>("/v1/health", &ask),
         console.client.get::<TurnsReply>("/v1/turns", &read),
         console.loads(),
         console.pool_strips(&id),
     );
-    let (mut health, mut turns) = (health?, turns?.turns);
+    let (mut health, mut history) = (health?, history?.turns);
     let own: BTreeSet<&str> = health.endpoints.iter().map(|of| of.id.as_str()).collect();
-    turns.retain(|turn| own.contains(turn.endpoint.as_str()));
+    history.retain(|of| own.contains(of.endpoint.as_str()));
     health.overrides.retain(|of| of.target == id || own.contains(of.target.as_str()));
     let queries = region.answers_per_second;
     filled(&RegionPage {
@@ -83,7 +83,7 @@ pub(super) async fn region(State(console): State<Arc<Console>>, Path(id): Path<S
         region,
         facts: facts(region),
         health,
-        events: transitions(&turns).into_iter().take(12).collect(),
+        events: transitions(&history).into_iter().take(12).collect(),
     })
 }
 

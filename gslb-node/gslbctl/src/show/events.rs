@@ -55,9 +55,9 @@ pub(crate) struct Event {
 }
 
 /// How many nodes decided a transition, and what they saw.
-pub(crate) fn votes(turn: &TurnLine) -> String {
-    let agree = if turn.up { turn.ups } else { turn.downs };
-    format!("{agree} of {} nodes: {}", turn.ups + turn.downs, turn.reason)
+pub(crate) fn votes(transition: &TurnLine) -> String {
+    let agree = if transition.up { transition.ups } else { transition.downs };
+    format!("{agree} of {} nodes: {}", transition.ups + transition.downs, transition.reason)
 }
 
 /// A change in words; one that the nodes made by themselves names nobody.
@@ -122,16 +122,16 @@ pub(crate) async fn look(
         consistency: read.consistency,
         ..AuditParams::default()
     };
-    let (turns, audit, status) = tokio::join!(
+    let (transitions, audit, status) = tokio::join!(
         client.get_within::<TurnsReply>("/v1/turns", read, within),
         client.get_within::<AuditReply>("/v1/audit", &newest, within),
         client.get_within::<StatusReply>("/v1/status", read, within),
     );
-    let turns = turns?.turns.into_iter().map(|turn| Event {
-        at_ms: turn.at_ms,
-        kind: if turn.up { Kind::Up } else { Kind::Down },
-        what: format!("{} is {}", turn.endpoint, if turn.up { "up" } else { "down" }),
-        detail: votes(&turn),
+    let transitions = transitions?.turns.into_iter().map(|transition| Event {
+        at_ms: transition.at_ms,
+        kind: if transition.up { Kind::Up } else { Kind::Down },
+        what: format!("{} is {}", transition.endpoint, if transition.up { "up" } else { "down" }),
+        detail: votes(&transition),
     });
     let changes = audit?.entries.into_iter().map(|of| Event {
         at_ms: of.at_ms,
@@ -145,7 +145,7 @@ pub(crate) async fn look(
         (gist(what), Event { at_ms: status.now_ms, kind, what: what.clone(), detail })
     };
     let warnings = status.warnings.iter().map(warning).collect();
-    Ok(Look { events: turns.chain(changes).collect(), warnings, status })
+    Ok(Look { events: transitions.chain(changes).collect(), warnings, status })
 }
 
 /// The words of a warning that stay the same while it stands.

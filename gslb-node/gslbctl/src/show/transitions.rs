@@ -6,7 +6,7 @@ use crate::print::{Cell, Output, Table, Tone, utc};
 use crate::read::tell_age;
 use gslb_api::{ReadParams, TurnsReply};
 
-/// When agreed health turned, and why.
+/// When agreed health changed, and why.
 pub(super) async fn history(client: &Client, ask: ReadParams, output: Output) -> Result<()> {
     let reply: TurnsReply = client.get("/v1/turns", &ask).await?;
     output.show(&reply, |o| {

@@ -31,7 +31,7 @@ impl Api {
             term: raft.term,
             quorum_age_ms: raft.quorum_age_ms,
             halted: raft.halted.clone(),
-            is_stranger: raft.is_stranger,
+            is_stranger: raft.has_wrong_data_folder,
             stray: raft.stray,
             lost_entries: raft.lost_entries.clone(),
             space: raft.space,

@@ -144,7 +144,7 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
         for of in pool.endpoints.iter().filter(fails) {
             let agreed = state.health.agreed.get(&of.id).filter(|health| !health.up);
             let votes = state.health.votes.get(&of.id).into_iter().flatten();
-            // The brake does not let it turn.
+            // The brake holds it.
             let voted = votes.filter(|(_, vote)| !vote.up).map(|(_, vote)| vote.since_ms).min();
             down.push(DownEndpoint {
                 id: of.id.to_string(),

@@ -11,16 +11,19 @@ use gslb_state::{HealthTransition, Role, State as Agreed};
 use tokio::time::timeout;
 
 /// `GET /v1/turns`: health transitions with their reasons, newest first.
-pub(crate) async fn turns(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<TurnsReply>> {
+pub(crate) async fn transitions(
+    api: Api,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<TurnsReply>> {
     let (state, read) = api.read(ask.consistency).await?;
-    let line = |turn: &HealthTransition| TurnLine {
-        index: turn.index,
-        at_ms: turn.at_ms,
-        endpoint: turn.endpoint.to_string(),
-        up: turn.up,
-        ups: turn.votes.0,
-        downs: turn.votes.1,
-        reason: turn.reason.clone(),
+    let line = |transition: &HealthTransition| TurnLine {
+        index: transition.index,
+        at_ms: transition.at_ms,
+        endpoint: transition.endpoint.to_string(),
+        up: transition.up,
+        ups: transition.votes.0,
+        downs: transition.votes.1,
+        reason: transition.reason.clone(),
     };
     Ok(Json(TurnsReply {
         revision: state.revision(),

@@ -99,7 +99,7 @@ pub(crate) mod tests {
                 members: (1..=voters).map(member).collect(),
                 quorum_age_ms: Some(0),
                 halted: None,
-                is_stranger: false,
+                has_wrong_data_folder: false,
                 stray: None,
                 lost_entries: BTreeSet::new(),
                 space: Space::default(),
