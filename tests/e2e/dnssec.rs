@@ -255,14 +255,19 @@ fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
     cluster.wait_for_voters();
     cluster.apply(&traffic::with_zone(ZONE, &[]));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    let old = wait::until("a signature", || signature(&cluster.nodes[0]));
+    // The leader resumes first: it still has its last readings of the other clocks.
+    let leader = cluster.leader();
+    cluster.nodes.swap(0, leader);
+    // Each has its own: ECDSA signs with a random number.
+    let of_node = |node| wait::until("a signature", || signature(node));
+    let old: Vec<String> = cluster.nodes.iter().map(of_node).collect();
     cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
     std::fs::write(&clock, "+20d").unwrap();
     // They look at that file every second, by a clock of whole seconds.
     let stopped = Instant::now();
     wait::until_true("the file to be due", || stopped.elapsed() > Duration::from_secs(3));
-    cluster.nodes.iter_mut().for_each(|node| node.process().signal("CONT"));
-    for node in &cluster.nodes {
+    for (node, old) in cluster.nodes.iter_mut().zip(old) {
+        node.process().signal("CONT");
         let new = wait::until("a signature", || signature(node));
         assert_ne!(new, old, "{} gave out a signature that has ended", node.name);
     }

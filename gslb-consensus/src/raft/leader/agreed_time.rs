@@ -12,7 +12,7 @@
 //! While nothing is known the stamp is that of `apart`: a leader whose clock is a year ahead must
 //! not end a single override before it was found out.
 
-use super::wall_clock::{WallClock, ms};
+use super::wall_clock::{WallClock, has_jumped, ms};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -45,13 +45,18 @@ pub(crate) struct Timekeeper {
 struct Inner {
     /// Agreed time as last learnt, and when.
     learnt: (u64, Instant),
-    /// What each other clock showed, ms since 1970, and when.
-    ///
     /// Compared with this clock only when it is judged: it may have been set since.
-    readings: BTreeMap<u64, (i64, Instant)>,
+    readings: BTreeMap<u64, PeerClock>,
     verdict: Verdict,
     judged: Option<Instant>,
     apart_s: BTreeMap<u64, i64>,
+}
+
+/// What another node's clock and this one showed at a moment, ms since 1970.
+struct PeerClock {
+    theirs_ms: i64,
+    own_ms: u64,
+    at: Instant,
 }
 
 impl Timekeeper {
@@ -79,19 +84,18 @@ impl Timekeeper {
     }
 
     pub(in crate::raft) fn read(&self, id: u64, theirs_ms: i64, now: Instant) {
-        self.with(|inner| inner.readings.extend([(id, (theirs_ms, now))]));
+        let reading = PeerClock { theirs_ms, own_ms: self.clock.ms(), at: now };
+        self.with(|inner| inner.readings.extend([(id, reading)]));
     }
 
     /// Judges this node's clock by those of the voters that were read lately.
     pub(in crate::raft) fn judge(&self, own: u64, voters: &BTreeSet<u64>, now: Instant) -> Verdict {
         let wall = self.clock.ms();
         self.with(|inner| {
-            inner.readings.retain(|id, (_, at)| {
-                voters.contains(id) && now.saturating_duration_since(*at) < FRESH
-            });
-            let ahead_of_own = |(theirs, at): &(i64, Instant)| {
-                let since = ms(now.saturating_duration_since(*at));
-                theirs.saturating_add_unsigned(since).saturating_sub_unsigned(wall)
+            let age = |read: &PeerClock| now.saturating_duration_since(read.at);
+            inner.readings.retain(|id, read| voters.contains(id) && age(read) < FRESH);
+            let ahead_of_own = |read: &PeerClock| {
+                read.theirs_ms.saturating_add_unsigned(ms(age(read))).saturating_sub_unsigned(wall)
             };
             let mut ahead: BTreeMap<u64, i64> =
                 inner.readings.iter().map(|(id, read)| (*id, ahead_of_own(read))).collect();
@@ -102,7 +106,10 @@ impl Timekeeper {
             let mut of_voters = ahead.clone();
             of_voters.retain(|id, _| voters.contains(id));
             let is_majority = of_voters.len() * 2 > voters.len();
-            if is_majority {
+            // If this clock jumped because the machine was suspended, earlier readings are behind by as much.
+            let is_outdated = |read: &PeerClock| has_jumped(read.own_ms, age(read), wall);
+            of_voters.retain(|id, _| !inner.readings.get(id).is_some_and(is_outdated));
+            if of_voters.len() * 2 > voters.len() {
                 let agreed_ms = inner.elapsed_ms(now);
                 self.clock.correct(middle_ms(&of_voters, wall, agreed_ms).max(agreed_ms), now);
             }
@@ -358,6 +365,22 @@ mod tests {
         assert!(clock.voters_ms() >= 50_000 + FAR.unsigned_abs(), "its own until they are read");
         read(100_000);
         assert!(clock.voters_ms() >= 150_000 + FAR.unsigned_abs());
+    }
+
+    #[test]
+    fn readings_from_before_a_suspend_do_not_confirm_the_time() {
+        let (wall, keeper) = keeper(50_000);
+        let (now, voters) = (Instant::now(), BTreeSet::from([1, 2, 3]));
+        [2, 3].iter().for_each(|id| keeper.read(*id, 50_000, now));
+        keeper.judge(1, &voters, now);
+        // This machine resumes first, and nobody answers yet.
+        wall.store(50_000 + FAR.unsigned_abs(), Ordering::Relaxed);
+        keeper.judge(1, &voters, now);
+        assert_eq!(keeper.clock.own_ms(90_000), 90_000, "signatures expire by this clock");
+        assert!(keeper.clock.forget_if_set());
+        keeper.read(2, 50_000 + FAR, now);
+        keeper.judge(1, &voters, now);
+        assert!(keeper.clock.confirmed_ms() >= Some(50_000 + FAR.unsigned_abs()));
     }
 
     #[test]

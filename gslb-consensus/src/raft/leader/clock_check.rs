@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::agreed_time::Verdict;
 use super::membership_steps::{Sight, has_caught_up, may_lead};
+use super::wall_clock::has_jumped;
 use crate::raft::core::{Core, Metrics};
 use crate::raft::transport::client::Lane;
 use gslb_state::nodes::SpaceLevel;
@@ -102,9 +103,13 @@ impl Core {
     /// Takes down what another node's clock shows, to half a round trip.
     async fn read_clock(&self, id: u64) {
         let (asked, route) = (Instant::now(), (Method::GET, "/cluster/v1/clock"));
-        let within = self.timers.clock_reading();
+        let (own_ms, within) = (self.time.clock.ms(), self.timers.clock_reading());
         let answer = self.messenger.call(Lane::Urgent, route, id, "", within).await;
         let Ok((StatusCode::OK, body)) = answer else { return };
+        // The answer may be from before a suspend.
+        if has_jumped(own_ms, asked.elapsed(), self.time.clock.ms()) {
+            return;
+        }
         let half = i64::try_from(asked.elapsed().as_millis() / 2);
         if let (Ok(theirs), Ok(half)) = (String::from_utf8_lossy(&body).parse::<i64>(), half) {
             self.time.read(id, theirs.saturating_add(half), Instant::now());

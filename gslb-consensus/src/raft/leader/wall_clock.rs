@@ -66,10 +66,7 @@ impl WallClock {
     /// is not known then. They are read anew; whether that is so.
     pub fn forget_if_set(&self) -> bool {
         let own_ms = self.ms();
-        let is_set = |of: &Reading| {
-            let expected_ms = of.own_ms.saturating_add(ms(of.at.elapsed()));
-            expected_ms.abs_diff(own_ms) > CORRECTION_MS
-        };
+        let is_set = |of: &Reading| has_jumped(of.own_ms, of.at.elapsed(), own_ms);
         let is_set = self.voters.borrow().as_ref().is_some_and(is_set);
         if is_set {
             // Nobody is told: the clocks are read in a moment.
@@ -110,6 +107,11 @@ impl fmt::Debug for WallClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WallClock").field("ms", &self.ms()).finish_non_exhaustive()
     }
+}
+
+/// Whether a wall clock was set, or the machine suspended, between two readings; `elapsed` is by the monotonic clock.
+pub(super) fn has_jumped(before_ms: u64, elapsed: Duration, now_ms: u64) -> bool {
+    before_ms.saturating_add(ms(elapsed)).abs_diff(now_ms) > CORRECTION_MS
 }
 
 pub(in crate::raft) fn ms(duration: Duration) -> u64 {
