@@ -19,7 +19,8 @@ fn sample(name: &str) -> String {
 /// HAProxy by the sample, in front of these servers.
 fn haproxy(folder: &Path, at: IpAddr, servers: &[Endpoint]) -> Process {
     let mut config = sample("haproxy.cfg")
-        .replace("bind :80", &format!("bind {at}:80"))
+        // The statistics page, too: two of them would share a wildcard port (SO_REUSEPORT).
+        .replace("bind :", &format!("bind {at}:"))
         .replace("src 192.0.2.53", "src 127.0.0.0/8")
         .replace("inter 1s", "inter 200ms");
     for (server, number) in servers.iter().zip(80..) {
