@@ -64,6 +64,8 @@ impl Client {
         let http = reqwest::Client::builder()
             .tls_backend_preconfigured(context.tls()?)
             .connect_timeout(CONNECT_WITHIN)
+            // A request would fail if it were sent just as the node closes the idle connection.
+            .pool_idle_timeout(gslb_listener::HEADER_WITHIN / 2)
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()
             .https_only(true)

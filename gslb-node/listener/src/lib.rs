@@ -36,8 +36,9 @@ use tokio::time::{sleep, timeout};
 
 /// A handshake that takes longer is given up.
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
-/// The first request of a connection must be there within, and the header of each.
-const HEADER_WITHIN: Duration = Duration::from_secs(10);
+/// The first request of a connection must be there within, and the header of each: an idle HTTP/1 connection is closed
+/// after this.
+pub const HEADER_WITHIN: Duration = Duration::from_secs(10);
 /// How long open requests may take to end once the listener stops.
 const DRAIN_WITHIN: Duration = Duration::from_secs(2);
 /// After an accept that failed (such as too many open files): how long until the next one.

@@ -2,7 +2,7 @@
 
 use super::test_node::{TRAFFIC, TestNode};
 use crate::control::serve_tls;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{Extensions, HeaderMap, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::post;
 use axum::{Json, Router};
@@ -85,6 +85,31 @@ async fn a_foreign_certificate_is_turned_away_and_the_reason_is_said() {
     let client = Client::new(&foreign).unwrap();
     let error = client.get::<StatusReply>("/v1/status", &()).await.unwrap_err();
     assert!(error.to_string().contains("belongs to another cluster"), "{error}");
+}
+
+#[tokio::test]
+async fn a_connection_that_the_node_is_about_to_close_is_not_reused() {
+    let mut lab = TestNode::start().await;
+    let listener = tokio::net::TcpListener::from_std(lab.listener.take().unwrap()).unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let client = Client::new(&context(&lab, &[&address])).unwrap();
+    let tls = tokio_rustls::TlsAcceptor::from(lab.identity.api_server_config());
+    let ((_stop, stopped), (count, connections)) = (watch::channel(false), watch::channel(0));
+    let routes = Router::new().fallback(async || "ok");
+    tokio::spawn(gslb_listener::serve(listener, routes, stopped, move |stream, _| {
+        count.send_modify(|count| *count += 1);
+        let accepted = tls.accept(stream);
+        async { Some((accepted.await.ok()?, Extensions::new())) }
+    }));
+    client.get_text("/", &()).await.unwrap();
+    tokio::time::pause();
+    // In steps: a task of its own puts the connection into the pool.
+    for _ in 0..80 {
+        tokio::time::advance(gslb_listener::HEADER_WITHIN / 100).await;
+    }
+    tokio::time::resume();
+    client.get_text("/", &()).await.unwrap();
+    assert_eq!(*connections.borrow(), 2);
 }
 
 /// What `gslbctl status` prints.
