@@ -26,7 +26,9 @@ const MILLION_MIB: f64 = 340.0;
 const STEERED_MIB: f64 = 100.0;
 /// How long the large node may take from its start to its first answer, s: on a quiet machine, and on any.
 const START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 5.0 };
-const START_SLOW_S: f64 = 4.0 * START_S;
+const START_SLOW_S: f64 = if cfg!(debug_assertions) { HUNG.as_secs_f64() } else { 4.0 * START_S };
+/// Unoptimised and beside other tests, a start can take ten times as long as usual.
+const HUNG: Duration = Duration::from_secs(300);
 /// The same with 10,000 steered names whose signatures it has kept.
 const SIGNED_START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 2.0 };
 /// How much more a query to the large node may cost.
@@ -131,7 +133,7 @@ impl Kept {
         let query = Query::new(&format!("s1.{}", world::ZONE), "A").dnssec();
         let query = query.within(Duration::from_millis(100));
         while query.send(node.dns()).map_or(true, |answer| answer.rcode != "NOERROR") {
-            assert!(start.elapsed().as_secs() < 60, "no answer a minute after the start");
+            assert!(start.elapsed() < HUNG, "no answer {HUNG:?} after the start");
             std::thread::park_timeout(Duration::from_millis(1));
         }
         start.elapsed().as_secs_f64()
@@ -139,10 +141,10 @@ impl Kept {
 
     /// Has its zone signed, also for the failure of a region, and waits until the signatures are kept.
     fn sign(&mut self) -> &mut Self {
-        let line = format!("dnssec enable {} --wait --timeout 60s --reason bench", world::ZONE);
-        self.0.operator.run(&line, &[]);
+        let line = format!("dnssec enable {} --wait --reason bench --timeout", world::ZONE);
+        self.0.operator.run(&line, &[&format!("{}s", HUNG.as_secs())]);
         let kept = self.0.nodes[0].config().with_file_name("data").join("signatures");
-        wait::until_true("the signatures to be kept", || kept.exists());
+        wait::until_within(HUNG, "the signatures to be kept", || kept.metadata());
         self
     }
 

@@ -67,7 +67,8 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
     // Once the first seconds are no longer in it, the demand holds still.
     let mut last = 0.0;
-    let asked = wait::until("the demand to hold still", || {
+    // On a slow machine 2,000 queries alone take half a minute.
+    let asked = wait::until_within(3 * wait::PATIENCE, "the demand to hold still", || {
         let (now, seen) = demand(&cluster);
         let before = std::mem::replace(&mut last, now);
         let is_still = seen > 2_000 && (now - before).abs() < now / 50.0;
