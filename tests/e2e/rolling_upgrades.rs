@@ -110,6 +110,9 @@ impl Mixed {
 
     /// The generation is that of the old version, and `status` names these nodes as those for which it is.
     fn is_unfinished(&self, asked: usize, behind: &[usize]) {
+        if !self.raises_generation() {
+            return;
+        }
         let status = wait::until("status to tell of the unfinished upgrade", || {
             let status = self.status(asked);
             let told = status["warnings"].to_string();
@@ -118,6 +121,11 @@ impl Mixed {
             if all && told.contains("the upgrade is not finished") { Ok(status) } else { Err(told) }
         });
         assert_eq!(status["generation"], self.generation, "{status}");
+    }
+
+    /// Returns whether the new version has a newer format generation. Otherwise `status` cannot distinguish the two.
+    fn raises_generation(&self) -> bool {
+        self.generation != Generation::NEWEST.number()
     }
 
     /// Whether there is a change by which an operator meets the old format.
@@ -159,6 +167,11 @@ fn nodes_are_upgraded_one_by_one_from_the_first_release() {
 #[test]
 fn nodes_are_upgraded_one_by_one_from_the_second_release() {
     upgrade_from(RELEASED[1]);
+}
+
+#[test]
+fn nodes_are_upgraded_one_by_one_from_the_third_release() {
+    upgrade_from(RELEASED[2]);
 }
 
 /// What is new is written at the end.
@@ -207,7 +220,8 @@ fn upgrade_from(commit: &str) {
     mixed.replace(leader, &new, None);
     wait::until("status to name the observer that cannot follow yet", || {
         let told = mixed.status(leader)["warnings"].to_string();
-        if told.contains("observer edge runs an older version") { Ok(()) } else { Err(told) }
+        let is_named = told.contains("observer edge runs an older version");
+        if is_named == mixed.raises_generation() { Ok(()) } else { Err(told) }
     });
     // Nobody says that it reads more before it has heard of the observers behind it.
     if mixed.knows_less() {
@@ -229,7 +243,9 @@ fn upgrade_from(commit: &str) {
     let taken = mixed.write_something_new(first);
     assert!(taken.contains("\"revision\""), "{taken}");
     assert!(!mixed.status(first)["warnings"].to_string().contains("upgrade"));
-    an_old_program_refuses_what_is_written_now(&mut mixed, second);
+    if mixed.raises_generation() {
+        an_old_program_refuses_what_is_written_now(&mut mixed, second);
+    }
     mixed.nothing_is_lost();
 }
 

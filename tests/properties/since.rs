@@ -8,7 +8,7 @@ use gslb_state::{Command, Generation, Proposal};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-/// What the newest released members know, those of generation 13: the tables of the traffic file with their fields,
+/// What members of generation 13 know: the tables of the traffic file with their fields,
 /// and the kinds. What comes new needs no line here but its generation in `gslb_model::check::since`.
 const KNOWN: [&str; 10] = [
     "zones name file records",

@@ -93,7 +93,11 @@ fn number(rtype: &str) -> u16 {
 impl Key {
     /// Has a cluster make one: `gslbctl key add NAME OPTIONS`.
     pub(crate) fn add(cluster: &Cluster, name: &str, options: &str) -> Self {
-        let text = cluster.operator.run(&format!("key add {name} {options}"), &[]).out;
+        Self::parse(name, &cluster.operator.run(&format!("key add {name} {options}"), &[]).out)
+    }
+
+    /// Parses the BIND key statement that `gslbctl key add` prints.
+    pub(crate) fn parse(name: &str, text: &str) -> Self {
         let behind = |word: &str| {
             let rest = text.split_once(word).unwrap().1;
             rest.split_once(';').unwrap().0.trim_matches('"').to_owned()

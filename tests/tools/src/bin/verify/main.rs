@@ -10,7 +10,8 @@ mod released;
 mod run;
 mod steps;
 
-use clap::Parser;
+use clap::{ArgAction, Parser};
+use released::Releases;
 use gslb_tools::programs;
 use run::Runner;
 use std::path::PathBuf;
@@ -32,10 +33,10 @@ struct Arguments {
     /// Install nothing; tests whose programs are missing say that they were skipped.
     #[arg(long)]
     no_setup: bool,
-    /// Take the programs of released versions, from which clusters are upgraded, out of FOLDER/VERSION/gslb-node.xz
-    /// instead of building them from the history.
-    #[arg(long, value_name = "FOLDER")]
-    released: Option<PathBuf>,
+    /// Upgrade a live cluster from every release, not only from the newest. With DIRECTORY, unpack the old binaries from
+    /// DIRECTORY/COMMIT/gslb-node.xz instead of building them from the history.
+    #[arg(long, value_name = "DIRECTORY", num_args = 0..=1, action = ArgAction::Set)]
+    released: Option<Vec<PathBuf>>,
     /// Also what a release needs: the size of a million names with optimised programs, and both programs installed
     /// from the last commit, as `cargo install --git` does. Both are built from nothing, which takes over 20 minutes.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
@@ -56,12 +57,14 @@ fn main() -> ExitCode {
     disk::tell_room();
     // The build needs none of these programs.
     let mut installing = Some(thread::spawn(move || packages::set_up(!arguments.no_setup)));
-    if arguments.released.is_some() && programs::find("xz").is_none() {
+    let releases = if arguments.released.is_some() { Releases::All } else { Releases::Newest };
+    let packed = arguments.released.iter().flatten().next().map(PathBuf::as_path);
+    if packed.is_some() && programs::find("xz").is_none() {
         // They are packed by xz.
         let _ = installing.take().map(thread::JoinHandle::join);
     }
     // First, since they leave the old program where the new one belongs.
-    runner.take_down("released versions", || released::set_up(arguments.released.as_deref()));
+    runner.take_down("released versions", || released::set_up(releases, packed));
     runner.run_together(&[&[BUILD]], &[]);
     let _ = installing.map(thread::JoinHandle::join);
     runner.are_built = true;

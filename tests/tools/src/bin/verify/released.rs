@@ -7,10 +7,21 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-/// Gets those that are not there yet. `packed` has a folder for each version, with its `gslb-node.xz`.
-pub(crate) fn set_up(packed: Option<&Path>) -> bool {
+/// The releases from which a live cluster is upgraded.
+#[derive(Clone, Copy)]
+pub(crate) enum Releases {
+    Newest,
+    All,
+}
+
+/// Provides the missing binaries. `packed` has a directory for each release, with its `gslb-node.xz`.
+pub(crate) fn set_up(releases: Releases, packed: Option<&Path>) -> bool {
+    let skipped = match releases {
+        Releases::Newest => old::RELEASED.len() - 1,
+        Releases::All => 0,
+    };
     let mut all = true;
-    for commit in old::RELEASED {
+    for commit in old::RELEASED.into_iter().skip(skipped) {
         let folder = old::folder(commit);
         let made = match packed {
             Some(packed) => unpack(&packed.join(commit).join("gslb-node.xz"), &folder),

@@ -1,5 +1,8 @@
 //! What a released version stored opens whole, and what was set in it has the effect that it had.
 
+mod generation_14;
+
+use generation_14::Reopened;
 use gslb_state::{Generation, State};
 use gslb_tests::node::Node;
 use gslb_tests::operator::Operator;
@@ -34,9 +37,11 @@ struct Release {
     overrides: &'static [&'static str],
     /// What `status` says of the weight 30 once new formats may be written.
     old_weight: &'static str,
+    /// Checks the kinds of content that earlier releases could not store.
+    check_new_content: Option<fn(&Reopened<'_>)>,
 }
 
-const RELEASES: [Release; 2] = [
+const RELEASES: [Release; 3] = [
     Release {
         commit: "cefa029",
         snapshot: "00000000000000000271-00000000000000000001-1.snp",
@@ -44,8 +49,18 @@ const RELEASES: [Release; 2] = [
         rules: &["century", "not-both", "slowly", "slowly-here", "two-left", "weekend"],
         overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
         old_weight: "the weight 30 of sin --pool plain was set before the upgrade",
+        check_new_content: None,
     },
+    SECOND,
     Release {
+        commit: "b4a7068",
+        snapshot: "00000000000000000260-00000000000000000001-1.snp",
+        check_new_content: Some(generation_14::check),
+        ..SECOND
+    },
+];
+
+const SECOND: Release = Release {
         commit: "f06c8e3",
         snapshot: "00000000000000000338-00000000000000000001-1.snp",
         weights: &[
@@ -68,8 +83,8 @@ const RELEASES: [Release; 2] = [
         ],
         overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
         old_weight: "",
-    },
-];
+        check_new_content: None,
+    };
 
 /// The whole cluster, unpacked.
 fn unpack(release: &Release) -> TempDir {
@@ -115,13 +130,15 @@ fn the_configuration_is_whole(operator: &Operator, folder: &Path, release: &Rele
 }
 
 /// Nodes of both versions must come to the same bytes.
-fn the_state_keeps_its_bytes(folder: &Path, release: &Release) {
+fn the_state_keeps_its_bytes(folder: &Path, release: &Release) -> State {
     let file = std::fs::read(folder.join("n1/data/snapshots").join(release.snapshot)).unwrap();
     // "GSLBSNP1", the length of the membership and the membership, the length of the state and the state, a checksum.
     let (head, rest) = file.split_at(12);
     let membership = u32::from_le_bytes(head[8..].try_into().unwrap()) as usize;
     let body = &rest[membership + 8..rest.len() - 4];
-    assert!(State::decode(body).unwrap().encode() == body, "{}", release.commit);
+    let state = State::decode(body).unwrap();
+    assert!(state.encode() == body, "{}", release.commit);
+    state
 }
 
 #[test]
@@ -136,7 +153,7 @@ fn clusters_of_released_versions_go_on_with_all_that_they_had() {
 
 fn goes_on(release: &Release) {
     let folder = unpack(release);
-    the_state_keeps_its_bytes(folder.path(), release);
+    let snapshot = the_state_keeps_its_bytes(folder.path(), release);
     let file = std::fs::read_to_string(folder.path().join("n1/node.toml")).unwrap();
     // Anycast addresses are asked at port 53, which needs a privilege.
     if file.contains(":53\"")
@@ -190,6 +207,10 @@ fn goes_on(release: &Release) {
     assert_eq!(shares(&operator), before);
     let told = operator.json("status")["warnings"].to_string();
     assert!(told.contains(release.old_weight), "{told}");
+    if let Some(check) = release.check_new_content {
+        let directory = folder.path();
+        check(&Reopened { directory, operator: &operator, nodes: &nodes, snapshot: &snapshot });
+    }
     for mut node in nodes {
         assert_eq!(node.stop(), Some(0), "{}", node.log());
     }
