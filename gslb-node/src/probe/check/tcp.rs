@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::prober::READ_MAX;
 use crate::probe::failure::Failure;
@@ -25,7 +25,7 @@ pub(super) struct TcpProbe {
     /// How long all of it may take.
     limit: Duration,
     send: Option<String>,
-    /// Whether the server hangs up on who talks before it has.
+    /// Whether the server probably sends a greeting, and rejects clients that do not wait for it.
     is_greeted: bool,
     expect: Option<Regex>,
     steps: Vec<(Option<String>, Option<Regex>)>,
@@ -59,8 +59,10 @@ impl TcpProbe {
         let mut stream = TcpStream::connect(self.address).await?;
         let mut read = Vec::new();
         if let Some(text) = &self.send {
-            while self.is_greeted && !read.contains(&b'\n') {
-                read_more(&mut stream, &mut read).await?;
+            if self.is_greeted {
+                // Not every server greets, so the other half of the remaining time is left for its reply.
+                let wait = until.saturating_duration_since(Instant::now()) / 2;
+                let _ = timeout(wait, read_greeting(&mut stream, &mut read)).await;
             }
             stream.write_all(text.as_bytes()).await?;
         }
@@ -79,6 +81,11 @@ impl TcpProbe {
             false => "connected",
         }))
     }
+}
+
+/// Reads the first line. A closed connection is no failure here: only `expect` requires a reply.
+async fn read_greeting(stream: &mut TcpStream, read: &mut Vec<u8>) {
+    while !read.contains(&b'\n') && read_more(stream, read).await.is_ok() {}
 }
 
 async fn wait_for(
@@ -118,7 +125,6 @@ async fn read_more(stream: &mut TcpStream, read: &mut Vec<u8>) -> Result<(), Fai
 mod tests {
     use super::*;
     use tokio::net::TcpListener;
-    use tokio::time::timeout;
 
     const LIMIT: Duration = Duration::from_secs(5);
 
@@ -173,6 +179,27 @@ mod tests {
         let tcp = tcp.unwrap();
         let (done, _) = tokio::join!(tcp.check(), smtp(listener));
         assert!(done.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_server_without_a_complete_greeting_gets_the_command_within_the_timeout() {
+        let limit = Duration::from_secs(2);
+        let probe = async |greeting: &str, expect: Option<&str>| {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let (send, expect) = (Some("EHLO probe\r\n".to_owned()), expect.map(str::to_owned));
+            let check = TcpCheck { port: 1, send, expect, steps: Vec::new() };
+            let tcp = TcpProbe::new(&check, listener.local_addr().unwrap(), limit).unwrap();
+            let server = async {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                stream.write_all(greeting.as_bytes()).await.unwrap();
+                if stream.read(&mut [0; 64]).await.unwrap() > 0 {
+                    let _ = stream.write_all(b"250 ok\r\n").await;
+                }
+            };
+            let (result, ()) = tokio::join!(timeout(limit, tcp.check()), server);
+            result.unwrap().unwrap();
+        };
+        tokio::join!(probe("", Some("250")), probe("", None), probe("> ", Some("250")));
     }
 
     #[tokio::test]
