@@ -124,6 +124,26 @@ pub(crate) fn signed_family() -> Cluster {
 }
 
 #[test]
+fn disable_and_enable_replace_the_key_of_a_zone_without_a_ds_record() {
+    // The nodes do not watch the parent: only `gslbctl` queries it.
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&family(""));
+    let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
+    let enable = "dnssec enable shop.example --reason leaked";
+    let served_keys = || {
+        operator.run(enable, &["--wait"]);
+        Query::new("shop.example.", "DNSKEY").ask(node).answers
+    };
+    let old = served_keys();
+    operator.run("dnssec disable shop.example --reason leaked --parent", &[&node.to_string()]);
+    let preview = operator.run(enable, &["--plan"]).out;
+    assert!(preview.contains("gets a new key"), "{preview}");
+    let new = served_keys();
+    assert!(old.len() == 1 && new.len() == 1 && old != new, "{old:?} {new:?}");
+    assert_eq!(operator.attempt(enable, &[]).code, 1, "a zone that stays signed keeps its key");
+}
+
+#[test]
 fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let cluster = signed_family();

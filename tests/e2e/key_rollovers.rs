@@ -174,7 +174,7 @@ fn no_answer_is_bogus_while_a_zone_is_disabled() {
             cds.answers.iter().any(|record| record.ends_with(" AAAAAAA=")) == wanted
         });
     };
-    operator.run("dnssec disable shop.example --reason test", &[]);
+    operator.run("dnssec disable shop.example --reason test --parent", &[&world.node.to_string()]);
     cds_is_deletion(true);
     let shown = operator.run("dnssec status", &[]).out;
     assert!(shown.contains("the zone is being disabled"), "{shown}");
@@ -182,10 +182,11 @@ fn no_answer_is_bogus_while_a_zone_is_disabled() {
     assert!(ds.code != 0 && ds.err.contains("is being disabled"), "{ds:?}");
     // The operator thinks better of it, and then begins anew.
     let tag = world.key()["tag"].clone();
-    operator.run("dnssec enable shop.example --reason test", &[]);
+    let enabled = operator.json("dnssec enable shop.example --reason test");
+    assert!(enabled["notes"].to_string().contains("dnssec roll"), "{enabled}");
     cds_is_deletion(false);
     assert_eq!(world.key()["tag"], tag);
-    operator.run("dnssec disable shop.example --reason test", &[]);
+    operator.run("dnssec disable shop.example --reason test --parent", &[&world.node.to_string()]);
     assert!(operator.run("status", &[]).out.contains("waits for its parent to remove"));
     // The cluster sees at the parent that the record is gone, and waits for the caches.
     world.cluster.apply(&family(""));

@@ -3,7 +3,7 @@
 use super::{Asked, RequestError, Result, zone_name};
 use crate::{DS_TTL_S, ParentLine};
 use gslb_model::DnsName;
-use gslb_state::dnssec::{DisableStep, DisableZone, UnsignZone};
+use gslb_state::dnssec::{DisableStep, DisableZone, Disabling, UnsignZone};
 use gslb_state::{Command, Generation, RefusalCode, State};
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +42,15 @@ impl DisableZoneRequest {
         };
         Ok(Command::DisableZone(DisableZone { zone, step, reason }))
     }
+}
+
+/// Returns whether this node has seen the parent without a DS record since the zone began to be disabled.
+///
+/// An earlier lookup does not count: the record may have been added after it.
+pub fn ds_seen_absent(disabling: Disabling, seen: Option<&ParentLine>) -> bool {
+    seen.is_some_and(|line| {
+        line.failed.is_none() && line.seen_ms >= disabling.since_ms.max(1) && line.keys.is_empty()
+    })
 }
 
 /// How long caches keep the DS record that the parent had, ms.

@@ -33,7 +33,7 @@ mod zone_signing;
 pub use accept::AcceptRequest;
 pub use autopilot::AutopilotRequest;
 pub use clear::ClearRequest;
-pub use disable_zone::{DisableZoneRequest, UnsignZoneRequest, ds_ttl_ms};
+pub use disable_zone::{DisableZoneRequest, UnsignZoneRequest, ds_seen_absent, ds_ttl_ms};
 pub use drill::DrillRequest;
 pub use hide_names::HideNamesRequest;
 pub use hold_latency::HoldLatencyRequest;

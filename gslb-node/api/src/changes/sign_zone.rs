@@ -1,8 +1,9 @@
 //! Starts signing a zone.
 
-use super::{Asked, Result, optional, zone_name};
+use super::{Asked, Result, ds_seen_absent, optional, zone_name};
+use gslb_model::DnsName;
 use gslb_state::Command;
-use gslb_state::dnssec::{DisableStep, DisableZone, RecordKey, SignZone};
+use gslb_state::dnssec::{DisableStep, DisableZone, RecordKey, SignZone, UnsignZone};
 use serde::{Deserialize, Serialize};
 
 /// The zone that is to be signed.
@@ -39,12 +40,13 @@ impl std::fmt::Debug for ImportedKey {
 }
 
 impl SignZoneRequest {
-    /// A zone that is being disabled keeps its key.
+    /// Builds the command. A zone that is being disabled keeps its key while the parent may have a DS record for it.
     pub(super) fn command(self, on: &Asked<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         let wanted = optional("algorithm", self.algorithm.as_ref())?;
         let signed = on.state.dnssec.get(&zone).filter(|signed| signed.disabling.is_some());
         if let Some(signed) = signed
+            && !on.can_discard_key(&zone)
             && self.key.is_none()
             && wanted.is_none_or(|wanted| wanted == signed.algorithm)
         {
@@ -54,5 +56,24 @@ impl SignZoneRequest {
         let algorithm = wanted.unwrap_or_default();
         let RecordKey { public, sealed } = on.keys.first(algorithm, self.key.as_ref())?;
         Ok(Command::SignZone(SignZone { zone, algorithm, public, sealed, reason }))
+    }
+}
+
+impl Asked<'_> {
+    /// Returns the command to commit before `command`, if any: the removal of the old key of a zone that is signed anew.
+    ///
+    /// The replacement takes two commands, because every released version applies these two alike.
+    pub fn prerequisite(&self, command: &Command) -> Option<Command> {
+        let Command::SignZone(SignZone { zone, reason, .. }) = command else { return None };
+        let unsign = UnsignZone { zone: zone.clone(), reason: reason.clone() };
+        self.can_discard_key(zone).then_some(Command::UnsignZone(unsign))
+    }
+
+    /// Returns whether a zone is being disabled and its parent was seen without a DS record.
+    fn can_discard_key(&self, zone: &DnsName) -> bool {
+        let disabling = self.state.dnssec.get(zone).and_then(|signed| signed.disabling);
+        disabling.is_some_and(|disabling| {
+            disabling.until_ms.is_some() || ds_seen_absent(disabling, self.parents.get(zone))
+        })
     }
 }

@@ -7,7 +7,7 @@ use crate::delegation::{ds_at_parent, server_address};
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, DisableZoneRequest, DisablingLine, UnsignZoneRequest};
+use gslb_api::{Applied, ChangeRequest, DisableZoneRequest, DisablingLine, UnsignZoneRequest};
 use std::net::SocketAddr;
 
 /// Answer without signatures again, once caches have forgotten the DS record.
@@ -18,7 +18,8 @@ use std::net::SocketAddr;
 2. If `dnssec status` still says \"remove\" then, run `disable` again: it asks the parent
 3. Once caches have forgotten the record and the keys, the cluster stops signing
 
-`gslbctl dnssec status` says until when the zone is signed. Until then, `dnssec enable` keeps it so.
+`gslbctl dnssec status` says until when the zone is signed. Until then, `dnssec enable` keeps it so:
+with a new key if the parent was seen without a DS record, otherwise with the same key.
 
 Examples:
   gslbctl dnssec disable shop.example --reason \"CHG-1235\"
@@ -56,6 +57,7 @@ impl Disable {
             let change = ChangeRequest::UnsignZone(UnsignZoneRequest { zone, reason });
             return session.make(&change, &wait).await;
         }
+        let is_first_step = key.as_ref().is_some_and(|key| key.disabling.is_none());
         let ds_removed = match key.and_then(|key| key.disabling) {
             None => false,
             Some(DisablingLine { until_ms: Some(until_ms), .. }) => {
@@ -78,6 +80,22 @@ impl Disable {
             }
         };
         let disable = DisableZoneRequest { zone, force, ds_removed, reason };
-        session.make(&ChangeRequest::DisableZone(disable), &wait).await
+        session.make(&ChangeRequest::DisableZone(disable.clone()), &wait).await?;
+        if is_first_step {
+            report_missing_ds(session, disable, &parent).await;
+        }
+        Ok(())
+    }
+}
+
+/// Takes the second step at once if the parent has no DS record, so that a following `dnssec enable` replaces the key.
+///
+/// Errors are ignored: the leader may have taken the step already, and otherwise `dnssec status` shows it as pending.
+async fn report_missing_ds(session: &Session, request: DisableZoneRequest, parent: &[SocketAddr]) {
+    let is_missing =
+        ds_at_parent(&request.zone, parent).await.is_ok_and(|(tags, _)| tags.is_empty());
+    if let (true, Ok(client)) = (is_missing, session.client()) {
+        let change = ChangeRequest::DisableZone(DisableZoneRequest { ds_removed: true, ..request });
+        let _ = client.change::<Applied>(&change).await;
     }
 }

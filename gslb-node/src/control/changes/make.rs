@@ -13,7 +13,7 @@ use super::weights_and_overrides::{override_notes, weight_notes};
 use crate::control::cluster::dnssec_disable::disable_notes;
 use crate::control::{Api, ApiError, Body, Operator, Result};
 use axum::Json;
-use gslb_api::{Applied, Asked, ChangeRequest, StayingNames};
+use gslb_api::{Applied, Asked, ChangeRequest, Consistency, StayingNames};
 use gslb_consensus::raft::Origin;
 use gslb_state::{Command, Proposal, Reply, Revision, State as Agreed};
 
@@ -47,18 +47,39 @@ async fn agreed_change(
     operator: Operator,
     ask: &ChangeRequest,
 ) -> Result<Json<Applied>> {
+    if matches!(ask, ChangeRequest::SignZone(_)) && !api.parts.cluster.state().dnssec.is_empty() {
+        // A stale state must not decide whether a key is discarded.
+        api.read(Consistency::Linearizable).await?;
+    }
     let before = api.parts.cluster.state();
-    let proposal = proposal(api, ask)?;
+    let Steps { prerequisite, proposal } = steps(api, ask)?;
     let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
+    if let Some(command) = prerequisite {
+        before.tried(&command)?.tried(&proposal)?;
+        propose(api, command, operator.for_another()).await?;
+    }
     let (revision, id) = propose(api, proposal.clone(), operator).await?;
     let (effect, stays) = api.effect(before, proposal).await;
     notes.extend(StayingNames::in_words(&stays));
     Ok(Json(Applied { id, effect, notes, stays, ..Applied::new(revision, change) }))
 }
 
-pub(crate) fn proposal(api: &Api, ask: &ChangeRequest) -> Result<Proposal> {
+/// The commands that carry out a request.
+pub(super) struct Steps {
+    /// Committed first, if the proposal needs it.
+    pub(super) prerequisite: Option<Command>,
+    pub(super) proposal: Proposal,
+}
+
+pub(super) fn steps(api: &Api, ask: &ChangeRequest) -> Result<Steps> {
     let (state, parents) = (api.parts.cluster.state(), api.parts.local.parents());
-    Ok(ask.proposal(&Asked { state: &state, parents: &parents, keys: api })?)
+    let context = Asked { state: &state, parents: &parents, keys: api };
+    let proposal = ask.proposal(&context)?;
+    Ok(Steps { prerequisite: context.prerequisite(&proposal.command), proposal })
+}
+
+pub(crate) fn proposal(api: &Api, ask: &ChangeRequest) -> Result<Proposal> {
+    Ok(steps(api, ask)?.proposal)
 }
 
 pub(crate) fn notes(state: &Agreed, command: &Command) -> Vec<String> {

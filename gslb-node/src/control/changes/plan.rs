@@ -36,8 +36,8 @@ pub(crate) async fn plan(
 }
 
 async fn preview(api: &Api, who: &Who, ask: &ChangeRequest) -> Result<Json<PlanReply>> {
-    let proposal = make::proposal(api, ask)?;
-    let command = &proposal.command;
+    let steps = make::steps(api, ask)?;
+    let command = &steps.proposal.command;
     if !has_forecast(command) {
         let state = api.parts.cluster.state();
         let clients = match command {
@@ -49,10 +49,10 @@ async fn preview(api: &Api, who: &Who, ask: &ChangeRequest) -> Result<Json<PlanR
         let mut notes = make::notes(&state, command);
         notes.extend(clients);
         notes.extend(freeze_warnings(&state, now_ms(&state)));
-        let plan = settings(&state.without_freezes(), &who.name, &proposal)?;
+        let plan = settings(&state.without_freezes(), &who.name, &steps)?;
         return Ok(Json(PlanReply { notes, refused: without_quorum(api), ..plan }));
     }
-    forecast(api, proposal).await.map(Json)
+    forecast(api, steps.proposal).await.map(Json)
 }
 
 /// Whether clients may be led elsewhere by it at once, so that there is something to forecast.
@@ -103,8 +103,10 @@ pub(super) fn without_quorum(api: &Api) -> Option<String> {
 }
 
 /// What a change that moves no answers would set.
-fn settings(now: &Agreed, actor: &str, proposal: &Proposal) -> Result<PlanReply> {
-    let after = now.tried_by(actor, proposal)?;
+fn settings(now: &Agreed, actor: &str, steps: &make::Steps) -> Result<PlanReply> {
+    let make::Steps { prerequisite, proposal } = steps;
+    let prepared = prerequisite.as_ref().map(|command| now.tried(command)).transpose()?;
+    let after = prepared.as_ref().unwrap_or(now).tried_by(actor, proposal)?;
     let (was, is) = proposal.command.before_and_after(now, &after);
     Ok(PlanReply {
         change: proposal.summary(),

@@ -2,9 +2,9 @@
 //! the steps that the leader takes, and what operators are told meanwhile.
 
 use super::names::span_words;
-use gslb_api::{ParentLine, ds_ttl_ms};
+use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
 use gslb_model::DnsName;
-use gslb_state::dnssec::{DisableStep, DisableZone, SignedZone, UnsignZone};
+use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZone};
 use gslb_state::{Command, State as Agreed};
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ pub(crate) fn disable_steps(
         let at_parent = seen.get(zone).filter(|line| line.failed.is_none() && line.seen_ms > 0);
         let has_ds = at_parent.map(|line| !line.keys.is_empty());
         let (step, reason) = match (of.until_ms, has_ds) {
-            (None, Some(false)) => {
+            (None, _) if ds_seen_absent(of, at_parent) => {
                 let ttl_ms = ds_ttl_ms(state, zone, at_parent);
                 (DisableStep::DsRemoved { ttl_ms }, "the parent has no DS record any more")
             }
@@ -44,6 +44,14 @@ pub(crate) fn disable_notes(state: &Agreed, command: &Command) -> Vec<String> {
         Command::UnsignZone(UnsignZone { zone, .. }) if state.dnssec.contains_key(zone) => format!(
             "{zone} is not signed any more: if its parent had a DS record lately, validating resolvers reject every answer \
              until they have forgotten that record and the keys"
+        ),
+        Command::DisableZone(DisableZone { zone, step: DisableStep::Cancel, .. }) => format!(
+            "warning: {zone} keeps its key, because its parent may still have a DS record for it. To replace the key, run \
+             gslbctl dnssec roll {zone} --reason \"...\""
+        ),
+        Command::SignZone(SignZone { zone, .. }) if state.dnssec.contains_key(zone) => format!(
+            "{zone} gets a new key, because its parent has no DS record any more. Resolvers that still cache an old DS record \
+             reject the zone until that record expires"
         ),
         _ => return Vec::new(),
     };
@@ -83,7 +91,7 @@ mod tests {
         };
         let (gone, there) = (line(&[], 3_600, None), line(&[7], 3_600, None));
         let mut due = |until_ms: Option<Option<u64>>, seen: &BTreeMap<_, _>| {
-            let of = until_ms.map(|until_ms| Disabling { since_ms: 0, until_ms });
+            let of = until_ms.map(|until_ms| Disabling { since_ms: 5, until_ms });
             Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().disabling = of;
             let steps = disable_steps(&state, seen, 1_000);
             assert!(steps.len() < 2);
@@ -98,6 +106,9 @@ mod tests {
         assert_eq!(due(Some(None), &BTreeMap::new()), None, "an operator says it then");
         assert_eq!(due(Some(None), &line(&[], 3_600, Some("no answer"))), None);
         assert_eq!(due(Some(None), &gone), removed(3_600_000));
+        let mut stale = gone.clone();
+        stale.values_mut().for_each(|line| line.seen_ms = 4);
+        assert_eq!(due(Some(None), &stale), None, "seen before the zone was disabled");
         assert_eq!(
             due(Some(None), &line(&[], 0, None)),
             removed(172_800_000),
