@@ -244,6 +244,6 @@ fn both_families_lead_to_one_region_on_every_node(cluster: &Cluster) {
         let same = REGIONS.iter().any(|r| v4 == [r.v4()] && v6 == [r.v6()]);
         differ += usize::from(!same);
     }
-    // A draw holds for 72 seconds; a pair may stand on both sides of its end.
+    // A pair may straddle the end of a two-second window.
     assert!(differ <= 6, "{differ} of 60 pairs differ");
 }

@@ -32,19 +32,19 @@ fn from_frankfurt(cluster: &Cluster, node: usize, name: &str, of: u32) -> u32 {
 
 const CLIENTS: u32 = 1_500;
 
-fn ask(server: SocketAddr, client: u32, rtype: &str) -> String {
+fn ask(server: SocketAddr, client: u32) -> String {
     let [_, a, b, c] = (client * 7919 + 65_536).to_be_bytes();
-    let query = Query::new("shares.shop.example.", rtype).subnet(&format!("{a}.{b}.{c}.0/24"));
+    let query = Query::new("shares.shop.example.", "A").subnet(&format!("{a}.{b}.{c}.0/24"));
     let data = query.ask(server).data();
     assert_eq!(data.len(), 1, "one endpoint a region");
     data[0].clone()
 }
 
-/// How many clients get each address.
-fn draws(server: SocketAddr) -> BTreeMap<String, u32> {
+/// Counts the answers with each address; `client` maps the number of a query to its client.
+fn draws(server: SocketAddr, client: impl Fn(u32) -> u32) -> BTreeMap<String, u32> {
     let mut counts = BTreeMap::new();
-    for client in 0..CLIENTS {
-        *counts.entry(ask(server, client, "A")).or_insert(0) += 1;
+    for n in 0..CLIENTS {
+        *counts.entry(ask(server, client(n))).or_insert(0) += 1;
     }
     counts
 }
@@ -63,29 +63,15 @@ fn assert_shares(counts: &BTreeMap<String, u32>, weights: [u32; 3]) {
 
 fn shares_follow_the_weights_over_many_clients(cluster: &Cluster) {
     let server = cluster.nodes[0].dns();
-    assert_shares(&draws(server), [60, 30, 10]);
+    assert_shares(&draws(server, |n| n), [60, 30, 10]);
     cluster.operator.run("set-weight fra 10 --wait --timeout 30s", &[]);
-    assert_shares(&draws(server), [10, 30, 10]);
+    assert_shares(&draws(server, |n| n), [10, 30, 10]);
     cluster.operator.run("set-weight sin 0 --wait --timeout 30s", &[]);
-    assert_shares(&draws(server), [10, 30, 0]);
+    assert_shares(&draws(server, |n| n), [10, 30, 0]);
 }
 
-/// One resolver may ask for thousands of clients, and each of its queries may reach another node.
-fn both_families_lead_to_one_region_whichever_nodes_are_asked_and_how_often(cluster: &Cluster) {
-    let servers = [cluster.nodes[0].dns(), cluster.nodes[1].dns()];
-    let mut apart = 0;
-    for n in 0..CLIENTS {
-        let client = n % 10;
-        // Not as many queries of one type as of the other.
-        if n % 3 == 0 {
-            ask(servers[0], client, "A");
-        }
-        let v4 = ask(servers[n as usize % 2], client, "A");
-        let v6 = ask(servers[(n / 2) as usize % 2], client, "AAAA");
-        let is_one = REGIONS.iter().any(|region| region.v4() == v4 && region.v6() == v6);
-        apart += u32::from(!is_one);
-    }
-    assert!(apart < CLIENTS * 3 / 100, "{apart} of {CLIENTS}");
+fn shares_follow_the_weights_for_a_single_resolver(cluster: &Cluster) {
+    assert_shares(&draws(cluster.nodes[1].dns(), |_| 0), [60, 30, 10]);
 }
 
 #[test]
@@ -117,6 +103,6 @@ fn a_region_is_turned_down_under_every_policy_and_the_reply_tells_what_moves() {
     assert!(back.contains("fra gets ") && back.contains(" of all traffic"), "{back}");
     operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
     assert_eq!(from_frankfurt(&cluster, 0, "near.shop.example.", 50), 50);
-    both_families_lead_to_one_region_whichever_nodes_are_asked_and_how_often(&cluster);
+    shares_follow_the_weights_for_a_single_resolver(&cluster);
     shares_follow_the_weights_over_many_clients(&cluster);
 }

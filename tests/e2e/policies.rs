@@ -182,7 +182,7 @@ fn shares(cluster: &Cluster, name: &str) -> [f64; 3] {
     let mut hits = [0_usize; 3];
     for (number, node) in cluster.nodes.iter().enumerate() {
         for n in 0..EACH {
-            // Each is another client: to one all nodes say the same for a while.
+            // The nodes would make the same draws for the same client.
             let client = format!("10.{}.{}.0/24", 2 * number + n / 250, n % 250);
             let given = asked(name).subnet(&client).ask(node.dns()).data();
             let region = (0..3).find(|region| given == addresses(*region));

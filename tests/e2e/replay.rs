@@ -73,8 +73,8 @@ fn a_replay_gives_what_the_node_gave_and_says_what_a_candidate_changes() {
             unlike.push((logged, replayed));
         }
     }
-    // A draw changes every 72 s, maybe between the answer and the time of its line.
-    assert!(unlike.len() <= 5 && unlike.iter().all(|(of, _)| of["type"] == "AAAA"), "{unlike:#?}");
+    // Only the AAAA queries are for a weighted name, whose draw depends on the exact time.
+    assert!(unlike.iter().all(|(of, _)| of["type"] == "AAAA"), "{unlike:#?}");
 
     // The region of Singapore moves to the other side of the earth, and a name is gone.
     let moved =

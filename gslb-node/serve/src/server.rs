@@ -90,10 +90,15 @@ impl Running {
             bound.into_iter().map(|bound| (bound.tcp, bound.udp)).unzip();
         let by_worker = by_worker(udp);
         let workers = by_worker.len();
+        let sequences = Arc::default();
         for (number, sockets) in by_worker.into_iter().enumerate() {
             running.sockets.extend(sockets.iter().map(Arc::downgrade));
+            let mut worker = running.worker("udp");
+            if workers > 1 {
+                worker.share_sequences(&sequences);
+            }
             let worker = UdpWorker {
-                worker: running.worker("udp"),
+                worker,
                 sockets,
                 publication: Arc::clone(&publication),
                 slow: sender.clone(),

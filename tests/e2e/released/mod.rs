@@ -61,30 +61,30 @@ const RELEASES: [Release; 3] = [
 ];
 
 const SECOND: Release = Release {
-        commit: "f06c8e3",
-        snapshot: "00000000000000000338-00000000000000000001-1.snp",
-        weights: &[
-            ("gru", None, 100),
-            ("rig", None, 80),
-            ("fra", Some("dial"), 25),
-            ("sin", Some("plain"), 30),
-        ],
-        rules: &[
-            "a-site",
-            "century",
-            "max-removal",
-            "names",
-            "not-both",
-            "sites",
-            "slowly",
-            "slowly-here",
-            "two-left",
-            "weekend",
-        ],
-        overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
-        old_weight: "",
-        check_new_content: None,
-    };
+    commit: "f06c8e3",
+    snapshot: "00000000000000000338-00000000000000000001-1.snp",
+    weights: &[
+        ("gru", None, 100),
+        ("rig", None, 80),
+        ("fra", Some("dial"), 25),
+        ("sin", Some("plain"), 30),
+    ],
+    rules: &[
+        "a-site",
+        "century",
+        "max-removal",
+        "names",
+        "not-both",
+        "sites",
+        "slowly",
+        "slowly-here",
+        "two-left",
+        "weekend",
+    ],
+    overrides: &["api-iad-2", "gru", "sin", "syd", "web-fra-2"],
+    old_weight: "",
+    check_new_content: None,
+};
 
 /// The whole cluster, unpacked.
 fn unpack(release: &Release) -> TempDir {

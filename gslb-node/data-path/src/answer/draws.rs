@@ -1,31 +1,129 @@
-//! The weighted draw: a client keeps its region for a while, whatever type it asks for and whichever node answers.
+//! The weighted draw, made for each query, and the client hash of `sticky`.
 //!
 //! ```text
-//! draw = hash(agreed key, client) + golden ratio * (how many times that client's draw has changed)
+//! draw = hash(replicated key, name, client, two-second window, sequence number)
 //! ```
 //!
-//! Names play no part: those that are steered alike lead a client to one region.
+//! The sequence number counts the queries of one type that the node received from the client for the name within the
+//! window. It is 0 for the first query of each type, and the other inputs are equal on all nodes, so an A and an AAAA query
+//! that are sent together usually get the same region.
 //!
-//! Steps by the golden ratio fill all of `u64` evenly from any start: so within an hour a single client, which may be the
-//! resolver of thousands, is led to each region about as often as its weight says.
+//! The workers of a node reserve sequence numbers from one table, so that they do not repeat each other's draws. Reservations
+//! double in size, which keeps a busy client from causing contention.
 
 use crate::wire::name::fold;
 use geo::Prefix;
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// How long a client keeps its draw, seconds. Of pairs of queries two seconds apart 97 in 100 lie within it.
-const KEPT_S: u64 = 72;
+/// Reservations that a worker holds. A sequence whose slot is overwritten makes a new reservation.
+const SLOTS: usize = 4_096;
 
-/// 2^64 over the golden ratio.
-const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
+/// Sequences that the workers of a node share. A sequence whose slot is overwritten restarts at 0.
+const SHARED_SLOTS: usize = 1 << 16;
 
-/// A number that is spread evenly over all of `u64`, over clients and over time.
-#[inline]
-pub(super) fn draw(key: u64, client: u64, now_s: u64) -> u64 {
-    let who = mix(key, client);
-    // Not all clients change at the same moment.
-    let changes = (now_s + who % KEPT_S) / KEPT_S;
-    who.wrapping_add(changes.wrapping_mul(STEP))
+/// The most sequence numbers that a worker reserves at once.
+const RESERVED_MAX: u8 = 64;
+
+const WINDOW_S: u64 = 2;
+
+/// The inputs of a draw.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Draw {
+    /// The replicated key combined with that of the name, so that nested weighted names draw independently.
+    pub(super) key: u64,
+    /// The hash of the ECS prefix or source address, from [`client`].
+    pub(super) client: u64,
+    pub(super) qtype: u16,
+    pub(super) now_s: u64,
+}
+
+/// The sequence numbers of one worker, in a direct-mapped table.
+#[derive(Debug)]
+pub(super) struct Draws {
+    slots: Box<[Reservation; SLOTS]>,
+    /// `None` for the only worker of a node.
+    shared: Option<Arc<SharedSequences>>,
+}
+
+/// The sequence numbers that a worker has reserved for one client, name, type and window.
+#[derive(Clone, Copy, Debug, Default)]
+struct Reservation {
+    tag: u32,
+    next: u16,
+    left: u8,
+    size: u8,
+}
+
+/// The sequences of all workers of a node. A slot has the tag in its upper half and the next number in its lower half.
+#[derive(Debug)]
+pub struct SharedSequences(Box<[AtomicU64]>);
+
+impl Default for SharedSequences {
+    fn default() -> Self {
+        Self((0..SHARED_SLOTS).map(|_| AtomicU64::new(0)).collect())
+    }
+}
+
+impl SharedSequences {
+    /// Reserves `count` numbers and returns the first.
+    fn reserve(&self, index: usize, tag: u32, count: u8) -> u16 {
+        let Some(slot) = self.0.get(index % SHARED_SLOTS) else { return 0 };
+        let current = slot.load(Relaxed);
+        if (current >> 32) as u32 != tag {
+            let restarted = u64::from(tag) << 32 | u64::from(count);
+            if slot.compare_exchange(current, restarted, Relaxed, Relaxed).is_ok() {
+                return 0;
+            }
+        }
+        // If another worker has just taken the slot for another sequence, its numbers serve as well.
+        slot.fetch_add(count.into(), Relaxed) as u16
+    }
+}
+
+impl Draws {
+    pub(super) fn new(shared: Option<Arc<SharedSequences>>) -> Self {
+        Self { slots: Box::new([Reservation::default(); SLOTS]), shared }
+    }
+
+    /// Returns a number that is uniformly distributed over `u64`.
+    #[inline]
+    pub(super) fn next(&mut self, draw: Draw) -> u64 {
+        let seed = mix(draw.key ^ draw.client, draw.now_s / WINDOW_S);
+        let number = self.sequence_number(mix(seed, draw.qtype.into()));
+        // After one multiplication, consecutive numbers would still be a constant step apart.
+        mix(mix(seed, number.into()), seed)
+    }
+
+    #[inline]
+    fn sequence_number(&mut self, hash: u64) -> u16 {
+        // Tag 0 marks an unused slot.
+        let (index, tag) = (hash as usize, (hash >> 32) as u32 | 1);
+        let Some(slot) = self.slots.get_mut(index % SLOTS) else { return 0 };
+        if slot.tag != tag || slot.left == 0 {
+            slot.renew(self.shared.as_deref(), index, tag);
+        }
+        let number = slot.next;
+        slot.next = number.wrapping_add(1);
+        slot.left = slot.left.wrapping_sub(1);
+        number
+    }
+}
+
+impl Reservation {
+    /// Reserves one number for a new sequence, and twice as many as last time for a known one.
+    #[inline(never)]
+    fn renew(&mut self, shared: Option<&SharedSequences>, index: usize, tag: u32) {
+        let is_known = self.tag == tag;
+        let size = if is_known { self.size.saturating_mul(2).min(RESERVED_MAX) } else { 1 };
+        let next = match shared {
+            Some(shared) => shared.reserve(index, tag, size),
+            None if is_known => self.next,
+            None => 0,
+        };
+        *self = Self { tag, next, left: size, size };
+    }
 }
 
 #[inline]
@@ -54,45 +152,62 @@ fn mix(a: u64, b: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wire::code::rtype;
+    use std::collections::BTreeSet;
 
-    fn client_of(n: u64) -> u64 {
-        client(IpAddr::from([10, (n >> 16) as u8, (n >> 8) as u8, n as u8]), 32)
+    const QUERY: Draw = Draw { key: 3, client: 7, qtype: rtype::A, now_s: 1_000_000 };
+
+    /// Returns in which of ten equal parts of `u64` a draw lies.
+    fn tenth(draw: u64) -> usize {
+        ((u128::from(draw) * 10) >> 64) as usize
     }
 
-    /// In which of ten equal parts of `u64` a draw lies.
-    fn tenth(client: u64, now_s: u64) -> usize {
-        ((u128::from(draw(7, client, now_s)) * 10) >> 64) as usize
+    /// Asserts that 50,000 digits are uniform, to five standard deviations.
+    fn assert_uniform(case: &str, mut digit: impl FnMut(u64) -> usize) {
+        let mut hits = [0_u32; 10];
+        (0..50_000).for_each(|n| hits[digit(n)] += 1);
+        assert!(hits.iter().all(|hit| hit.abs_diff(5_000) < 335), "{case}: {hits:?}");
     }
 
     #[test]
-    fn queries_two_seconds_apart_are_drawn_alike() {
-        let apart = (0..100_000).filter(|n| {
-            let (client, now_s) = (client_of(n % 1_000), 1_000_000 + n);
-            draw(7, client, now_s) != draw(7, client, now_s + 2)
+    fn draws_are_uniform_over_queries_windows_and_clients() {
+        let mut draws = Draws::new(None);
+        assert_uniform("one client", |_| tenth(draws.next(QUERY)));
+        assert_uniform("windows", |n| tenth(draws.next(Draw { now_s: n * WINDOW_S, ..QUERY })));
+        assert_uniform("clients", |n| {
+            let client = client(IpAddr::from([10, 0, (n >> 8) as u8, n as u8]), 32);
+            tenth(draws.next(Draw { client, ..QUERY }))
         });
-        assert!((2_000..3_000).contains(&apart.count()));
     }
 
     #[test]
-    fn within_an_hour_each_client_is_drawn_evenly() {
-        let mut worst = 0;
-        for client in (0..1_000).map(client_of) {
-            let mut seconds = [0_u32; 10];
-            (0..3_600).for_each(|second| seconds[tenth(client, 1_000_000 + second)] += 1);
-            worst = worst.max(seconds.iter().map(|of| of.abs_diff(360)).max().unwrap_or(0));
-        }
-        // Three of the fifty draws of an hour.
-        assert!(worst <= 216, "{worst}");
+    fn consecutive_queries_and_different_names_draw_independently() {
+        let mut draws = Draws::new(None);
+        let mut distance = |a, b| (10 + tenth(draws.next(a)) - tenth(draws.next(b))) % 10;
+        assert_uniform("queries", |_| distance(QUERY, QUERY));
+        assert_uniform("names", |n| {
+            let first = Draw { client: mix(n, 0), ..QUERY };
+            distance(first, Draw { key: mix(1, 1), ..first })
+        });
     }
 
     #[test]
-    fn at_any_moment_clients_are_drawn_evenly() {
-        for now_s in [0, 1_000_000, 1_000_040] {
-            let mut hits = [0_u32; 10];
-            (0..50_000).for_each(|n| hits[tenth(client_of(n), now_s)] += 1);
-            // The standard deviation of a tenth of 50,000 is 67.
-            assert!(hits.iter().all(|hit| hit.abs_diff(5_000) < 335), "{now_s}: {hits:?}");
+    fn both_address_types_draw_alike_within_a_window_on_every_node() {
+        let (mut here, mut there) = (Draws::new(None), Draws::new(None));
+        let aaaa = Draw { qtype: rtype::AAAA, now_s: QUERY.now_s + 1, ..QUERY };
+        for _ in 0..10 {
+            let first = here.next(QUERY);
+            assert_eq!([here.next(aaaa), there.next(aaaa)], [first; 2]);
         }
+    }
+
+    #[test]
+    fn workers_of_a_node_do_not_repeat_each_other() {
+        let shared = Arc::new(SharedSequences::default());
+        let mut workers: Vec<Draws> = (0..16).map(|_| Draws::new(Some(shared.clone()))).collect();
+        assert_eq!(workers[3].next(QUERY), workers[9].next(Draw { qtype: rtype::AAAA, ..QUERY }));
+        let draws = (0..1_600).map(|n| workers[n % 16].next(QUERY));
+        assert_eq!(draws.collect::<BTreeSet<_>>().len(), 1_600);
     }
 
     #[test]

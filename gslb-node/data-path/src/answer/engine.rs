@@ -1,7 +1,7 @@
 //! The answer to one query.
 
 use super::alias;
-use super::draws;
+use super::draws::{self, Draw};
 use super::parsed_query::ParsedQuery;
 use super::redirect;
 use super::reply::{Content, Reply, Unsigned};
@@ -296,7 +296,8 @@ pub(super) fn steer<'a>(
     } else {
         let (address, length) = subnet.unwrap_or((meta.source, u8::MAX));
         let client = draws::client(address, length);
-        steered.table.draw(class, draws::draw(published.draw_key, client, meta.now_s))
+        let draw = Draw { key: published.draw_key ^ steered.key, client, qtype, now_s: meta.now_s };
+        steered.table.draw(class, worker.draws.next(draw))
     };
     let Some(drawn) = drawn else {
         return (Reply::error(rcode::SERVFAIL), None);

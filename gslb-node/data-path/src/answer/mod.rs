@@ -39,6 +39,7 @@ mod worker;
 
 pub use counters::Counters;
 pub use cut_short::cut_short;
+pub use draws::SharedSequences;
 pub use engine::{Meta, Staleness, Verdict, answer, answer_parsed, refuse_by_panic};
 pub use identity::Identity;
 pub use parsed_query::{Incoming, ParsedQuery, look_at_all};

@@ -2,6 +2,7 @@
 
 use super::cookies::Cookies;
 use super::counters::Counters;
+use super::draws::{Draws, SharedSequences};
 use super::identity::Identity;
 use super::parsed_query::ParsedQuery;
 use super::redirect;
@@ -22,6 +23,7 @@ pub struct Worker {
     pub(super) parsed_query: Option<Box<ParsedQuery>>,
     /// The records of the last answer for a name below a DNAME record.
     pub(super) followed: Box<[u8; redirect::ROOM]>,
+    pub(super) draws: Draws,
     pub(super) identity: Arc<Identity>,
     pub(super) counters: Arc<Counters>,
     pub(super) cookies: Cookies,
@@ -38,6 +40,7 @@ impl Worker {
         Self {
             parsed_query: Some(Box::default()),
             followed: Box::new([0; redirect::ROOM]),
+            draws: Draws::new(None),
             identity,
             counters: Arc::default(),
             cookies: Cookies::default(),
@@ -46,6 +49,11 @@ impl Worker {
             until_noted: 1,
             turn: 0,
         }
+    }
+
+    /// Makes this worker coordinate its weighted draws with the other workers of the node.
+    pub fn share_sequences(&mut self, sequences: &Arc<SharedSequences>) {
+        self.draws = Draws::new(Some(Arc::clone(sequences)));
     }
 
     pub fn counters(&self) -> &Arc<Counters> {

@@ -86,7 +86,6 @@ fn weights_hold_over_queries_of_one_client_and_over_clients() {
             engine.meta.source = std::net::IpAddr::from([10, 1, (n / 512) as u8, (n / 2) as u8]);
         } else {
             engine.meta.source = std::net::IpAddr::from([10, 9, 9, 9]);
-            engine.meta.now_s += 1;
         }
         let reply = engine.plain("weighted.example.org", rtype::A);
         let region = reply.bytes[reply.bytes.len() - 2];

@@ -69,8 +69,8 @@ impl Network {
         Self { place: "this machine".to_owned(), prefix, is_here: true }
     }
 
-    /// Another subnet for each number: one of every /24 or /48 first, then, unless `sites_only`, narrower ones. Servers
-    /// keep a client on its answer, so that asking twice for one tells nothing new. None: there are no more.
+    /// Another subnet for each number: one of every /24 or /48 first, then, unless `sites_only`, narrower ones. A server
+    /// may pin a client to an answer, so a subnet is used once. Returns `None` if there are no more.
     pub(super) fn subnet(&self, number: u32, sites_only: bool) -> Option<Prefix> {
         let (first, bits, site, usual, host) = match self.prefix.address() {
             IpAddr::V4(v4) => (u128::from(v4.to_bits()), 32, 24, 24, 32),

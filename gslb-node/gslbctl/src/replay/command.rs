@@ -79,7 +79,6 @@ impl Replay {
             log::read(file, &mut skipped, &mut |logged: Logged| {
                 replayed += 1;
                 let packet = query(0, &logged.name, logged.qtype, logged.subnet);
-                // Without times a resolver would keep its first region to the end.
                 let now_s = logged.time_s.unwrap_or(replayed);
                 let now = now.as_mut().map(|now| now.answer(&packet, logged.client, now_s));
                 let after = after.answer(&packet, logged.client, now_s);

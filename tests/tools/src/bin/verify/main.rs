@@ -11,8 +11,8 @@ mod run;
 mod steps;
 
 use clap::{ArgAction, Parser};
-use released::Releases;
 use gslb_tools::programs;
+use released::Releases;
 use run::Runner;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
