@@ -16,7 +16,8 @@ pub struct DrillStarted {
     pub revision: Revision,
     /// What was done, in words.
     pub change: String,
-    /// The share of each region in the answers of all names while the region is out, per mille.
+    /// The share of each region in the answers of all names while the region is out, per mille. Empty if it was not ready in
+    /// time.
     pub projected: BTreeMap<String, u16>,
     /// Whether that rests on what was asked lately; else every place counts alike.
     pub measured: bool,

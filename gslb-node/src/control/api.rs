@@ -4,6 +4,7 @@ use crate::config::{Family, WhenStale};
 use crate::control::capacity::balancers::LastProbes;
 use crate::control::capacity::loads::Gathered;
 use crate::control::changes::effect::Alike;
+use crate::control::changes::summaries::Summaries;
 use crate::control::http::authenticate::Who;
 use crate::control::http::error::{ApiError, Result};
 use crate::control::http::limits::Throttle;
@@ -126,6 +127,7 @@ pub struct Shared {
     pub(super) gathered: Gathered,
     pub(super) last_probes: LastProbes,
     pub(super) alike: Alike,
+    pub(super) summaries: Summaries,
     pub(super) last_answers: LastAnswers,
     pub(super) last_words: LastWords,
     pub(super) round_trips: RoundTrips,
@@ -161,6 +163,7 @@ impl Api {
             gathered: Gathered::default(),
             last_probes: LastProbes::default(),
             alike: Alike::default(),
+            summaries: Summaries::default(),
             last_answers: LastAnswers::default(),
             last_words: LastWords::default(),
             round_trips: RoundTrips::default(),

@@ -12,6 +12,7 @@ use crate::{
     Reply, State,
 };
 use gslb_model::{AllDown, Pool, PoolId, RegionId, SteeredName, Target};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// What takes the clients of a pool, worst first.
@@ -58,15 +59,19 @@ impl State {
         let waits = |of: &RegionInPool| {
             of.awaits_failback && gone.is_some() && self.generation < Generation::FOURTEENTH
         };
-        let takes = |(id, of): (&RegionId, RegionInPool)| {
-            let here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *id);
-            let here = here.filter(|e| family.is_none_or(|family| family.holds(&e.target)));
-            match here.map(state).min() {
-                Some(_) if of.is_up() && !waits(&of) && of.weight == 0 => Remaining::WithoutWeight,
-                Some(_) if of.is_up() && !waits(&of) => Remaining::Region,
-                Some(best) if best <= EndpointState::Sick => Remaining::Down,
-                _ => Remaining::Nothing,
+        let mut best: BTreeMap<&RegionId, EndpointState> = BTreeMap::new();
+        for endpoint in &pool.endpoints {
+            if family.is_none_or(|family| family.holds(&endpoint.target)) {
+                let state = state(endpoint);
+                let known = best.entry(&endpoint.region).or_insert(state);
+                *known = (*known).min(state);
             }
+        }
+        let takes = |(id, of): (&RegionId, RegionInPool)| match best.get(id).copied() {
+            Some(_) if of.is_up() && !waits(&of) && of.weight == 0 => Remaining::WithoutWeight,
+            Some(_) if of.is_up() && !waits(&of) => Remaining::Region,
+            Some(best) if best <= EndpointState::Sick => Remaining::Down,
+            _ => Remaining::Nothing,
         };
         let regions = self.regions_if(pool, is_up).into_iter();
         let others = regions.filter(|(id, _)| gone != Some(*id));

@@ -47,8 +47,14 @@ impl State {
         }
         let mut stuck: BTreeMap<&PoolId, StuckRegions<'_>> = BTreeMap::new();
         for (id, pool) in self.config.pools.iter() {
-            let regions = pool.regions().into_iter();
-            let here = regions.filter_map(|region| Some((region, self.still_gets(pool, region)?)));
+            let mut is_out: BTreeMap<&RegionId, bool> = BTreeMap::new();
+            for endpoint in &pool.endpoints {
+                *is_out.entry(&endpoint.region).or_insert(true) &=
+                    self.endpoint_state(pool, endpoint).0 > EndpointState::Sick;
+            }
+            let here = is_out.into_iter().filter_map(|(region, is_out)| {
+                Some((region, self.still_gets(pool, region, is_out)?))
+            });
             let regions: Vec<_> = here.collect();
             if !regions.is_empty() {
                 let is_up = self.regions_in(pool).values().any(RegionInPool::is_up);
@@ -79,9 +85,8 @@ impl State {
     }
 
     /// What clients of a region still get that was taken out of a pool; none: others take them, or it was not.
-    fn still_gets(&self, pool: &Pool, region: &RegionId) -> Option<StillGet> {
-        let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
-        let is_out = here.all(|e| self.endpoint_state(pool, e).0 > EndpointState::Sick);
+    /// `is_out`: operators have taken out all of its endpoints.
+    fn still_gets(&self, pool: &Pool, region: &RegionId, is_out: bool) -> Option<StillGet> {
         let is_drilled =
             || self.drills.running.values().any(|drill| drill.is_about(&pool.id, region));
         // Its clients stay unless something of more worth than this remains.

@@ -138,7 +138,7 @@ impl<'s> Decider<'s> {
     }
 
     /// What clients get instead if a fence keeps them from every region that is up.
-    pub(super) fn fenced_off(&self, parts: &[Part]) -> Option<(Outcome<'s>, AllDownAnswer)> {
+    pub(crate) fn fenced_off(&self, parts: &[Part]) -> Option<(Outcome<'s>, AllDownAnswer)> {
         let policy = self.policy.filter(|policy| policy.has_fence())?;
         let has_region = parts.iter().any(|part| !part.choice.candidates.is_empty());
         // If the whole pool is down, the same holds for everybody.

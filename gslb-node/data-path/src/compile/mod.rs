@@ -55,7 +55,7 @@ mod zone_copy;
 
 pub use all_down_answer::AllDownAnswer;
 pub use answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
-pub use answer_source::{AnswerSource, Group, Outcome, names_by_group};
+pub use answer_source::{AnswerSource, Decider, Group, Outcome, names_by_group};
 pub use bodies::BodyId;
 pub use compiler::{CompileFault, Compiler};
 pub use maps::{Map, MissingMap};

@@ -52,12 +52,12 @@ impl PoolView {
             regions_of(&state.config, pool).into_iter().cloned().collect();
         let mut of_endpoint = states.iter();
         let seen = state.regions_if(pool, |_| of_endpoint.next() == Some(&EndpointState::Up));
+        let best = best_states(pool, &states, |_| true);
         let status = |region: &Arc<Region>| {
             let of = seen.get(&region.id)?;
-            let mut here = endpoints_in(pool, &states, &region.id);
             Some(RegionStatus {
                 up: of.is_up(),
-                servable: here.any(|(_, state)| state <= EndpointState::Sick),
+                servable: best.get(&region.id).is_some_and(|best| *best <= EndpointState::Sick),
                 endpoints: (of.up, of.declared),
                 weight: match pool.partial_weight {
                     true => partial(of.weight, pool, &states, &region.id, &state.server_shares),
@@ -89,11 +89,9 @@ impl PoolView {
     /// These are the ones that are up and have an endpoint of that kind which is. If there is none, others that have
     /// such an endpoint stand in: the types of a name do not vary.
     pub fn serving(&self, kind: Kind) -> Option<Serving> {
-        let best = |region: &Arc<Region>| {
-            let here = endpoints_in(&self.pool, &self.states, &region.id);
-            here.filter(|(e, _)| kind.holds(&e.target)).map(|(_, state)| state).min()
-        };
-        let best: Vec<Option<EndpointState>> = self.regions.iter().map(best).collect();
+        let best = best_states(&self.pool, &self.states, |endpoint| kind.holds(&endpoint.target));
+        let best: Vec<Option<EndpointState>> =
+            self.regions.iter().map(|region| best.get(&region.id).copied()).collect();
         let of_all = self.status.iter().zip(&best);
         let serves = |(region, best): (&RegionStatus, &Option<EndpointState>)| {
             region.up && *best == Some(EndpointState::Up)
@@ -156,6 +154,20 @@ impl PoolView {
         }
         Vec::new()
     }
+}
+
+/// Returns the best state among the selected endpoints of each region.
+fn best_states<'p>(
+    pool: &'p Pool,
+    states: &[EndpointState],
+    is_selected: impl Fn(&Endpoint) -> bool,
+) -> BTreeMap<&'p RegionId, EndpointState> {
+    let mut best = BTreeMap::new();
+    for (endpoint, state) in pool.endpoints.iter().zip(states).filter(|(e, _)| is_selected(e)) {
+        let known = best.entry(&endpoint.region).or_insert(*state);
+        *known = (*known).min(*state);
+    }
+    best
 }
 
 /// The endpoints of a pool in one region, with their states.

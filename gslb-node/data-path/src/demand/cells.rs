@@ -1,6 +1,6 @@
 //! Demand, grouped by what the answers depend on.
 
-use super::decider::Decider;
+use super::decider::Deciders;
 use super::projector::Projector;
 use super::shift::Shift;
 use super::tally::Tally;
@@ -107,8 +107,9 @@ impl Cells {
 
     /// Which regions it all leads to in a state.
     pub fn loads(&self, state: &State) -> Loads {
-        let mut loads = Loads::new();
-        self.classes().for_each(|(group, cells)| add_loads(state, group, cells, &mut loads));
+        let (mut loads, mut deciders) = (Loads::new(), Deciders::new(state));
+        self.classes()
+            .for_each(|(group, cells)| add_loads(&mut deciders, group, cells, &mut loads));
         loads
     }
 
@@ -121,11 +122,12 @@ impl Cells {
         let mut pools: Vec<(&PoolId, f64)> = queries.into_iter().collect();
         pools.sort_by(|a, b| b.1.total_cmp(&a.1));
         pools.truncate(most);
+        let mut deciders = Deciders::new(state);
         let of_pool = |(pool, _): (&PoolId, f64)| {
             let mut loads = Loads::new();
             let own = self.groups.range((pool.clone(), None)..).take_while(|(of, _)| of.0 == *pool);
             for ((pool, policy), cells) in own {
-                add_loads(state, (pool, policy.as_ref()), cells, &mut loads);
+                add_loads(&mut deciders, (pool, policy.as_ref()), cells, &mut loads);
             }
             (pool.clone(), loads)
         };
@@ -135,12 +137,12 @@ impl Cells {
     /// What turning one state into another of the same configuration does to it.
     pub fn shift(&self, now: &State, after: &State) -> Shift {
         let mut shift = Shift::default();
+        let (mut now, mut after) = (Deciders::new(now), Deciders::new(after));
         for (group, cells) in self.classes() {
-            let decider = |state| Decider::new(state, group);
-            let (Some(mut before), Some(mut then)) = (decider(now), decider(after)) else {
+            let (Some(before), Some(then)) = (now.get(group), after.get(group)) else {
                 continue;
             };
-            let is_same = before.decides_like(&then);
+            let is_same = before.decides_like(then);
             for (ranks, rate) in cells {
                 let one = before.shares(ranks);
                 let other = if is_same { one.clone() } else { then.shares(ranks) };
@@ -152,8 +154,8 @@ impl Cells {
 }
 
 /// Adds which regions the cells of a group lead to.
-fn add_loads(state: &State, group: Group<'_>, cells: &[Cell], loads: &mut Loads) {
-    let Some(mut decider) = Decider::new(state, group) else { return };
+fn add_loads(deciders: &mut Deciders<'_>, group: Group<'_>, cells: &[Cell], loads: &mut Loads) {
+    let Some(decider) = deciders.get(group) else { return };
     for (ranks, rate) in cells {
         for (region, share) in decider.shares(ranks).iter() {
             *loads.entry(region.clone()).or_default() += share * rate;

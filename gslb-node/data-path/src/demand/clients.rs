@@ -1,7 +1,7 @@
 //! What clients get: endpoints that pass their health checks, others that fail them, or no address.
 
 use super::cells::Cells;
-use super::decider::{Decider, Given, share_of};
+use super::decider::{Deciders, Given, share_of};
 use super::moved::usual;
 use crate::compile::{Group, names_by_group};
 use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
@@ -53,6 +53,7 @@ impl ClientAnswers {
         let (usual, all) = (usual(state), cells.queries());
         let refused = refused(state, servfail);
         let mut found = Self::default();
+        let (mut deciders, mut usual_deciders) = (Deciders::new(state), Deciders::new(&usual));
         for (group, classes) in cells.classes() {
             let Some(pool) = state.config.pools.get(group.0) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();
@@ -65,8 +66,7 @@ impl ClientAnswers {
                     part * (1.0 - refused);
                 continue;
             }
-            let decider = |state| Decider::new(state, group);
-            let (Some(mut now), Some(mut before)) = (decider(state), decider(&usual)) else {
+            let (Some(now), Some(before)) = (deciders.get(group), usual_deciders.get(group)) else {
                 continue;
             };
             for (ranks, queries) in classes {

@@ -1,13 +1,14 @@
 //! Decides for the names of one pool and policy, by the code that answers are decided by.
 
-use crate::compile::pool_view::Kind;
-use crate::compile::{AllDownAnswer, AnswerSource, Group, Outcome};
+use crate::compile::pool_view::{Kind, PoolView, Serving};
+use crate::compile::{AllDownAnswer, AnswerSource, Decider as RegionDecider, Group, Outcome};
 use crate::steer::classifier::MapKey;
-use crate::steer::{Classifier, Ranks, shares};
+use crate::steer::{Classifier, Part, Ranks, Stages, shares};
 use geo::Place;
-use gslb_model::{Endpoint, Pool, RegionId};
+use gslb_model::pool::Families;
+use gslb_model::{Endpoint, Policy, Pool, RegionId};
 use gslb_state::State;
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::slice;
 use std::sync::Arc;
 
@@ -36,51 +37,105 @@ pub(super) enum Given<'d> {
 pub(super) struct Decider {
     answer_source: AnswerSource,
     classifier: Classifier,
-    known: HashMap<Ranks, Shares>,
+    /// The outcome before fences. It costs as much as the pool is large, so it is computed once and not for each class.
+    outcome: PoolOutcome,
+    known: HashMap<Ranks, Arc<Decision>>,
+}
+
+/// An [`Outcome`] that borrows nothing.
+enum PoolOutcome {
+    Regions(PoolRegions),
+    Addresses,
+    Nothing,
+}
+
+struct PoolRegions {
+    view: PoolView,
+    policy: Option<Arc<Policy>>,
+    stages: Option<Stages>,
+    serving: [Option<Serving>; 2],
+    /// The kinds of endpoints in the pool.
+    kinds: Vec<Kind>,
+    is_fallback: bool,
+}
+
+/// The decision for one class. It names regions, not endpoints, so pools with the same regions can share it.
+enum Decision {
+    Regions {
+        parts: Vec<Part>,
+        /// The parts for AAAA queries, if they differ.
+        aaaa_parts: Option<Vec<Part>>,
+        shares: Shares,
+    },
+    Addresses,
+    Nothing,
 }
 
 impl Decider {
-    /// None: there is no such pool.
+    /// Returns `None` if there is no such pool.
     pub(super) fn new(state: &State, group: Group<'_>) -> Option<Self> {
         let answer_source = AnswerSource::of(state, group)?;
         let (policy, pool) = (answer_source.policy.as_deref(), &answer_source.view.pool);
         let classifier = Classifier::new(MapKey::new(state, policy, pool));
-        Some(Self { answer_source, classifier, known: HashMap::new() })
+        let outcome = match answer_source.outcome() {
+            (Outcome::Regions(RegionDecider { view, policy, stages, serving }), all_down) => {
+                let Families { v4, v6, alias } = view.pool.families(None);
+                let kinds = [(Kind::V4, v4), (Kind::V6, v6), (Kind::Alias, alias)].into_iter();
+                PoolOutcome::Regions(PoolRegions {
+                    view: view.clone(),
+                    policy: policy.and(answer_source.policy.clone()),
+                    stages,
+                    serving,
+                    kinds: kinds.filter_map(|(kind, has)| has.then_some(kind)).collect(),
+                    is_fallback: all_down == Some(AllDownAnswer::Fallback),
+                })
+            }
+            (Outcome::Addresses(_), _) => PoolOutcome::Addresses,
+            (Outcome::Nodata | Outcome::Servfail, _) => PoolOutcome::Nothing,
+        };
+        Some(Self { answer_source, classifier, outcome, known: HashMap::new() })
     }
 
-    /// Whether the answers follow from the same.
+    /// Returns whether the answers of both follow from the same inputs.
     pub(super) fn decides_like(&self, other: &Self) -> bool {
         self.answer_source == other.answer_source
     }
 
-    /// What places make of the clients there.
+    /// Returns whether both choose the same regions for every class, whatever endpoints their pools have there.
+    fn chooses_like(&self, other: &Self) -> bool {
+        let (PoolOutcome::Regions(a), PoolOutcome::Regions(b)) = (&self.outcome, &other.outcome)
+        else {
+            return false;
+        };
+        (&a.view.status, &a.view.regions, a.view.is_up())
+            == (&b.view.status, &b.view.regions, b.view.is_up())
+            && (&a.serving, &a.policy) == (&b.serving, &b.policy)
+    }
+
+    /// Ranks the regions for clients at a location.
     pub(super) fn ranks(&self, place: &Place) -> Ranks {
         self.classifier.ranks(place)
     }
 
-    /// What the answers to clients of these ranks hold.
-    pub(super) fn given(&self, ranks: &Ranks) -> Given<'_> {
-        let (outcome, all_down_answer) = self.answer_source.outcome_for(ranks);
-        let decider = match outcome {
-            Outcome::Regions(decider) => decider,
-            Outcome::Addresses(_) => return Given::Addresses,
-            Outcome::Nodata | Outcome::Servfail => return Given::Nothing,
+    /// Returns the content of the answers to clients with these ranks.
+    pub(super) fn given(&mut self, ranks: &Ranks) -> Given<'_> {
+        let decision = self.decision(ranks);
+        let (pool, parts, aaaa_parts) = match (&self.outcome, &*decision) {
+            (PoolOutcome::Regions(pool), Decision::Regions { parts, aaaa_parts, .. }) => {
+                (pool, parts, aaaa_parts)
+            }
+            (_, Decision::Addresses) => return Given::Addresses,
+            _ => return Given::Nothing,
         };
-        let view = decider.view;
-        let families = view.pool.families(None);
-        let kinds =
-            [(Kind::V4, families.v4), (Kind::V6, families.v6), (Kind::Alias, families.alias)];
-        let kinds: Vec<Kind> =
-            kinds.into_iter().filter(|(_, has)| *has).map(|(kind, _)| kind).collect();
         let mut of = Vec::new();
-        for kind in &kinds {
-            let parts = decider.parts(ranks, *kind);
+        for kind in &pool.kinds {
+            let parts = aaaa_parts.as_ref().filter(|_| *kind == Kind::V6).unwrap_or(parts);
             let whole = parts.iter().map(|part| part.part).sum::<u64>().max(1) as f64;
-            for part in &parts {
-                // Who can use several families asks for all of them.
-                let share = part.part as f64 / whole / kinds.len() as f64;
+            for part in parts {
+                // A client that can use several families queries all of them.
+                let share = part.part as f64 / whole / pool.kinds.len() as f64;
                 for (region, of_region) in shares(slice::from_ref(part)) {
-                    let given = view.given(region, part.choice.basis, *kind);
+                    let given = pool.view.given(region, part.choice.basis, *kind);
                     let weights: u32 =
                         given.iter().map(|endpoint| u32::from(endpoint.weight)).sum();
                     let count = given.len() as f64;
@@ -94,34 +149,118 @@ impl Decider {
                 }
             }
         }
-        let is_fallback = all_down_answer == Some(AllDownAnswer::Fallback);
-        Given::Endpoints { pool: &view.pool, of, is_fallback }
+        Given::Endpoints { pool: &pool.view.pool, of, is_fallback: pool.is_fallback }
     }
 
-    /// The shares of the regions in the answers to clients of these ranks.
+    /// Returns the shares of the regions in the answers to clients with these ranks.
     pub(super) fn shares(&mut self, ranks: &Ranks) -> Shares {
-        if let Some(shares) = self.known.get(ranks) {
-            return Arc::clone(shares);
+        match &*self.decision(ranks) {
+            Decision::Regions { shares, .. } => Arc::clone(shares),
+            Decision::Addresses | Decision::Nothing => Arc::default(),
         }
-        let shares: Shares = match self.answer_source.outcome_for(ranks).0 {
-            Outcome::Regions(decider) => {
-                let of = |(region, share): (usize, f64)| {
-                    Some((decider.view.regions.get(region)?.id.clone(), share))
-                };
-                let mut all = shares(&decider.parts(ranks, Kind::V4));
-                if !decider.is_alike() {
-                    // Who can use both asks for both, and that is most.
-                    let aaaa = shares(&decider.parts(ranks, Kind::V6));
-                    all.values_mut().for_each(|share| *share /= 2.0);
-                    for (region, share) in aaaa {
-                        *all.entry(region).or_default() += share / 2.0;
-                    }
-                }
-                all.into_iter().filter_map(of).collect()
-            }
-            Outcome::Addresses(_) | Outcome::Nodata | Outcome::Servfail => Arc::default(),
+    }
+
+    fn decision(&mut self, ranks: &Ranks) -> Arc<Decision> {
+        if let Some(decision) = self.known.get(ranks) {
+            return Arc::clone(decision);
+        }
+        let decision = Arc::new(match &self.outcome {
+            PoolOutcome::Regions(pool) => pool.decide(ranks),
+            PoolOutcome::Addresses => Decision::Addresses,
+            PoolOutcome::Nothing => Decision::Nothing,
+        });
+        self.known.insert(ranks.clone(), Arc::clone(&decision));
+        decision
+    }
+}
+
+impl PoolRegions {
+    fn decide(&self, ranks: &Ranks) -> Decision {
+        let decider = RegionDecider {
+            view: &self.view,
+            policy: self.policy.as_deref(),
+            stages: self.stages.clone(),
+            serving: self.serving.clone(),
         };
-        self.known.insert(ranks.clone(), Arc::clone(&shares));
-        shares
+        let parts = decider.parts(ranks, Kind::V4);
+        match decider.fenced_off(&parts) {
+            Some((Outcome::Addresses(_), _)) => return Decision::Addresses,
+            Some(_) => return Decision::Nothing,
+            None => {}
+        }
+        let aaaa_parts = (!decider.is_alike()).then(|| decider.parts(ranks, Kind::V6));
+        let mut all = shares(&parts);
+        if let Some(aaaa_parts) = &aaaa_parts {
+            // Most clients can use both families, and query both.
+            all.values_mut().for_each(|share| *share /= 2.0);
+            for (region, share) in shares(aaaa_parts) {
+                *all.entry(region).or_default() += share / 2.0;
+            }
+        }
+        let named = |(region, share): (usize, f64)| {
+            Some((self.view.regions.get(region)?.id.clone(), share))
+        };
+        Decision::Regions { parts, aaaa_parts, shares: all.into_iter().filter_map(named).collect() }
+    }
+}
+
+/// How many deciders keep their decisions for later pools; it bounds the memory.
+const RECENT: usize = 8;
+
+/// The deciders of one state. A pool takes over the decisions of a recent pool with the same regions, health and policy.
+pub(super) struct Deciders<'s> {
+    state: &'s State,
+    /// Newest first.
+    recent: VecDeque<Decider>,
+}
+
+impl<'s> Deciders<'s> {
+    pub(super) fn new(state: &'s State) -> Self {
+        Self { state, recent: VecDeque::new() }
+    }
+
+    /// Returns `None` if there is no such pool.
+    pub(super) fn get(&mut self, group: Group<'_>) -> Option<&mut Decider> {
+        let mut decider = Decider::new(self.state, group)?;
+        let alike = self.recent.iter().position(|recent| recent.chooses_like(&decider));
+        if let Some(alike) = alike.and_then(|at| self.recent.remove(at)) {
+            decider.known = alike.known;
+        }
+        self.recent.truncate(RECENT - 1);
+        self.recent.push_front(decider);
+        self.recent.front_mut()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{state, with_override};
+    use gslb_state::OverrideKind;
+
+    #[test]
+    fn pools_share_decisions_only_while_their_regions_are_in_the_same_state() {
+        let pool = |n: usize| {
+            format!(
+                r#"{{ id = "p{n}", endpoints = [{{ id = "f{n}", region = "fra", address = "192.0.2.1{n}" }},
+                                               {{ id = "i{n}", region = "iad", address = "192.0.2.2{n}" }}] }}"#
+            )
+        };
+        let text = format!(
+            r#"regions = [{{ id = "fra" }}, {{ id = "iad" }}]
+               pools = [{}]"#,
+            [0, 1, 2].map(pool).join(",").replace('\n', "")
+        );
+        let state = with_override(&state(&text), "f1", OverrideKind::Drain);
+        let (mut deciders, ranks) = (Deciders::new(&state), Ranks::new());
+        for (pool, inherited, endpoints) in
+            [("p0", 0, "f0 i0"), ("p1", 0, "i1"), ("p2", 1, "f2 i2")]
+        {
+            let decider = deciders.get((&pool.parse().unwrap(), None)).unwrap();
+            assert_eq!(decider.known.len(), inherited, "{pool}");
+            let Given::Endpoints { of, .. } = decider.given(&ranks) else { panic!("{pool}") };
+            let given: Vec<&str> = of.iter().map(|(endpoint, _)| endpoint.id.as_str()).collect();
+            assert_eq!(given.join(" "), endpoints);
+        }
     }
 }

@@ -53,6 +53,9 @@ pub(super) fn turn_down(
         if part > 0 {
             kept.push(Part { choice, part });
         }
+        if own.is_empty() && passed_on == 0 {
+            break;
+        }
     }
     // What is of no group is none that a dial could turn down.
     kept.extend(own.into_iter().map(|of| Part { part: scaled(of.part), ..of }));
@@ -69,16 +72,20 @@ fn dial_of(choice: &Choice, regions: &[RegionStatus]) -> Dial {
     of.map(|region| region.dial).max().unwrap_or(Dial::WHOLE)
 }
 
-/// The groups of regions that are up and have a weight, best first.
-fn groups(tiers: &[Tier], regions: &[RegionStatus], stages: Option<&Stages>) -> Vec<Group> {
-    let lets_in = |stage: &Stage| stages.map_or(WHOLE, |stages| stages.kept(stage, regions));
+/// The groups of regions that are up and have a weight, best first. Each costs a pass over the tiers, so they are lazy.
+fn groups(
+    tiers: &[Tier],
+    regions: &[RegionStatus],
+    stages: Option<&Stages>,
+) -> impl Iterator<Item = Group> {
+    let lets_in = move |stage: &Stage| stages.map_or(WHOLE, |stages| stages.kept(stage, regions));
     // If no failover tier has enough endpoints, the order alone counts.
     let by_health = stages.is_some_and(|of| of.stages.iter().any(|stage| lets_in(stage) > 0));
-    let (mut groups, mut left) = (Vec::new(), regions.to_vec());
-    loop {
+    let mut left = regions.to_vec();
+    std::iter::from_fn(move || {
         let choice = choose(tiers, &left);
         if choice.basis != Basis::Up || choice.is_last_resort() {
-            return groups;
+            return None;
         }
         let stage = stages.and_then(|stages| stages.stage_of(&choice));
         for candidate in &choice.candidates {
@@ -88,8 +95,8 @@ fn groups(tiers: &[Tier], regions: &[RegionStatus], stages: Option<&Stages>) -> 
             }
         }
         let lets_in = stage.filter(|_| by_health).map_or(WHOLE, lets_in);
-        groups.push(Group { choice, lets_in });
-    }
+        Some(Group { choice, lets_in })
+    })
 }
 
 #[cfg(test)]

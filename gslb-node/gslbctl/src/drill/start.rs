@@ -85,7 +85,10 @@ impl Start {
             } else {
                 " (too few queries to measure: assumes equal traffic from everywhere)"
             };
-            output.line(&format!("traffic while it is out: {}{by}", shares(&started.projected)));
+            if !started.projected.is_empty() {
+                output
+                    .line(&format!("traffic while it is out: {}{by}", shares(&started.projected)));
+            }
             let stays = StayingNames::in_words(&started.stays);
             stays.iter().for_each(|note| output.line(&format!("note: {note}")));
         }

@@ -64,17 +64,7 @@ impl Api {
     /// How the regions share in a state what is asked for, per mille; none: too few have asked lately.
     pub(crate) async fn asked_shares(&self, state: &State) -> Option<BTreeMap<String, u16>> {
         let Demand { cells, .. } = self.demand().await;
-        let all = cells.queries();
-        if all * (cells.covers_s as f64) < ENOUGH {
-            return None;
-        }
-        let loads = cells.loads(state);
-        let share = |region: &RegionId| {
-            let load = loads.get(region).copied().unwrap_or_default();
-            // At most the whole.
-            (load / all * 1_000.0).round() as u16
-        };
-        Some(state.config.regions.keys().map(|id| (id.to_string(), share(id))).collect())
+        is_representative(&cells).then(|| shares_per_mille(&cells, state))
     }
 
     /// Refuses a change by hand that would have a region asked for more than it can take.
@@ -108,6 +98,22 @@ impl Api {
             Err(ApiError::refused(RefusalCode::Overload, format!("{what}\n{hint}")))
         })
     }
+}
+
+/// Returns whether there were enough queries to estimate shares from them.
+pub(crate) fn is_representative(cells: &Cells) -> bool {
+    cells.queries() * (cells.covers_s as f64) >= ENOUGH
+}
+
+/// Returns each region's share of the demand in a state.
+pub(crate) fn shares_per_mille(cells: &Cells, state: &State) -> BTreeMap<String, u16> {
+    let (all, loads) = (cells.queries().max(f64::MIN_POSITIVE), cells.loads(state));
+    let share = |region: &RegionId| {
+        let load = loads.get(region).copied().unwrap_or_default();
+        // At most the whole.
+        (load / all * 1_000.0).round() as u16
+    };
+    state.config.regions.keys().map(|id| (id.to_string(), share(id))).collect()
 }
 
 /// The state that a change by hand is about; none: it is refused for itself, which the state tells.

@@ -26,20 +26,33 @@ pub(crate) fn after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
     })
 }
 
-/// The share of each region in the answers of all names while the region of a drill is out, per mille, and
-/// whether it rests on what is asked. Refused if the drill would be given up then by its own condition.
-pub(crate) async fn with_region_out(
+/// The shares of the regions while the region of a drill is out.
+#[derive(Default)]
+pub(crate) struct Projection {
+    /// Per mille.
+    pub(crate) shares: BTreeMap<String, u16>,
+    /// Whether the shares are based on recent queries.
+    pub(crate) is_measured: bool,
+}
+
+/// Refuses a drill whose own condition on a share would abort it. Returns `None` if it has no such condition.
+pub(crate) async fn check_abort_shares(
     api: &Api,
     start: &StartDrill,
-) -> Result<(BTreeMap<String, u16>, bool)> {
+) -> Result<Option<Projection>> {
+    let conditions = start.abort_if.as_ref().map_or(&[][..], Condition::tests);
+    if !conditions.iter().any(|test| matches!(test, Test::Share(..))) {
+        return Ok(None);
+    }
     let now = api.parts.cluster.state();
     let state = without(&now, now.drills.last_id + 1, &start.region, start.pool.as_ref());
     let (shares, is_measured) = match api.asked_shares(&state).await {
         Some(shares) => (shares, true),
         None => (decided_shares(api, state).await?, false),
     };
-    let conditions = start.abort_if.as_ref().map_or(&[][..], Condition::tests);
-    let Some(why) = exceeded(conditions, &shares) else { return Ok((shares, is_measured)) };
+    let Some(why) = exceeded(conditions, &shares) else {
+        return Ok(Some(Projection { shares, is_measured }));
+    };
     let by = match is_measured {
         true => "",
         false => " (too few queries to measure: assumes equal traffic from everywhere)",

@@ -8,6 +8,7 @@ use super::removal::{max_removal, refused_removal};
 use super::safety_rule::freeze_warnings;
 use super::single_records::{self, record_notes};
 use super::staying::{staying_after, staying_by};
+use super::summaries::OMITTED;
 use super::taken_back::taken_back;
 use crate::control::api::Turn;
 use crate::control::cluster::tsig_keys;
@@ -21,7 +22,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use gslb_api::{
     ChangeKind, ConfigApplied, ConfigParams, ConfigSums, EXPORTED, ObjectChange, ReadParams,
-    StayingNames,
+    StayingNames, TakenBack,
 };
 use gslb_model::document::parts::Part;
 use gslb_model::document::{self, Document, Doubts};
@@ -130,29 +131,23 @@ pub(crate) async fn replace(
         return undo_change(api, operator, (before, proposal, resolved), params).await;
     };
     notes.extend(withheld_notes(&before, &put, &operator.who.grant));
-    let mut reply = compared(&before, &put, params, notes).await?;
+    let is_preview = params.dry_run || params.plan;
     // Whoever was told what is lost, or overrules safety, is not held up by it.
     let rule = max_removal(&before).filter(|_| !(params.confirmed || params.override_safety));
-    let is_asked = reply.dry_run || rule.is_some();
+    let is_asked = is_preview || rule.is_some();
     let removal = if is_asked { api.removal(&before, &put.config).await } else { None };
     let barred = rule.zip(removal.as_ref()).filter(|(_, removal)| removal.is_grave());
-    match taken_back(&before, &operator.who.name, params, &reply.changes).await {
-        Ok(takes_back) => reply.takes_back = takes_back,
-        Err(why) => reply.notes.push(why),
-    }
-    if !reply.dry_run {
+    if !is_preview {
         before.may(&operator.who.name, &operator.who.grant, &proposal)?;
         if let Some((rule, removal)) = barred {
             return Err(refused_removal(rule, removal));
         }
         drop(turn);
-        match propose(api, proposal, operator).await {
-            // Nothing would have moved.
-            Err(error) if reply.changes.is_empty() && error.is_by_rule() => {}
-            done => reply.revision = done?.0,
-        }
-        return Ok(Json(reply));
+        return commit(api, operator, Put { before, proposal, put, notes }, params).await;
     }
+    let mut reply = compared(&before, &put, params, notes).await?;
+    let work = consequences(&before, &put, &operator.who.name, params, &reply.changes);
+    off_requests("cannot compare the configurations", work).await?.add_to(&mut reply);
     if put.expect.is_some_and(|index| index != before.config_index) {
         let at = config_revision(&before);
         return Err(ApiError::conflict(format!("the configuration changed at {at}")));
@@ -178,25 +173,96 @@ pub(crate) async fn replace(
     Ok(Json(reply))
 }
 
-/// The reply so far: what a configuration changes, what is to be known of what operators have set, and the names
-/// that stay.
+/// A configuration that is about to be committed.
+struct Put {
+    before: Arc<Agreed>,
+    proposal: Proposal,
+    /// The proposal, resolved to the configuration that it leads to.
+    put: PutConfig,
+    notes: Vec<String>,
+}
+
+/// Commits a configuration, and only then describes it.
+async fn commit(
+    api: &Api,
+    operator: Operator,
+    Put { before, proposal, put, notes }: Put,
+    params: &ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    let actor = operator.who.name.clone();
+    let committed = match propose(api, proposal, operator).await {
+        Err(error) if !error.is_by_rule() => return Err(error),
+        committed => committed,
+    };
+    // Without a timeout: an empty list of changes means that nothing changed.
+    let compared = compared(&before, &put, params, notes).await;
+    let mut reply = match (committed, compared) {
+        (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
+        (Ok((revision, _)), Err(_)) => {
+            let reply = unchanged(&before, params, (Vec::new(), vec![OMITTED.into()], Vec::new()));
+            return Ok(Json(ConfigApplied { revision, ..reply }));
+        }
+        // A safety rule does not refuse a configuration that changes nothing.
+        (Err(_), Ok(reply)) if reply.changes.is_empty() => reply,
+        (Err(refusal), _) => return Err(refusal),
+    };
+    match api.summaries.compute(consequences(&before, &put, &actor, params, &reply.changes)).await {
+        Some(consequences) => consequences.add_to(&mut reply),
+        None => reply.notes.push(OMITTED.to_owned()),
+    }
+    Ok(Json(reply))
+}
+
+/// The parts of a reply that can cost much more than a comparison of two configurations.
+struct Consequences {
+    stays: Vec<StayingNames>,
+    takes_back: Result<Vec<TakenBack>, String>,
+}
+
+impl Consequences {
+    fn add_to(self, reply: &mut ConfigApplied) {
+        reply.notes.extend(StayingNames::in_words(&self.stays));
+        reply.stays = self.stays;
+        match self.takes_back {
+            Ok(takes_back) => reply.takes_back = takes_back,
+            Err(reason) => reply.notes.push(reason),
+        }
+    }
+}
+
+/// Returns the work that finds the consequences of a configuration.
+fn consequences(
+    before: &Arc<Agreed>,
+    put: &PutConfig,
+    actor: &str,
+    params: &ConfigParams,
+    changes: &[ObjectChange],
+) -> impl FnOnce() -> Consequences + use<> {
+    let (state, put) = (Arc::clone(before), Command::PutConfig(put.clone()));
+    let (actor, exported) = (actor.to_owned(), params.exported.clone());
+    let changed: BTreeSet<String> = changes.iter().map(|change| change.path.clone()).collect();
+    move || Consequences {
+        stays: staying_by(&state, &put),
+        takes_back: taken_back(&state, &actor, exported.as_deref(), &changed),
+    }
+}
+
+/// Builds the start of a reply: the objects that a configuration changes, and notes on runtime settings.
 async fn compared(
     before: &Arc<Agreed>,
     put: &PutConfig,
     params: &ConfigParams,
     mut notes: Vec<String>,
 ) -> Result<ConfigApplied> {
-    let (state, put) = (Arc::clone(before), put.clone());
+    let (state, next) = (Arc::clone(before), Arc::clone(&put.config));
     let work = move || {
-        let next = Arc::clone(&put.config);
-        let stays = staying_by(&state, &Command::PutConfig(put));
         let notes = [runtime_notes(&state, &next), record_notes(&state, &next)].concat();
-        (diff(&state.config, &next), notes, stays)
+        (diff(&state.config, &next), notes)
     };
     let failed = "cannot compare the configurations";
-    let (changes, of_both, stays) = off_requests(failed, work).await?;
+    let (changes, of_both) = off_requests(failed, work).await?;
     notes.extend(of_both);
-    let reply = unchanged(before, params, (changes, notes, stays));
+    let reply = unchanged(before, params, (changes, notes, Vec::new()));
     Ok(ConfigApplied { compared: Some(config_revision(before).to_string()), ..reply })
 }
 
@@ -231,22 +297,27 @@ async fn undo_change(
     tsig_keys::check_opens(&api.parts.identity, &inverse.command)?;
     before.check_something_moves(&proposal)?;
     let after = before.without_freezes().tried(&proposal)?;
-    let stays = staying_after(&before, &after, region_of(&before, &inverse.command).as_ref());
     let (was, is) = inverse.command.before_and_after(&before, &after);
     let change = ObjectChange {
         change: ChangeKind::Changed,
         path: inverse.summary(),
         lines: vec![format!("- {was}"), format!("+ {is}")],
     };
+    let (state, region) = (Arc::clone(&before), region_of(&before, &inverse.command));
+    let find_stays = move || staying_after(&state, &after, region.as_ref());
+    if !(params.dry_run || params.plan) {
+        let (revision, _) = propose(api, proposal, operator).await?;
+        let stays = api.summaries.compute(find_stays).await;
+        let notes = stays.is_none().then(|| OMITTED.to_owned()).into_iter().collect();
+        let reply = unchanged(&before, params, (vec![change], notes, stays.unwrap_or_default()));
+        return Ok(Json(ConfigApplied { revision, ..reply }));
+    }
+    let stays = off_requests("cannot preview the change", find_stays).await?;
     let mut reply = unchanged(&before, params, (vec![change], Vec::new(), stays));
     if params.plan {
         reply.plan = Some(plan::forecast(api, inverse).await?);
     }
-    if reply.dry_run {
-        foresee_refusal(api, &before, &proposal, &mut reply).await;
-    } else {
-        reply.revision = propose(api, proposal, operator).await?.0;
-    }
+    foresee_refusal(api, &before, &proposal, &mut reply).await;
     Ok(Json(reply))
 }
 

@@ -2,7 +2,8 @@
 
 use super::make::{proposal, propose};
 use super::staying::staying_after;
-use crate::control::capacity::projection::{with_region_out, without};
+use crate::control::capacity::loads::{PATIENCE, is_representative, shares_per_mille};
+use crate::control::capacity::projection::{Projection, check_abort_shares, without};
 use crate::control::cluster::names::{node_name, span_words};
 use crate::control::{Api, Body, Operator, Params, Result, now_ms};
 use axum::Json;
@@ -14,7 +15,6 @@ use gslb_state::State as Agreed;
 use gslb_state::anycast::SiteDrill;
 use gslb_state::drill::plan::WHOLE;
 use gslb_state::drill::{Drill, End, Ended, Phase, Refusal, TakenStep};
-use tokio::task::spawn_blocking;
 
 /// `GET /v1/drills`: the drills that run or have ended lately.
 pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<DrillsReply>> {
@@ -48,17 +48,33 @@ pub(crate) async fn start(
     Body(ask): Body<DrillRequest>,
 ) -> Result<Json<DrillStarted>> {
     let start = ask.start()?;
-    let (projected, measured) = with_region_out(&api, &start).await?;
+    let checked = check_abort_shares(&api, &start).await?;
     let proposal = proposal(&api, &ChangeRequest::Drill(ask))?;
     let change = proposal.summary();
     let before = api.parts.cluster.state();
     let (revision, id) = propose(&api, proposal, operator).await?;
-    let find = move || {
-        let after = without(&before, 0, &start.region, start.pool.as_ref());
-        staying_after(&before, &after, Some(&start.region))
+    let (id, after) = (id.unwrap_or(0), without(&before, 0, &start.region, start.pool.as_ref()));
+    let find_stays = {
+        let after = after.clone();
+        move || staying_after(&before, &after, Some(&start.region))
     };
-    let (id, stays) = (id.unwrap_or(0), spawn_blocking(find).await.unwrap_or_default());
+    let projection = async { if checked.is_some() { checked } else { project(&api, after).await } };
+    let (stays, projection) = tokio::join!(api.summaries.compute(find_stays), projection);
+    let Projection { shares: projected, is_measured: measured } = projection.unwrap_or_default();
+    let stays = stays.unwrap_or_default();
     Ok(Json(DrillStarted { id, revision, change, projected, measured, stays }))
+}
+
+/// Estimates the shares of the regions in a state. Returns `None` if they are not ready in time.
+async fn project(api: &Api, state: Agreed) -> Option<Projection> {
+    let measured = api.asked_lately(PATIENCE).await.filter(|cells| is_representative(cells));
+    let shared = api.clone();
+    let work = move || {
+        let is_measured = measured.is_some();
+        let cells = measured.unwrap_or_else(|| shared.alike.of(&state));
+        Projection { shares: shares_per_mille(&cells, &state), is_measured }
+    };
+    api.summaries.compute(work).await
 }
 
 /// How long it is told that a drill was given up, ms.

@@ -16,7 +16,6 @@ use gslb_state::{Checks, Command, OverrideKind, OverrideTarget, Proposal, Revisi
 use jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::task::spawn_blocking;
 
 /// Most regions that are named.
 const NAMED: usize = 3;
@@ -27,46 +26,55 @@ const DAY_MS: u64 = 12 * 3_600_000;
 /// Less than this part of the answers is none.
 const NONE: f64 = 0.000_5;
 
+/// The summary of a committed change.
+#[derive(Default)]
+pub(crate) struct Summary {
+    pub(crate) effect: Option<Effect>,
+    pub(crate) stays: Vec<StayingNames>,
+    /// Whether a part was not ready in time.
+    pub(crate) is_incomplete: bool,
+}
+
 impl Api {
-    /// What a command does to the answers of a state, if it is about a region and that can be told; and the names that
-    /// stay where they are.
-    pub(crate) async fn effect(
-        &self,
-        before: Arc<State>,
-        proposal: Proposal,
-    ) -> (Option<Effect>, Vec<StayingNames>) {
+    /// Summarizes the effect of a committed command on the answers, if it is about a region or the brake.
+    pub(crate) async fn summary(&self, before: Arc<State>, proposal: Proposal) -> Summary {
         let region = region_of(&before, &proposal.command);
-        let is_brake = matches!(proposal.command, Command::AcceptBrake(_));
-        if region.is_none() && !is_brake {
-            return Default::default();
+        if region.is_none() && !matches!(proposal.command, Command::AcceptBrake(_)) {
+            return Summary::default();
         }
-        let (measured, api) = (self.asked_lately(PATIENCE).await, self.clone());
-        let work = move || {
-            let now = before.once_started();
-            let after = after(&now, &proposal).ok()?;
-            let stays = staying_after(&now, &after, region.as_ref());
-            // A drill takes its steps later, and tells what they do.
-            if matches!(proposal.command, Command::StartDrill(_)) {
-                return Some((None, stays));
+        let (now, command) = (before.once_started(), proposal.command.clone());
+        let find_stays = {
+            let (now, region) = (now.clone(), region.clone());
+            move || {
+                let after = after(&now, &proposal).ok()?;
+                Some((staying_after(&now, &after, region.as_ref()), after))
             }
+        };
+        let (measured, found) =
+            tokio::join!(self.asked_lately(PATIENCE), self.summaries.compute(find_stays));
+        let Some(Some((stays, after))) = found else {
+            return Summary { is_incomplete: found.is_none(), ..Summary::default() };
+        };
+        // A drill takes its steps later, and reports their effect.
+        if matches!(command, Command::StartDrill(_)) {
+            return Summary { stays, ..Summary::default() };
+        }
+        let (has_some, api) = (stays.iter().any(StayingNames::are_answered), self.clone());
+        let work = move || {
             let assumed = measured.is_none();
             let asked = measured.unwrap_or_else(|| api.alike.of(&now));
             let shift = asked.shift(&now, &after);
             let (failing, more) = failing_after([&now, &after], &asked);
-            let Some(region) = region else {
-                return Some((Some(of_brake(&shift, assumed, failing)), stays));
-            };
-            let has_some = stays.iter().any(StayingNames::are_answered);
-            let mut effect =
-                effect(&now, &after, &region, &proposal.command, &shift, assumed, has_some);
+            let Some(region) = region else { return of_brake(&shift, assumed, failing) };
+            let mut effect = effect(&now, &after, &region, &command, &shift, assumed, has_some);
             effect.failing = failing;
             if let Some(more) = more {
                 effect.summary.push_str(&format!("; then {more}"));
             }
-            Some((Some(effect), stays))
+            effect
         };
-        // Much may be asked for: off the threads that answer requests.
-        spawn_blocking(work).await.ok().flatten().unwrap_or_default()
+        let effect = self.summaries.compute(work).await;
+        Summary { is_incomplete: effect.is_none(), effect, stays }
     }
 }
 

@@ -8,7 +8,9 @@
 
 use super::access::grant_notes;
 use super::already_removed::{NO_CHANGES, already_removed};
+use super::effect::Summary;
 use super::shared_addresses::shared_notes;
+use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
 use crate::control::cluster::dnssec_disable::disable_notes;
 use crate::control::{Api, ApiError, Body, Operator, Result};
@@ -53,14 +55,15 @@ async fn agreed_change(
     }
     let before = api.parts.cluster.state();
     let Steps { prerequisite, proposal } = steps(api, ask)?;
-    let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
     if let Some(command) = prerequisite {
         before.tried(&command)?.tried(&proposal)?;
         propose(api, command, operator.for_another()).await?;
     }
     let (revision, id) = propose(api, proposal.clone(), operator).await?;
-    let (effect, stays) = api.effect(before, proposal).await;
+    let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
+    let Summary { effect, stays, is_incomplete } = api.summary(before, proposal).await;
     notes.extend(StayingNames::in_words(&stays));
+    notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
     Ok(Json(Applied { id, effect, notes, stays, ..Applied::new(revision, change) }))
 }
 

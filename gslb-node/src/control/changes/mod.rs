@@ -16,5 +16,6 @@ pub(crate) mod safety_rule;
 pub(crate) mod shared_addresses;
 mod single_records;
 pub(crate) mod staying;
+pub(crate) mod summaries;
 pub(crate) mod taken_back;
 pub(crate) mod weights_and_overrides;

@@ -1,30 +1,24 @@
 //! Changes since a file was exported, which applying it would revert.
 
 use crate::control::changes::config_diff::diff;
-use gslb_api::{ConfigParams, ObjectChange, TakenBack};
+use gslb_api::TakenBack;
 use gslb_state::history::AppliedConfig;
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use tokio::task::spawn_blocking;
 
 /// Applied configurations that are compared one by one; a file that is older than so many is too old to tell.
 const STEPS_MAX: usize = 100;
 
-/// The `changes` of a file to what somebody else than `actor` changed last, if it says from where it was exported.
-pub(super) async fn taken_back(
-    state: &Arc<State>,
+/// Returns the `changed` objects that somebody other than `actor` changed last, after the file was `exported`.
+pub(super) fn taken_back(
+    state: &State,
     actor: &str,
-    params: &ConfigParams,
-    changes: &[ObjectChange],
+    exported: Option<&str>,
+    changed: &BTreeSet<String>,
 ) -> Result<Vec<TakenBack>, String> {
-    let Some(exported) = &params.exported else { return Ok(Vec::new()) };
+    let Some(exported) = exported else { return Ok(Vec::new()) };
     let since: Revision = exported.parse().map_err(|why| format!("{exported}: {why}"))?;
-    let changed: BTreeSet<String> = changes.iter().map(|change| change.path.clone()).collect();
-    let (state, actor) = (Arc::clone(state), actor.to_owned());
-    let work = move || find(&state, &actor, since, &changed);
-    let found = spawn_blocking(work).await.unwrap_or_else(|_| Err("see the node's log".to_owned()));
-    found.map_err(|why| {
+    find(state, actor, since, changed).map_err(|why| {
         format!("the file was exported from {since}, and what others changed since cannot be told: {why}")
     })
 }

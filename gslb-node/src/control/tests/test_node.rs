@@ -72,6 +72,7 @@ pub(crate) struct TestNode {
     pub(crate) dir: TempDir,
     pub(crate) identity: Arc<Identity>,
     pub(crate) cluster: Cluster,
+    pub(crate) api: Api,
     pub(crate) routes: Router,
     pub(crate) dns: Arc<AtomicBool>,
     /// The bound socket of the API.
@@ -257,8 +258,8 @@ impl TestNode {
         );
         tokio::spawn(api.keep_trail());
         assert!(slot.set(api.clone()).is_ok());
-        let routes = operator_routes(api);
-        Self { dir, identity, cluster, routes, dns, listener: Some(listener) }
+        let routes = operator_routes(api.clone());
+        Self { dir, identity, cluster, api, routes, dns, listener: Some(listener) }
     }
 
     pub(crate) async fn ask(&self, method: &str, path: &str, body: &str) -> (u16, Value) {

@@ -1,0 +1,81 @@
+//! Computes the summaries in the reply to a change: its effect, the names that stay, and the projection of a drill.
+//!
+//! A summary is computed after the change is committed, and the reply omits one that is late or fails.
+
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+/// How long a reply waits for a summary.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A late summary cannot be cancelled, so this limits the threads that late summaries occupy.
+const CONCURRENT_MAX: usize = 4;
+
+/// The note that replaces an omitted summary.
+pub(super) const OMITTED: &str =
+    "the change is committed, but its summary was not ready in time: see gslbctl status";
+
+pub(crate) struct Summaries(Arc<Semaphore>);
+
+impl Default for Summaries {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(CONCURRENT_MAX)))
+    }
+}
+
+impl Summaries {
+    /// Runs `work` on a blocking thread. Returns `None` if it panics or does not finish in time.
+    pub(super) async fn compute<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let computed = async {
+            let permit = Arc::clone(&self.0).acquire_owned().await.ok()?;
+            let work = move || {
+                let _permit = permit;
+                work()
+            };
+            spawn_blocking(work).await.ok()
+        };
+        timeout(TIMEOUT, computed).await.ok().flatten()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use serde_json::json;
+    use std::sync::mpsc;
+
+    #[tokio::test]
+    async fn a_summary_that_hangs_or_panics_is_omitted() {
+        let summaries = Summaries::default();
+        let (_release, released) = mpsc::channel::<()>();
+        assert_eq!(summaries.compute(move || released.recv()).await, None);
+        assert_eq!(summaries.compute::<()>(|| panic!("a bug")).await, None);
+        assert_eq!(summaries.compute(|| 7).await, Some(7));
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn changes_succeed_while_no_summary_can_be_computed() {
+        let node = TestNode::start().await;
+        node.done("PUT", "/v1/config", TRAFFIC).await;
+        node.api.summaries.0.close();
+        let weight = json!({ "weight": { "region": "fra", "weight": 50 } });
+        let reply = node.done("POST", "/v1/changes", &weight.to_string()).await;
+        assert!(reply["effect"].is_null() && reply["notes"] == json!([OMITTED]), "{reply}");
+        assert_eq!(node.cluster.state().region_weight(&"fra".parse().unwrap()), 50);
+
+        let reply = node.done("PUT", "/v1/config", &TRAFFIC.replace("2.21", "2.22")).await;
+        assert_eq!(reply["changes"].as_array().unwrap().len(), 1, "{reply}");
+        assert!(reply["notes"].as_array().unwrap().contains(&json!(OMITTED)), "{reply}");
+
+        let drill = json!({ "region": "fra", "for": "1h", "reason": "x" });
+        let reply = node.done("POST", "/v1/drills", &drill.to_string()).await;
+        assert_eq!((&reply["id"], &reply["projected"]), (&json!(1), &json!({})));
+    }
+}
