@@ -8,11 +8,14 @@ use crate::places::PlaceTable;
 use crate::runs::{Key, Runs};
 use std::collections::HashMap;
 use std::fs::File;
-use std::io::Read;
+use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
 /// The largest file that is taken: ten times the largest one on the market.
 pub const MAX_FILE_BYTES: u64 = 1 << 30;
+
+/// The format puts the metadata within this many bytes of the end of a file.
+const METADATA_BYTES_MAX: u64 = 128 << 10;
 
 impl PlaceTable {
     /// Loads MaxMind DB files (City, Country, ASN, Enterprise and the like) into one table.
@@ -50,10 +53,24 @@ impl PlaceTable {
     }
 }
 
-/// The content of a file of a sane size.
+/// Reads a file. One that is too large, or large and no MaxMind DB file, is refused without reading it.
 fn read_file(path: &Path) -> Result<Vec<u8>, LoadFault> {
-    let mut bytes = Vec::new();
-    let file = File::open(path).map_err(LoadFault::Read)?;
+    let mut file = File::open(path).map_err(LoadFault::Read)?;
+    // A pipe has the length 0.
+    let length = file.metadata().map_err(LoadFault::Read)?.len();
+    if length > MAX_FILE_BYTES {
+        return Err(LoadFault::TooLarge(MAX_FILE_BYTES));
+    }
+    if length > METADATA_BYTES_MAX {
+        let (mut head, mut tail) = ([0; 2], Vec::new());
+        file.read_exact(&mut head)
+            .and_then(|()| file.seek(SeekFrom::Start(length - METADATA_BYTES_MAX)))
+            .and_then(|_| (&file).take(METADATA_BYTES_MAX).read_to_end(&mut tail))
+            .and_then(|_| file.rewind())
+            .map_err(LoadFault::Read)?;
+        mmdb::check_ends(&head, &tail)?;
+    }
+    let mut bytes = Vec::with_capacity(length as usize);
     file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).map_err(LoadFault::Read)?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(LoadFault::TooLarge(MAX_FILE_BYTES));

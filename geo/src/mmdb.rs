@@ -25,12 +25,23 @@ pub(crate) struct Layer {
     pub(crate) kind: String,
 }
 
+const METADATA_MARKER: &[u8] = b"\xab\xcd\xefMaxMind.com";
+
+/// Checks by its first and last bytes that a file can be a MaxMind DB file.
+pub(crate) fn check_ends(head: &[u8], tail: &[u8]) -> Result<(), LoadFault> {
+    let reason = if head.starts_with(&[0x1f, 0x8b]) {
+        "it is compressed: unpack it first (tar xzf, or gunzip)"
+    } else if !tail.windows(METADATA_MARKER.len()).rev().any(|bytes| bytes == METADATA_MARKER) {
+        "it has no metadata at its end"
+    } else {
+        return Ok(());
+    };
+    Err(LoadFault::Format(reason.to_owned()))
+}
+
 /// Reads the content of a file; places go to `interner`.
 pub(crate) fn read(bytes: &[u8], interner: &mut Interner) -> Result<Layer, LoadFault> {
-    if bytes.starts_with(&[0x1f, 0x8b]) {
-        let what = "it is compressed: unpack it first (tar xzf, or gunzip)";
-        return Err(LoadFault::Format(what.to_owned()));
-    }
+    check_ends(bytes, bytes)?;
     let format = |error: MaxMindDbError| LoadFault::Format(error.to_string());
     let reader = Reader::from_source(bytes).map_err(format)?;
     let metadata = reader.metadata();

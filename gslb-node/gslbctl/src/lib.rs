@@ -37,6 +37,7 @@ mod drill;
 pub mod error;
 mod geo;
 mod import;
+mod input;
 mod key;
 mod latency;
 mod message;

@@ -15,9 +15,10 @@ use crate::limits;
 use crate::load_limits::LoadLimits;
 use crate::place_patch::PlacePatch;
 use crate::region::Region;
-use crate::zone::read::{AliasLine, ZoneText};
+use crate::zone::read::{AliasLine, GenerateBudget, ZoneText};
 use crate::zone::{self, Primaries, Zone};
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -81,20 +82,22 @@ enum Rest<'a> {
 fn read_as(
     text: &str,
     file: Option<&str>,
-    sources: Sources<'_>,
+    all_sources: Sources<'_>,
     part_of: Option<Rest<'_>>,
 ) -> Result<Document, Faults> {
     if text.len() > limits::DOCUMENT_BYTES_MAX {
         let what = format!("the document is larger than {} bytes", limits::DOCUMENT_BYTES_MAX);
         return Err(Faults(vec![Fault::new("", what)]));
     }
+    let sources = &limited(all_sources, limits::DOCUMENT_BYTES_MAX - text.len());
     let reading = Reading::new(text, file);
     let table = reading.parse();
     let root = reading.fields(&table);
     let (mut config, mut warnings, mut aliases) = (Config::default(), Vec::new(), Vec::new());
     let zones = root.tables("zones", "name");
+    let mut budget = GenerateBudget::default();
     for fields in &zones {
-        let zone = read_zone(fields, sources, (&mut warnings, &mut aliases));
+        let zone = read_zone(fields, sources, &mut budget, (&mut warnings, &mut aliases));
         insert(&mut config.zones, fields, "name", zone);
     }
     for fields in root.tables("regions", "id") {
@@ -131,7 +134,7 @@ fn read_as(
         let whole = Whole::new(&config, (text, file), &table, &faults.0);
         let [of_all, of_new, told] = found.map(|found| {
             let mut found = whole.placed(found);
-            zone_lines::place(&mut found, &zones, sources);
+            zone_lines::place(&mut found, &zones, all_sources);
             found
         });
         faults.0.extend(of_all);
@@ -140,6 +143,21 @@ fn read_as(
     }
     faults.0.truncate(limits::FAULTS_MAX);
     faults.or(Document { config, doubts, warnings })
+}
+
+/// Wraps `sources` so that the files of a document have at most `bytes` together. No file is read after one has exceeded that.
+fn limited(sources: Sources<'_>, bytes: usize) -> impl Fn(&str) -> Result<Vec<u8>, String> {
+    let left = Cell::new(Some(bytes));
+    move |path| {
+        let too_large = || {
+            let mib = limits::DOCUMENT_BYTES_MAX >> 20;
+            format!("a traffic file and the files that it names have at most {mib} MiB together")
+        };
+        let before = left.get().ok_or_else(too_large)?;
+        let content = sources(path)?;
+        left.set(before.checked_sub(content.len()));
+        left.get().map(|_| content).ok_or_else(too_large)
+    }
 }
 
 /// The configuration that was declared, with the rest if there is one, and what is wrong with it.
@@ -184,6 +202,7 @@ pub(super) fn insert<K: Ord + Display, V>(
 fn read_zone(
     fields: &Fields<'_, '_>,
     sources: Sources<'_>,
+    budget: &mut GenerateBudget,
     (warnings, aliases): (&mut Vec<Fault>, &mut Vec<(DnsName, AliasLine)>),
 ) -> Option<(DnsName, Zone)> {
     let name: Option<DnsName> = fields.required("name");
@@ -210,7 +229,7 @@ fn read_zone(
         }
     };
     let name = name?;
-    let read = zone::read::read_all(&name, &ZoneText { bytes: &bytes, file, sources });
+    let read = zone::read::read_all(&name, &ZoneText { bytes: &bytes, file, sources }, budget);
     let placed = |mut fault: Fault| {
         if fault.path.is_empty() {
             fault.path = name.to_string();
@@ -246,4 +265,36 @@ fn read_region(fields: &Fields<'_, '_>) -> Option<Region> {
     let clients_per_answer = fields.number("clients_per_answer", 1, most, 1) as u32;
     let limits = LoadLimits::read(fields);
     Some(Region { id: id?, location, weight, bias, capacity, clients_per_answer, limits })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_file_is_read_once_the_files_are_too_large_together() {
+        let reads = Cell::new(0);
+        let sources = |path: &str| {
+            reads.set(reads.get() + 1);
+            Ok(path.as_bytes().to_vec())
+        };
+        let read = limited(&sources, 5);
+        assert!(read("abc").is_ok() && read("de").is_ok());
+        assert!(read("f").unwrap_err().contains("at most 64 MiB together"));
+        assert!(read("").is_err());
+        assert_eq!(reads.get(), 3);
+    }
+
+    #[test]
+    fn the_zones_of_a_document_share_the_record_limit() {
+        // Each directive is charged in full and then fails at its first record.
+        let zone = |n| {
+            format!(
+                "[[zones]]\nname = \"z{n}.example\"\nrecords = \"$GENERATE 1-250000 h$ 60 A x\"\n"
+            )
+        };
+        let text: String = (0..5).map(zone).collect();
+        let faults = read(&text, None, &|_| Err(String::new())).unwrap_err().to_string();
+        assert_eq!(faults.matches("limit of 1000000 records").count(), 1, "{faults}");
+    }
 }

@@ -2,14 +2,15 @@
 
 use super::traffic_parts::{SentParts, differing_parts, is_large};
 use crate::client::Client;
+use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
 use gslb_api::{ConfigApplied, ConfigParams, EXPORTED};
 use gslb_model::document::input::text_of;
 use gslb_model::document::{self, Document, write_portable};
 use gslb_model::fault::{is_rest, lines};
+use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use gslb_model::{Config, DnsName, Fault};
 use std::collections::HashSet;
-use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -28,12 +29,11 @@ pub(super) struct TrafficFile {
 impl TrafficFile {
     /// Reads a traffic file with the files that it names, and checks it; `zone`: the one that it is for, and the rest.
     pub(super) fn read(file: &Path, zone: Option<(&Config, &DnsName)>) -> Result<Self> {
+        let max_bytes = DOCUMENT_BYTES_MAX as u64;
         let (shown, bytes) = if file == Path::new("-") {
-            let mut bytes = Vec::new();
-            let read = std::io::stdin().read_to_end(&mut bytes).map(|_| bytes);
-            ("standard input".to_owned(), read)
+            ("standard input".to_owned(), read_stream(std::io::stdin(), max_bytes))
         } else {
-            (file.display().to_string(), std::fs::read(file))
+            (file.display().to_string(), read_file(file, max_bytes))
         };
         let text = bytes
             .map(text_of)
@@ -42,8 +42,9 @@ impl TrafficFile {
         let exported = text.lines().find_map(|line| line.strip_prefix(EXPORTED));
         let exported = exported.map(|revision| revision.trim().to_owned());
         let folder = file.parent().unwrap_or(Path::new(""));
-        let source =
-            |name: &str| std::fs::read(folder.join(name)).map_err(|error| error.to_string());
+        let source = |name: &str| {
+            read_file(&folder.join(name), max_bytes).map_err(|error| error.to_string())
+        };
         let read = match zone {
             Some(zone) => document::read_one_zone(&text, Some(&shown), &source, zone),
             None => document::read_new(&text, Some(&shown), &source),

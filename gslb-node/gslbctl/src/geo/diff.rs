@@ -1,11 +1,12 @@
 //! `gslbctl geo diff`.
 
-use super::rollout::{check, read};
+use super::rollout::{check, file_sizes, read};
 use crate::change::plan;
 use crate::client::Client;
 use crate::print::{Output, Table, Tone, count, span};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use geo::load::MAX_FILE_BYTES;
 use gslb_api::{NodesReply, PlaceDiff, PlaceDiffParams};
 use gslb_model::share::per_mille;
 use serde::Serialize;
@@ -51,6 +52,7 @@ struct Summary {
 impl Diff {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
         let (context, client) = session.connect()?;
+        check_total_size(&self.files)?;
         check(&self.files)?;
         let files = self.files.iter().map(|path| read(path)).collect::<Result<Vec<_>>>()?;
         let lengths: Vec<String> = files.iter().map(|file| file.len().to_string()).collect();
@@ -90,6 +92,14 @@ impl Diff {
             _ => Ok(()),
         }
     }
+}
+
+/// Refuses files that a node would refuse for their size, before any is read.
+fn check_total_size(files: &[PathBuf]) -> Result<()> {
+    if file_sizes(files)?.iter().sum::<u64>() <= MAX_FILE_BYTES {
+        return Ok(());
+    }
+    Err(CtlError::File(format!("the files are larger than {} MiB together", MAX_FILE_BYTES >> 20)))
 }
 
 impl Summary {
@@ -170,5 +180,27 @@ impl Summary {
         let basis =
             format!("based on {seen} queries to {} in the last {time}", self.nodes.join(", "));
         o.say(Tone::Faint, &basis);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_refused_by_their_size_and_their_end_without_being_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let sparse = |bytes: u64| {
+            let path = directory.path().join(format!("{bytes}.mmdb"));
+            std::fs::File::create(&path).unwrap().set_len(bytes).unwrap();
+            path
+        };
+        let error = |result: Result<()>| result.unwrap_err().to_string();
+        check_total_size(&[sparse(MAX_FILE_BYTES - 1), sparse(1)]).unwrap();
+        let together = error(check_total_size(&[sparse(MAX_FILE_BYTES), sparse(1)]));
+        assert!(together.contains("1024 MiB together"), "{together}");
+        assert!(error(check(&[sparse(1), sparse(MAX_FILE_BYTES + 1)])).contains("larger than"));
+        assert!(error(check(&[sparse(MAX_FILE_BYTES)])).contains("no metadata at its end"));
+        assert!(error(check(&[directory.path().into()])).contains("not a regular file"));
     }
 }

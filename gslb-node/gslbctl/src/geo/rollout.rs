@@ -6,6 +6,8 @@ use crate::print::Output;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use geo::LoadFault;
+use geo::load::MAX_FILE_BYTES;
 use gslb_api::{
     Applied, ChangeRequest, PLACE_FILES_PATH, PlaceDataReply, PlaceDataRequest, PlaceFileLine,
     ReadParams,
@@ -68,12 +70,30 @@ pub(super) fn check(files: &[PathBuf]) -> Result<()> {
     if files.is_empty() {
         return Ok(());
     }
+    file_sizes(files)?;
     let table = place_table(files)?;
     if table.places().iter().all(|place| place.country.is_none()) {
         let what = "these files have no countries: add the City or Country file, since a rollout replaces all files";
         return Err(CtlError::Usage(what.to_owned()));
     }
     Ok(())
+}
+
+/// Returns the sizes of the files without reading them, and refuses any that is too large.
+pub(super) fn file_sizes(files: &[PathBuf]) -> Result<Vec<u64>> {
+    let size = |path: &PathBuf| {
+        let reason = match fs::metadata(path) {
+            Err(error) => LoadFault::Read(error).to_string(),
+            // A file is read twice: to check it, and to send it.
+            Ok(file) if !file.is_file() => "is not a regular file".to_owned(),
+            Ok(file) if file.len() > MAX_FILE_BYTES => {
+                LoadFault::TooLarge(MAX_FILE_BYTES).to_string()
+            }
+            Ok(file) => return Ok(file.len()),
+        };
+        Err(CtlError::File(format!("{}: {reason}", path.display())))
+    };
+    files.iter().map(size).collect()
 }
 
 pub(super) fn read(path: &Path) -> Result<Vec<u8>> {

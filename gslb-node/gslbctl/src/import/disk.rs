@@ -1,10 +1,11 @@
 //! The files that an import reads and writes.
 
+use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
 use gslb_import::{Files, OutputFile};
 use std::cell::Cell;
 use std::fs;
-use std::io::Read;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 /// Of all files of one import together, so that it also ends includes that multiply.
@@ -17,15 +18,17 @@ pub(super) struct Disk {
 
 impl Files for Disk {
     fn read(&self, path: &str) -> std::result::Result<Vec<u8>, String> {
-        let source: Box<dyn Read> = match path {
-            "-" => Box::new(std::io::stdin()),
-            _ => Box::new(fs::File::open(path).map_err(|error| error.to_string())?),
+        let left = (READ_MIB_MAX << 20) - self.bytes_read.get();
+        let read = match path {
+            "-" => read_stream(std::io::stdin(), left),
+            _ => read_file(Path::new(path), left),
         };
-        let (left, mut bytes) = ((READ_MIB_MAX << 20) - self.bytes_read.get(), Vec::new());
-        source.take(left + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
-        if bytes.len() as u64 > left {
-            return Err(format!("an import reads at most {READ_MIB_MAX} MiB: do it zone by zone"));
-        }
+        let bytes = read.map_err(|error| match error.kind() {
+            ErrorKind::FileTooLarge => {
+                format!("an import reads at most {READ_MIB_MAX} MiB: do it zone by zone")
+            }
+            _ => error.to_string(),
+        })?;
         self.bytes_read.set(self.bytes_read.get() + bytes.len() as u64);
         match bytes.as_slice() {
             [0x1f, 0x8b, ..] => Err("this file is compressed: unpack it first".to_owned()),

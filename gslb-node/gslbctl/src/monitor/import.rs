@@ -1,11 +1,12 @@
 //! `gslbctl monitor import`.
 
 use super::blackbox::{self, Module};
+use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_model::document::input::text_of;
-use std::fs;
-use std::io::{Read, stdin};
+use gslb_model::limits::DOCUMENT_BYTES_MAX;
+use std::io::stdin;
 use std::path::PathBuf;
 
 /// Print the modules of a blackbox_exporter as monitors.
@@ -24,19 +25,12 @@ pub struct Import {
 
 impl Import {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
-        let mut bytes = Vec::new();
-        let name = match &self.file {
-            Some(path) => {
-                bytes = fs::read(path)
-                    .map_err(|error| CtlError::File(format!("{}: {error}", path.display())))?;
-                path.display().to_string()
-            }
-            None => {
-                let read = stdin().lock().read_to_end(&mut bytes);
-                read.map_err(|error| CtlError::File(format!("standard input: {error}")))?;
-                "standard input".to_owned()
-            }
+        let max_bytes = DOCUMENT_BYTES_MAX as u64;
+        let (name, read) = match &self.file {
+            Some(path) => (path.display().to_string(), read_file(path, max_bytes)),
+            None => ("standard input".to_owned(), read_stream(stdin(), max_bytes)),
         };
+        let bytes = read.map_err(|error| CtlError::File(format!("{name}: {error}")))?;
         let modules = blackbox::read(&text_of(bytes))
             .map_err(|why| CtlError::File(format!("{name}: {why}")))?;
         session.output.show(&modules, |o| {

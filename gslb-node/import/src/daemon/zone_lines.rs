@@ -79,18 +79,21 @@ pub(crate) fn read_zone(
         let text: String = records.iter().map(|(_, text)| text.as_str()).collect();
         let sources = &|_: &str| Err(String::new());
         let index = |fault: &Fault| (fault.line.unwrap_or(1).saturating_sub(1) / 2) as usize;
-        let faults =
-            match read_all(&apex, &ZoneText { bytes: text.as_bytes(), file: None, sources }) {
-                Ok(mut read) => {
-                    for warning in std::mem::take(&mut read.warnings) {
-                        let Some((at, _)) = records.get(index(&warning)) else { continue };
-                        draft.left_out(&at.origin(format!("zone {apex}")), warning.message);
-                    }
-                    draft.add_zone(read, Some(path));
-                    return Ok((apex, dynamic));
+        // Only the attempt that succeeds is charged.
+        let mut budget = draft.generate_budget.clone();
+        let text = ZoneText { bytes: text.as_bytes(), file: None, sources };
+        let faults = match read_all(&apex, &text, &mut budget) {
+            Ok(mut read) => {
+                draft.generate_budget = budget;
+                for warning in std::mem::take(&mut read.warnings) {
+                    let Some((at, _)) = records.get(index(&warning)) else { continue };
+                    draft.left_out(&at.origin(format!("zone {apex}")), warning.message);
                 }
-                Err(faults) => faults.0,
-            };
+                draft.add_zone(read, Some(path));
+                return Ok((apex, dynamic));
+            }
+            Err(faults) => faults.0,
+        };
         let mut has_changed = false;
         for fault in &faults {
             let Some((at, text)) = records.get_mut(index(fault)) else { continue };

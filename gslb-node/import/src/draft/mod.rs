@@ -16,6 +16,7 @@ pub(crate) use steered::{V4, V6};
 use crate::{Note, NoteKind, Options, Origin};
 use geo::Point;
 use gslb_model::DnsName;
+use gslb_model::zone::read::GenerateBudget;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashSet};
 use zones::{Alias, Zone};
@@ -34,6 +35,7 @@ pub struct Draft {
     pub(crate) names: BTreeMap<DnsName, Steered>,
     pub(crate) sites: BTreeMap<String, Site>,
     pub(crate) notes: Vec<Note>,
+    pub(crate) generate_budget: GenerateBudget,
     aliases: BTreeMap<DnsName, Alias>,
     noted: HashSet<Note>,
 }

@@ -67,7 +67,7 @@ impl Draft {
     /// # Errors
     /// Its first fault.
     pub fn zone_file(&mut self, apex: &DnsName, text: &ZoneText<'_>) -> Result<(), Fault> {
-        let read = read_all(apex, text).map_err(|faults| {
+        let read = read_all(apex, text, &mut self.generate_budget).map_err(|faults| {
             faults.0.into_iter().next().unwrap_or_else(|| Fault::new("", "not a zone file"))
         })?;
         self.add_zone(read, text.file);

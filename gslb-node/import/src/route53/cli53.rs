@@ -6,7 +6,7 @@
 
 use super::record_set::{Data, RecordSet, Routing};
 use crate::{Draft, Origin, Text};
-use gslb_model::zone::read::{ReadZone, ZoneText, read_all};
+use gslb_model::zone::read::{GenerateBudget, ReadZone, ZoneText, read_all};
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, Fault, RecordRef};
 use std::collections::HashMap;
@@ -39,7 +39,7 @@ pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fau
         }
         plain.push('\n');
     }
-    let read = zone_of(&apex, &plain, Some(&text.path))?;
+    let read = zone_of(&apex, &plain, Some(&text.path), &mut draft.generate_budget)?;
     for Fault { line, path, message, .. } in read.warnings {
         let object = if path.is_empty() { apex.to_string() } else { path };
         draft.left_out(&Origin::new(&text.path, line.map(|of| of as usize), object), message);
@@ -81,9 +81,14 @@ fn apex_of(text: &Text) -> Option<DnsName> {
     })
 }
 
-fn zone_of(apex: &DnsName, text: &str, file: Option<&str>) -> Result<ReadZone, Fault> {
+fn zone_of(
+    apex: &DnsName,
+    text: &str,
+    file: Option<&str>,
+    budget: &mut GenerateBudget,
+) -> Result<ReadZone, Fault> {
     let sources = &|_: &str| Err("cli53 writes no includes".to_owned());
-    let read = read_all(apex, &ZoneText { bytes: text.as_bytes(), file, sources });
+    let read = read_all(apex, &ZoneText { bytes: text.as_bytes(), file, sources }, budget);
     read.map_err(|faults| faults.0.into_iter().next().unwrap_or(Fault::new("", "not a zone file")))
 }
 
@@ -109,7 +114,9 @@ fn routed(
     origin: &Origin,
 ) -> Result<RecordSet, String> {
     let one = |line: &str| {
-        let zone = zone_of(apex, line, None).map_err(|fault| fault.message)?.zone;
+        let zone = zone_of(apex, line, None, &mut GenerateBudget::default())
+            .map_err(|fault| fault.message)?
+            .zone;
         let first = zone.records.iter().next().map(|record| set_of(record, apex, origin.clone()));
         first.ok_or_else(|| format!("it is outside {apex}"))
     };

@@ -11,7 +11,7 @@ use crate::control::peers::heartbeats::SILENT_AFTER;
 use crate::control::reads::status::{hear_all, known_nodes};
 use crate::control::{Api, ApiError, Operator, Params, Result};
 use axum::Json;
-use axum::body::Body;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::Path;
 use futures::StreamExt;
 use geo::PlaceTable;
@@ -38,6 +38,12 @@ pub(crate) async fn upload(
     body: Body,
 ) -> Result<Json<PlaceFileLine>> {
     may_roll_out(&api, &operator)?;
+    let too_large = || {
+        ApiError::bad_request(format!("{name} is larger than {} MiB", PLACE_FILE_BYTES_MAX >> 20))
+    };
+    if body.size_hint().lower() > PLACE_FILE_BYTES_MAX {
+        return Err(too_large());
+    }
     let store = api.parts.places.clone();
     let disk = |error: std::io::Error| ApiError::internal(format!("cannot keep the file: {error}"));
     let written = NamedTempFile::new_in(store.folder().map_err(disk)?).map_err(disk)?;
@@ -47,8 +53,7 @@ pub(crate) async fn upload(
         let piece = piece.map_err(|error| ApiError::bad_request(format!("{name}: {error}")))?;
         bytes += piece.len() as u64;
         if bytes > PLACE_FILE_BYTES_MAX {
-            let what = format!("{name} is larger than {} MiB", PLACE_FILE_BYTES_MAX >> 20);
-            return Err(ApiError::bad_request(what));
+            return Err(too_large());
         }
         file.write_all(&piece).await.map_err(disk)?;
     }

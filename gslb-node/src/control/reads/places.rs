@@ -4,7 +4,7 @@ use crate::control::cluster::place_data::may_roll_out;
 use crate::control::http::off_requests::off_requests;
 use crate::control::{Api, ApiError, Operator, Params, Result};
 use axum::Json;
-use axum::body::{Body as Upload, to_bytes};
+use axum::body::{Body as Upload, HttpBody as _, to_bytes};
 use geo::PlaceTable;
 use gslb_api::{LookupParams, LookupReply, PlaceDiff, PlaceDiffParams};
 use gslb_consensus::follow::PLACE_FILE_BYTES_MAX;
@@ -50,11 +50,14 @@ pub(crate) async fn diff(
         let what = format!("the files are larger than {} MiB together", PLACE_FILE_BYTES_MAX >> 20);
         return Err(ApiError::bad_request(what));
     }
+    let wrong_length = || ApiError::bad_request("the body is not as long as `lengths` says");
+    if body.size_hint().exact().is_some_and(|length| length != total) {
+        return Err(wrong_length());
+    }
     // The files are held in memory.
     let turn = api.queues.turn("place data diff".to_owned()).await;
     let bytes = to_bytes(body, total as usize).await.ok().filter(|of| of.len() as u64 == total);
-    let bytes =
-        bytes.ok_or_else(|| ApiError::bad_request("the body is not as long as `lengths` says"))?;
+    let bytes = bytes.ok_or_else(wrong_length)?;
     let compare = move || {
         let (_turn, mut rest) = (turn, &*bytes);
         let files =

@@ -2,7 +2,42 @@
 
 use super::lexer::{Entry, Lexer, Word};
 use super::reader::Reader;
+use crate::limits::{DOCUMENT_BYTES_MAX, GENERATED_MAX, RECORDS_MAX};
 use std::fmt::Write as _;
+
+/// How much `$GENERATE` may still create. All zones of a document share one budget, which is charged before a directive is
+/// expanded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GenerateBudget {
+    pub(super) records: usize,
+    /// The length of the records if they were written out.
+    pub(super) bytes: usize,
+}
+
+impl Default for GenerateBudget {
+    fn default() -> Self {
+        Self { records: RECORDS_MAX, bytes: DOCUMENT_BYTES_MAX }
+    }
+}
+
+impl GenerateBudget {
+    /// Counts a record that is written out. Too many of these are reported when the whole configuration is checked.
+    pub(super) fn count_written(&mut self) {
+        self.records = self.records.saturating_sub(1);
+    }
+
+    fn charge(&mut self, count: usize, line_bytes: usize) -> Result<(), String> {
+        let records = self.records.checked_sub(count).ok_or_else(|| {
+            format!("$GENERATE exceeds the limit of {RECORDS_MAX} records in all zones together")
+        })?;
+        let bytes = self.bytes.checked_sub(count.saturating_mul(line_bytes)).ok_or_else(|| {
+            let mib = DOCUMENT_BYTES_MAX >> 20;
+            format!("$GENERATE can create at most {mib} MiB of records in all zones together")
+        })?;
+        *self = Self { records, bytes };
+        Ok(())
+    }
+}
 
 /// Which numbers are put in: `1-100` or `0-254/2`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +56,10 @@ impl Range {
         (range.step > 0 && range.first <= range.last).then_some(range)
     }
 
+    fn last_used(self) -> u32 {
+        self.last - (self.last - self.first) % self.step
+    }
+
     fn count(self) -> usize {
         ((self.last - self.first) / self.step) as usize + 1
     }
@@ -35,13 +74,16 @@ impl Reader<'_> {
         let numbers = std::str::from_utf8(range.raw).ok().and_then(Range::read);
         let numbers =
             numbers.ok_or_else(|| format!("{range} is not a range such as 1-100 or 0-254/2"))?;
-        let left = self.generates.checked_sub(numbers.count());
-        self.generates = left.ok_or_else(|| {
-            let most = crate::limits::GENERATED_MAX;
-            format!("$GENERATE can create at most {most} records in a zone: write the others out")
+        let left = self.generates.checked_sub(numbers.count()).ok_or_else(|| {
+            format!("$GENERATE can create at most {GENERATED_MAX} records in a zone: write the others out")
         })?;
         let (owner, data) = joined(template);
+        // The last number gives the longest line.
         let mut text = String::new();
+        fill(&owner, numbers.last_used(), &mut text)?;
+        fill(&data, numbers.last_used(), &mut text)?;
+        self.budget.charge(numbers.count(), text.len())?;
+        self.generates = left;
         for number in (numbers.first..=numbers.last).step_by(numbers.step as usize) {
             text.clear();
             fill(&owner, number, &mut text)?;
@@ -50,7 +92,10 @@ impl Reader<'_> {
             let cut = Lexer::new(text.as_bytes()).next(&mut made);
             cut.map_err(|open| format!("{text:?}: a '{}' is not closed", open.mark))?;
             let entry = Entry { line, continues_owner: false };
+            let charged = self.budget.clone();
             self.entry(&entry, &made).map_err(|fault| format!("{text:?}: {}", fault.message))?;
+            // The record is paid for already.
+            self.budget = charged;
         }
         Ok(())
     }
@@ -82,6 +127,9 @@ fn joined(words: &[Word<'_>]) -> (String, String) {
 fn fill(template: &str, number: u32, text: &mut String) -> Result<(), String> {
     let (mut rest, mut offset) = (template, 0);
     while let Some(at) = rest.find(['$', '\\']) {
+        if text.len() > LINE_BYTES_MAX {
+            return Err("$GENERATE creates a line that is too long for a record".to_owned());
+        }
         let (before, mark) = rest.split_at(at);
         text.push_str(before);
         let is_escape = mark.starts_with('\\');
@@ -112,6 +160,9 @@ fn fill(template: &str, number: u32, text: &mut String) -> Result<(), String> {
 }
 
 const WIDTH_MAX: usize = 255;
+
+/// More than the largest record needs, even if each of its bytes is escaped.
+const LINE_BYTES_MAX: usize = 1 << 20;
 
 fn formatted(form: &str, number: u32, offset: &mut i64, text: &mut String) -> Option<()> {
     let mut parts = form.split(',');

@@ -1,6 +1,7 @@
 //! Reads a zone file entry by entry.
 
 use super::found::Found;
+use super::generate::GenerateBudget;
 use super::head::{ALIAS, Head, head};
 use super::lexer::{Entry, Lexer, Word};
 use crate::encoding::{Encoding, decode};
@@ -42,18 +43,24 @@ pub struct AliasLine {
 /// Reads the zone `apex` from a text that includes no other.
 pub fn read(apex: &DnsName, text: &str) -> Result<Zone, Faults> {
     let sources = &|_: &str| Err("other files are not available here".to_owned());
-    read_all(apex, &ZoneText { bytes: text.as_bytes(), file: None, sources }).map(|read| read.zone)
+    let text = ZoneText { bytes: text.as_bytes(), file: None, sources };
+    read_all(apex, &text, &mut GenerateBudget::default()).map(|read| read.zone)
 }
 
 /// Reads the zone `apex` from a text and the files that it includes.
 ///
 /// # Errors
 /// All faults of the text, each with its line, up to [`FAULTS_MAX`](crate::limits::FAULTS_MAX).
-pub fn read_all(apex: &DnsName, text: &ZoneText<'_>) -> Result<ReadZone, Faults> {
-    let mut reader = Reader::new(apex, text);
+pub fn read_all(
+    apex: &DnsName,
+    text: &ZoneText<'_>,
+    budget: &mut GenerateBudget,
+) -> Result<ReadZone, Faults> {
+    let mut reader = Reader { budget: budget.clone(), ..Reader::new(apex, text) };
     reader.text(text.bytes);
     reader.tell_of_signatures();
-    let Reader { records, found, aliases, .. } = reader;
+    let Reader { records, found, aliases, budget: left, .. } = reader;
+    *budget = left;
     let zone = Zone { name: apex.clone(), records: records.finish() };
     found.faults.or(ReadZone { zone, warnings: found.warnings, aliases })
 }
@@ -103,8 +110,9 @@ pub(super) struct Reader<'a> {
     pub(super) files: Vec<String>,
     /// Bytes that may still be included.
     pub(super) room: usize,
-    /// Records that `$GENERATE` may still make.
+    /// Records that `$GENERATE` may still create in this zone.
     pub(super) generates: usize,
+    pub(super) budget: GenerateBudget,
     /// What relative names lie below, wire form.
     pub(super) origin: Vec<u8>,
     /// By `$TTL`, or by a SOA record without a TTL before it.
@@ -134,6 +142,7 @@ impl<'a> Reader<'a> {
             files: text.file.map(str::to_owned).into_iter().collect(),
             room: crate::limits::DOCUMENT_BYTES_MAX,
             generates: crate::limits::GENERATED_MAX,
+            budget: GenerateBudget::default(),
             origin: apex.wire().to_vec(),
             default_ttl: None,
             last_ttl: None,
@@ -257,6 +266,7 @@ impl<'a> Reader<'a> {
         }
         let (owner, rdata) = (self.owner.as_slice(), self.rdata.as_slice());
         let record = RecordRef { owner, rtype: head.rtype, ttl, rdata };
+        self.budget.count_written();
         self.records.push(record).map_err(|error| told(error.to_string()))
     }
 

@@ -16,7 +16,7 @@ fn files(files: &[(&str, &[u8])]) -> Result<ReadZone, Faults> {
         files.get(name).map(|bytes| bytes.to_vec()).ok_or_else(|| "No such file".to_owned())
     };
     let text = ZoneText { bytes: files["z"], file: Some("z"), sources: &sources };
-    read_all(&"example.org.".parse().unwrap(), &text)
+    read_all(&"example.org.".parse().unwrap(), &text, &mut GenerateBudget::default())
 }
 
 /// Every record as text, without class.
@@ -321,4 +321,29 @@ fn included_files_stand_beside_the_one_that_names_them() {
 fn reading_ends_at_the_most_faults_that_are_told() {
     let text = "a 60 A x\n".repeat(crate::limits::FAULTS_MAX + 5);
     assert_eq!(zone(&text).unwrap_err().0.len(), crate::limits::FAULTS_MAX);
+}
+
+#[test]
+fn generate_is_charged_to_one_budget_across_directives_includes_and_zones() {
+    let sources = |_: &str| Ok(b"$GENERATE 1-3 i$ 60 TXT x".to_vec());
+    let read = |text: &str, budget: &mut GenerateBudget| {
+        let text = ZoneText { bytes: text.as_bytes(), file: None, sources: &sources };
+        read_all(&"example.org.".parse().unwrap(), &text, budget).map(|read| read.zone)
+    };
+    let mut budget = GenerateBudget { records: 10, ..GenerateBudget::default() };
+    read("a 60 TXT x\n$GENERATE 1-2 b$ 60 TXT x\n$INCLUDE i", &mut budget).unwrap();
+    // A zone with an error has used its share, too.
+    read("$GENERATE 255-256 c$ 60 A 192.0.2.$", &mut budget).unwrap_err();
+    // The invalid address is not reported, because the directive is not expanded.
+    let refused = read("$GENERATE 1-3 d$ 60 A x", &mut budget).unwrap_err().to_string();
+    assert!(refused.contains("limit of 1000000 records"), "{refused}");
+    assert_eq!(read("$GENERATE 1-2 d$ 60 TXT x", &mut budget).unwrap().records.len(), 2);
+
+    let line = "$GENERATE 1-9 e$ 60 TXT x";
+    let bytes = 9 * "e1 60 TXT x ".len();
+    read(line, &mut GenerateBudget { bytes, records: 9 }).unwrap();
+    let refused = read(line, &mut GenerateBudget { bytes: bytes - 1, records: 9 }).unwrap_err();
+    assert!(refused.to_string().contains("at most 64 MiB"), "{refused}");
+    let wide = format!("$GENERATE 1-1 f 60 TXT {}", "${0,255}".repeat(5_000));
+    assert!(zone(&wide).unwrap_err().to_string().contains("too long for a record"));
 }
