@@ -1,4 +1,4 @@
-//! A node that was away for more than the state remembers gets the audit trail from the others.
+//! A node that was away for more than the state remembers gets the audit trail from the others, and old records expire.
 
 use crate::traffic;
 use futures::{StreamExt as _, stream};
@@ -13,6 +13,9 @@ use std::path::Path;
 
 /// More changes than the state keeps.
 const CHANGES: u64 = 1_150;
+
+/// More records than the state keeps, and fewer than there are changes.
+const RETAINED: u64 = 1_030;
 
 /// Changes on their way at once.
 const AT_ONCE: usize = 8;
@@ -107,4 +110,52 @@ fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_for
     assert!(!status.contains("lacks part of the audit trail"), "{status}");
     let name = cluster.nodes[forger].name.clone();
     assert_eq!(verdict(&cluster, &name)["broken"]["number"], 100, "the forger's own is told");
+    expired_records_are_deleted_on_every_node(&mut cluster);
+    a_deletion_of_retained_records_is_reported_and_repaired(&cluster);
+}
+
+/// Waits until a node's trail verifies and lacks only expired records.
+fn wait_for_shortened_trail(cluster: &Cluster, name: &str) {
+    let is_shortened = |verdict: &Value| {
+        let (first, expired) = (verdict["first"].as_u64(), verdict["expired"].as_u64());
+        let is_intact = verdict["broken"].is_null() && verdict["missing"].is_null();
+        is_intact && expired > Some(100) && first == expired.map(|last| last + 1)
+    };
+    let shortened = wait::until_fits("a shortened trail", || verdict(cluster, name), is_shortened);
+    assert!(shortened["records"].as_u64() >= Some(RETAINED), "{shortened}");
+}
+
+fn expired_records_are_deleted_on_every_node(cluster: &mut Cluster) {
+    let operator = &cluster.operator;
+    assert_eq!(operator.json("audit retention")["max_records"], 1_000_000);
+    let refused = operator.attempt("audit retention --max-age 6m", &[]);
+    assert!(refused.code != 0 && refused.err.contains("at least 1d"), "{refused:?}");
+    operator.retry("rule remove max-removal --reason CHG", &[]);
+    operator.retry(&format!("audit retention --max-records {RETAINED} --reason CHG"), &[]);
+    cluster.add("n4", &Setup::default());
+    cluster.wait_for_voters();
+    for node in &cluster.nodes {
+        wait_for_shortened_trail(cluster, &node.name);
+    }
+    let operator = &cluster.operator;
+    let exported = operator.json("audit --limit 10000");
+    assert!(exported["entries"][0]["number"].as_u64() > Some(100), "{}", exported["entries"][0]);
+    let repeated = operator.retry("rule remove max-removal --reason CHG", &[]);
+    assert!(repeated.out.contains("it is gone already"), "{repeated:?}");
+    // A longer retention does not turn the deleted records into missing ones.
+    operator.retry("audit retention --keep-all --reason CHG", &[]);
+    wait_for_shortened_trail(cluster, "n1");
+}
+
+fn a_deletion_of_retained_records_is_reported_and_repaired(cluster: &Cluster) {
+    let first = verdict(cluster, "n1")["first"].as_u64().unwrap();
+    let path = cluster.nodes[0].folder.join("data/audit/00000001.jsonl");
+    let text = fs::read_to_string(&path).unwrap();
+    let mut lines: Vec<&str> = text.split_inclusive('\n').collect();
+    lines.drain(1..=10);
+    fs::write(&path, lines.concat()).unwrap();
+    let shortened = verdict(cluster, "n1");
+    assert!(shortened["missing"].is_string() && shortened["expired"] == 0, "{shortened}");
+    wait_for_shortened_trail(cluster, "n1");
+    assert!(verdict(cluster, "n1")["first"].as_u64() < Some(first + 10));
 }

@@ -10,6 +10,7 @@
 //! in the agreed state, so that nobody can put in one that was not there.
 
 use super::{line, read};
+use gslb_state::audit_retention::Cutoff;
 use gslb_state::{AuditEntry, AuditHash};
 use std::fmt;
 use std::io;
@@ -35,6 +36,8 @@ pub struct Gap {
     /// The file that goes on behind the gap, and the line where.
     pub(super) file: u64,
     pub(super) line: usize,
+    /// Expired records are not fetched.
+    cutoff: Cutoff,
 }
 
 impl fmt::Display for Gap {
@@ -67,7 +70,7 @@ impl From<io::Error> for FillError {
 }
 
 /// Finds the gaps, newest first: what was written last is asked for first.
-pub(super) fn find(dir: &Path) -> io::Result<Vec<Gap>> {
+pub(super) fn find(dir: &Path, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
     let mut found = Vec::new();
     let mut last: Option<(u64, AuditHash, u32)> = None;
     for (file, path) in read::files(dir)? {
@@ -76,10 +79,14 @@ pub(super) fn find(dir: &Path) -> io::Result<Vec<Gap>> {
             // What stands behind a restore goes on from an earlier record; that is no gap.
             let (number, before, history) = last.unwrap_or((0, AuditHash::default(), 0));
             let lacks = entry.number.saturating_sub(number + 1);
-            let is_gap = lacks > 0 && lacks < LACK_MAX && entry.history >= history;
-            if is_gap && entry.hash == entry.computed_hash() {
+            // With a retention, any number of the earlier records may have expired.
+            let is_plausible = lacks < LACK_MAX || cutoff.is_set();
+            let is_gap = lacks > 0 && is_plausible && entry.history >= history;
+            if (is_gap || !found.is_empty()) && cutoff.allows_start_at(&entry) {
+                found.clear();
+            } else if is_gap && entry.hash == entry.computed_hash() {
                 let (first, last, hash) = (number + 1, entry.number - 1, entry.previous);
-                found.push(Gap { first, last, hash, before, file, line });
+                found.push(Gap { first, last, hash, before, file, line, cutoff });
             }
             last = Some((entry.number, entry.hash, entry.history));
         }
@@ -121,7 +128,7 @@ impl Gap {
         let last = lowest.number.checked_sub(1)?;
         // Behind the head line.
         let rest = Self { last, hash: lowest.previous, file, line: 2, ..self.clone() };
-        (last >= self.first).then_some(rest)
+        (last >= self.first && !self.cutoff.allows_start_at(lowest)).then_some(rest)
     }
 }
 

@@ -4,6 +4,7 @@ use super::gap;
 use super::tests::{checked, entries, grow};
 use super::writer::Writer;
 use super::{FillError, Trail, insert, line, read};
+use gslb_state::audit_retention::Cutoff;
 use gslb_state::{Audit, AuditEntry};
 use std::fs;
 use std::path::Path;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 
 /// A chain of so many records, all of them, and the newest as the state has them.
-fn chain(records: u64) -> (Vec<Arc<AuditEntry>>, Audit) {
+pub(super) fn chain(records: u64) -> (Vec<Arc<AuditEntry>>, Audit) {
     let (mut audit, mut all) = (Audit::default(), Vec::new());
     for _ in 0..records {
         grow(&mut audit, 1);
@@ -20,7 +21,7 @@ fn chain(records: u64) -> (Vec<Arc<AuditEntry>>, Audit) {
     (all, audit)
 }
 
-fn trail(entries: &[Arc<AuditEntry>], file_bytes: u64) -> (TempDir, Trail) {
+pub(super) fn trail(entries: &[Arc<AuditEntry>], file_bytes: u64) -> (TempDir, Trail) {
     let dir = tempfile::tempdir().unwrap();
     let mut writer = Writer::open(dir.path().to_path_buf()).unwrap().with_files_of(file_bytes);
     for part in entries.chunks(70) {
@@ -40,9 +41,9 @@ fn in_one_file(entries: &[Arc<AuditEntry>]) -> (TempDir, Trail) {
 }
 
 /// Fills every gap from a trail that has all; how many pages that took.
-async fn fill(own: &Trail, from: &Trail) -> usize {
+pub(super) async fn fill(own: &Trail, from: &Trail, cutoff: Cutoff) -> usize {
     let mut pages = 0;
-    for found in own.gaps().await.unwrap() {
+    for found in own.gaps(cutoff).await.unwrap() {
         let mut gap = Some(found);
         while let Some(open) = gap {
             let page = from.page(open.first..=open.last, open.hash).await.unwrap();
@@ -53,7 +54,7 @@ async fn fill(own: &Trail, from: &Trail) -> usize {
     pages
 }
 
-fn numbers(dir: &Path) -> Vec<u64> {
+pub(super) fn numbers(dir: &Path) -> Vec<u64> {
     let all = read::newest(dir, 0, usize::MAX).unwrap();
     all.iter().map(|entry| entry.number).collect()
 }
@@ -77,9 +78,9 @@ async fn what_is_missing_is_fetched_from_a_trail_that_has_it_and_every_link_hold
         let both = [trail(&held, 60_000), trail(&held, 1 << 20), in_one_file(&held)];
         for (number, (dir, own)) in both.into_iter().enumerate() {
             let what = format!("{ranges:?} as {number}");
-            assert!(!own.gaps().await.unwrap().is_empty(), "{what}");
-            assert!(fill(&own, &other).await >= 2, "{what}: pages are bounded");
-            assert_eq!(own.gaps().await.unwrap(), [], "{what}");
+            assert!(!own.gaps(Cutoff::default()).await.unwrap().is_empty(), "{what}");
+            assert!(fill(&own, &other, Cutoff::default()).await >= 2, "{what}: pages are bounded");
+            assert_eq!(own.gaps(Cutoff::default()).await.unwrap(), [], "{what}");
             assert!(numbers(dir.path()).into_iter().eq(1..=1_600), "{what}");
             let verdict = checked(dir.path(), &audit);
             assert_eq!((verdict.broken, verdict.records), (None, 1_600), "{what}");
@@ -99,7 +100,7 @@ async fn a_forged_record_is_refused_wherever_it_stands_and_nothing_is_written() 
     let (_whole, other) = trail(&all, 1 << 20);
     let held: Vec<_> = all[..20].iter().chain(&all[120..]).cloned().collect();
     let (dir, own) = trail(&held, 1 << 20);
-    let open = own.gaps().await.unwrap().remove(0);
+    let open = own.gaps(Cutoff::default()).await.unwrap().remove(0);
     assert_eq!(open.to_string(), "records 21 to 120");
     let page = other.page(open.first..=open.last, open.hash).await.unwrap();
     let good: Vec<AuditEntry> =
@@ -156,7 +157,7 @@ async fn records_that_do_not_meet_what_is_here_are_refused() {
     });
     let held: Vec<_> = entries(&foreign).into_iter().chain(all[120..].to_vec()).collect();
     let (_dir, own) = in_one_file(&held);
-    let open = own.gaps().await.unwrap().remove(0);
+    let open = own.gaps(Cutoff::default()).await.unwrap().remove(0);
     let page = other.page(open.first..=open.last, open.hash).await.unwrap();
     let refused = own.fill(open, page).await.unwrap_err().to_string();
     assert!(refused.contains("record 21 does not continue the local records"), "{refused}");
@@ -188,7 +189,7 @@ async fn what_a_restore_gave_up_is_passed_over() {
     let later: Vec<_> = audit.after(20).cloned().collect();
     let held: Vec<_> = all.iter().chain(&later).cloned().collect();
     let (_dir, own) = in_one_file(&held);
-    assert_eq!(own.gaps().await.unwrap(), []);
+    assert_eq!(own.gaps(Cutoff::default()).await.unwrap(), []);
     let page = own.page(1..=30, audit.head).await.unwrap();
     let given = read::lines(&page).into_iter().map(|(_, record)| record.unwrap());
     assert!(given.eq(audit.entries.iter().map(|entry| AuditEntry::clone(entry))));
@@ -216,7 +217,7 @@ fn a_split_that_a_crash_cut_short_is_ended_at_the_next_start() {
         let mut writer = Writer::open(dir.path().to_path_buf()).unwrap();
         assert!(numbers(dir.path()).into_iter().eq((1..=10).chain(21..=30)), "{extension}");
         assert!(writer.holds(&all[29]) && fs::read_dir(dir.path()).unwrap().count() <= 2);
-        let open = gap::find(dir.path()).unwrap().remove(0);
+        let open = gap::find(dir.path(), Cutoff::default()).unwrap().remove(0);
         let missing: Vec<_> = all[10..20].iter().map(|e| AuditEntry::clone(e)).collect();
         writer.insert(&open, &missing).unwrap();
         assert!(numbers(dir.path()).into_iter().eq(1..=30), "{extension}");
@@ -234,7 +235,7 @@ fn files_that_moved_up_only_in_part_are_in_order_still() {
         fs::rename(path, read::path(dir.path(), number + 10_000)).unwrap();
     }
     let mut writer = Writer::open(dir.path().to_path_buf()).unwrap();
-    let open = gap::find(dir.path()).unwrap().remove(0);
+    let open = gap::find(dir.path(), Cutoff::default()).unwrap().remove(0);
     let missing: Vec<_> = all[..100].iter().map(|e| AuditEntry::clone(e)).collect();
     writer.insert(&open, &missing).unwrap();
     writer.append(&all).unwrap();

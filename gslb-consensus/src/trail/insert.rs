@@ -1,4 +1,4 @@
-//! Puts records between those that are there: into a file of their own, for files are never rewritten.
+//! Puts records between those that are there: into a file of their own.
 //!
 //! ```text
 //!  00000007 | gap | 00000008       no number is free between: all from 8 on move up, the newest first

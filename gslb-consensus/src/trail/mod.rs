@@ -1,9 +1,9 @@
-//! All of the audit trail, in files of this node's data folder.
+//! The audit trail, in files of this node's data folder.
 //!
 //! ```text
 //!  applied state --> follow --> writer --> audit/00000001.jsonl  00000002.jsonl ...
 //!                                             |   a head line, then one record a line, synced
-//!                     newest, verify <--------+   8 MiB at most, then the next; never rewritten
+//!                     newest, verify <--------+   8 MiB at most, then the next
 //! ```
 //!
 //! The records come from the state that every node applies, so that all nodes hold the same ones. A
@@ -11,7 +11,9 @@
 //! that joined late begins with the oldest record of the state that it was given; one that was away for
 //! more than the state holds lacks the records between. [`Trail::verify`] says which; another node's
 //! [`Trail::page`]s fill the [`Gap`], and are checked record by record before they are written.
+//! [`Trail::delete_expired`] shortens the trail at its start.
 
+mod expire;
 mod gap;
 mod insert;
 mod line;
@@ -23,6 +25,8 @@ mod writer;
 pub use gap::{FillError, Gap};
 pub use trail_handle::Trail;
 
+#[cfg(test)]
+mod expire_tests;
 #[cfg(test)]
 mod gap_tests;
 #[cfg(test)]

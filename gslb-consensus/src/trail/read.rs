@@ -75,3 +75,13 @@ pub(super) fn newest(dir: &Path, since_ms: u64, limit: usize) -> io::Result<Vec<
     found.reverse();
     Ok(found)
 }
+
+/// Returns the records with these numbers, oldest first. Holds only one file in memory at a time.
+pub(super) fn numbered(dir: &Path, numbers: &[u64]) -> io::Result<Vec<AuditEntry>> {
+    let mut found = Vec::new();
+    for (_, path) in files(dir)? {
+        let entries = records(&path)?.into_iter().filter_map(|(_, record)| record.ok());
+        found.extend(entries.filter(|entry| numbers.contains(&entry.number)));
+    }
+    Ok(found)
+}

@@ -3,6 +3,7 @@
 use super::read;
 use super::writer::Writer;
 use super::{Trail, verify};
+use gslb_state::audit_retention::Cutoff;
 use gslb_state::{Audit, AuditEntry, Caller, Proof, State};
 use std::fs;
 use std::path::Path;
@@ -25,7 +26,7 @@ pub(super) fn entries(audit: &Audit) -> Vec<Arc<AuditEntry>> {
 }
 
 pub(super) fn checked(dir: &Path, audit: &Audit) -> gslb_state::trail::Verdict {
-    verify::verify(dir, audit).unwrap()
+    verify::verify(dir, audit, &Cutoff::default()).unwrap()
 }
 
 /// A trail of so many records in files of at most so many bytes.
@@ -170,7 +171,7 @@ async fn a_trail_follows_the_state_and_a_check_waits_for_it() {
         grow(Arc::make_mut(&mut state.audit), 3);
         states.send_replace(Arc::new(state.clone()));
     }
-    let verdict = trail.verify(Arc::clone(&state.audit)).await.unwrap();
+    let verdict = trail.verify(Arc::clone(&state.audit), Cutoff::default()).await.unwrap();
     assert_eq!((verdict.broken, verdict.records, verdict.in_state), (None, 60, 60));
     assert_eq!(trail.newest(0, 1).await.unwrap()[0].number, 60);
     drop(states);

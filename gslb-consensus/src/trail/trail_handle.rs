@@ -2,15 +2,16 @@
 
 use super::gap::{self, FillError, Gap};
 use super::verify::verify;
-use super::{read, writer::Writer};
+use super::{expire, read, writer::Writer};
+use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::Verdict;
 use gslb_state::{Audit, AuditEntry, AuditHash, State};
-use std::io;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
+use std::{fs, io};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -140,9 +141,45 @@ impl Trail {
     }
 
     /// Recomputes every hash and link, in the files and in the state, and compares them.
-    pub async fn verify(&self, audit: Arc<Audit>) -> io::Result<Verdict> {
+    pub async fn verify(&self, audit: Arc<Audit>, cutoff: Cutoff) -> io::Result<Verdict> {
         self.caught_up(&audit).await;
-        self.read(move |dir| verify(dir, &audit)).await
+        self.read(move |dir| verify(dir, &audit, &cutoff)).await
+    }
+
+    /// Deletes expired records. It must not run between [`Self::gaps`] and [`Self::fill`]: a gap refers to a line.
+    pub async fn delete_expired(&self, cutoff: Cutoff) -> io::Result<()> {
+        if !cutoff.is_set() {
+            return Ok(());
+        }
+        let Some(start) = self.read(move |dir| expire::find_start(dir, &cutoff)).await? else {
+            return Ok(());
+        };
+        let trail = self.clone();
+        let delete = move || {
+            let _order = trail.order.write().unwrap_or_else(PoisonError::into_inner);
+            trail.writer().delete_before(&start)
+        };
+        spawn_blocking(delete).await.map_err(io::Error::other)?
+    }
+
+    /// Moves the files of a stopped node to `target` if they start after the oldest record of a restored state.
+    ///
+    /// The restored chain could not be linked to such files. The node starts a new trail from the state.
+    pub fn move_if_newer(dir: &Path, restored: &Audit, target: &Path) -> io::Result<()> {
+        if !dir.exists() {
+            return Ok(());
+        }
+        let first = read::files(dir)?.iter().find_map(|(_, path)| read::first(path).ok()?);
+        let oldest = restored.after(0).next().map_or(1, |entry| entry.number);
+        if first.is_some_and(|first| first.number > oldest) {
+            fs::rename(dir, target)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the records with these numbers, as far as the files contain them.
+    pub async fn numbered(&self, numbers: Vec<u64>) -> io::Result<Vec<AuditEntry>> {
+        self.read(move |dir| read::numbered(dir, &numbers)).await
     }
 
     /// The newest records of the files that were made at `since_ms` or later, oldest first.
@@ -152,7 +189,7 @@ impl Trail {
 
     /// Checks the files of a folder alone, link by link, whether or not a node uses it.
     pub fn verify_files(dir: &Path) -> io::Result<Verdict> {
-        verify(dir, &Audit::default())
+        verify(dir, &Audit::default(), &Cutoff::default())
     }
 
     /// Counts the times that records were written without those before them: who fills gaps waits on it.
@@ -160,9 +197,14 @@ impl Trail {
         self.gaps.subscribe()
     }
 
-    /// What the files lack of the chain, newest first.
-    pub async fn gaps(&self) -> io::Result<Vec<Gap>> {
-        self.read(gap::find).await
+    /// Wakes the task that fills gaps.
+    pub fn report_gap(&self) {
+        self.gaps.send_modify(|_| {});
+    }
+
+    /// Returns the missing parts of the chain that have not expired, newest first.
+    pub async fn gaps(&self, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
+        self.read(move |dir| gap::find(dir, cutoff)).await
     }
 
     /// The records of these numbers, the last of which has this hash, for another node that lacks them:

@@ -3,13 +3,14 @@
 use super::gap::LACK_MAX;
 use super::read;
 use gslb_model::digest::hex;
+use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::{Broken, Verdict};
 use gslb_state::{Audit, AuditEntry, AuditHash};
 use std::io;
 use std::path::Path;
 
 /// Checks the files and the state's records; the files must hold all that the state holds.
-pub(super) fn verify(dir: &Path, audit: &Audit) -> io::Result<Verdict> {
+pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<Verdict> {
     let mut verdict = Verdict { head: hex(&audit.head), ..Verdict::default() };
     let mut chain = Chain::default();
     for (_, path) in read::files(dir)? {
@@ -19,6 +20,9 @@ pub(super) fn verify(dir: &Path, audit: &Audit) -> io::Result<Verdict> {
             match record {
                 Err(why) => note(&mut verdict, 0, place(), why),
                 Ok(entry) => {
+                    if verdict.records == 0 && cutoff.allows_start_at(&entry) {
+                        verdict.expired = entry.number.saturating_sub(1);
+                    }
                     verdict.records += 1;
                     if let Err((number, why)) = chain.add(&entry) {
                         note(&mut verdict, number, place(), why);

@@ -76,6 +76,13 @@ impl Writer {
         self.newest_file = self.newest_file.max(tail);
     }
 
+    /// Notes the new length of a file whose first records were deleted.
+    pub(super) fn has_shrunk(&mut self, file: u64, length: u64) {
+        if let Some((_, own)) = self.file.as_mut().filter(|(number, _)| *number == file) {
+            *own = length;
+        }
+    }
+
     /// Whether it holds this record or a later one.
     pub(super) fn holds(&self, entry: &AuditEntry) -> bool {
         self.last.is_some_and(|(place, _)| place >= entry.place())

@@ -1,6 +1,7 @@
 //! The agreed state.
 
 use crate::anycast::{Anycast, SiteDrills};
+use crate::audit_retention::AuditRetention;
 use crate::dnssec::SignedZones;
 use crate::history::{AppliedConfigs, Inverses};
 use crate::latency::Latency;
@@ -103,6 +104,8 @@ pub struct State {
     /// By which clients sign DNS updates.
     #[serde(skip)]
     pub tsig_keys: Arc<TsigKeys>,
+    #[serde(skip)]
+    pub audit_retention: AuditRetention,
     #[serde(skip)]
     pub secondaries: Arc<Secondaries>,
     #[serde(skip)]

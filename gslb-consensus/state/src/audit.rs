@@ -6,7 +6,7 @@
 //!
 //! The hash is SHA-256 over the previous hash and the canonical bytes of the record, so that no record
 //! can be changed, added or left out without every later one telling. The state holds the newest
-//! records; `gslb_consensus::trail` keeps all of them in files.
+//! records; `gslb_consensus::trail` keeps them in files until they expire (see [`crate::audit_retention`]).
 
 use super::State;
 use super::caller::{Caller, Proof};

@@ -4,7 +4,8 @@
 //! generation 1:  commands of the kinds up to 25, states of format 3 and before
 //! generation 2:  commands of the kinds up to 109, states of format 4
 //! generation 13: commands of the kinds up to 169, states of format 11, texts as [`super::wording`] has them
-//! generation 14: all commands, states of format 12
+//! generation 14: commands of the kinds up to 199, states of format 12
+//! generation 15: all commands, states of format 13, backups of format 3
 //! ```
 //!
 //! No released version wrote those between 2 and 13.
@@ -34,8 +35,9 @@ impl Generation {
     pub const SECOND: Self = Self(2);
     pub const THIRTEENTH: Self = Self(13);
     pub const FOURTEENTH: Self = Self(14);
+    pub const FIFTEENTH: Self = Self(15);
     /// The newest that this version reads.
-    pub const NEWEST: Self = Self::FOURTEENTH;
+    pub const NEWEST: Self = Self::FIFTEENTH;
 
     pub fn is_known(self) -> bool {
         (Self::FIRST..=Self::NEWEST).contains(&self)
@@ -51,7 +53,8 @@ impl Generation {
             0..30 => Self::FIRST,
             30..110 => Self::SECOND,
             110..170 => Self::THIRTEENTH,
-            170.. => Self::FOURTEENTH,
+            170..200 => Self::FOURTEENTH,
+            200.. => Self::FIFTEENTH,
         }
     }
 
@@ -119,6 +122,9 @@ impl Change for SetGeneration {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if self.to <= state.generation {
             refuse!(Conflict, "the cluster is at generation {} already", state.generation);
+        }
+        if self.to >= Generation::FIFTEENTH {
+            state.limit_audit_if_new();
         }
         state.generation = self.to;
         // What members of the version before did not take down.

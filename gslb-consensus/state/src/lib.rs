@@ -27,6 +27,7 @@ mod wording;
 pub mod access;
 pub mod anycast;
 pub mod audit;
+pub mod audit_retention;
 pub mod command;
 pub mod config;
 pub mod dnssec;

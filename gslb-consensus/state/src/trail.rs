@@ -11,6 +11,9 @@ pub struct Verdict {
     pub files: u64,
     /// The number of the oldest record in the files; a node that joined later has none before; 0: none.
     pub first: u64,
+    /// The number of records before `first` that have expired under the retention setting.
+    #[serde(default)]
+    pub expired: u64,
     /// The number of the newest.
     pub last: u64,
     /// Records that the state holds as well.

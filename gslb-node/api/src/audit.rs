@@ -78,6 +78,20 @@ pub struct AuditVerdict {
     pub missing: Option<String>,
 }
 
+/// The response to `GET /v1/audit/retention`. Without limits, all records are kept.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AuditRetentionReply {
+    /// The revision that was read.
+    #[serde(with = "revision")]
+    pub revision: Revision,
+    #[serde(flatten)]
+    pub read: ReadLabel,
+    /// Records beyond this number of the newest ones expire.
+    pub max_records: Option<u64>,
+    /// Records older than this expire.
+    pub max_age_ms: Option<u64>,
+}
+
 /// The parameters of `GET /v1/audit/records`, which nodes ask each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

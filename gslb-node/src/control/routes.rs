@@ -80,6 +80,7 @@ pub fn operator_routes(api: Api) -> Router {
         .route("/v1/nodes", get(nodes::list).post(nodes::add))
         .route("/v1/nodes/{node}", delete(nodes::remove))
         .route("/v1/audit", get(audit::audit))
+        .route("/v1/audit/retention", get(audit::retention))
         .route("/v1/audit/verify", get(audit::verify))
         .route("/v1/whoami", get(access::whoami))
         .route("/v1/users", get(access::users))

@@ -205,6 +205,8 @@ fn goes_on(release: &Release) {
         }
     });
     assert_eq!(shares(&operator), before);
+    let retention = operator.run("audit retention", &[]).out;
+    assert!(retention.contains("keep all records"), "{retention}");
     let told = operator.json("status")["warnings"].to_string();
     assert!(told.contains(release.old_weight), "{told}");
     if let Some(check) = release.check_new_content {

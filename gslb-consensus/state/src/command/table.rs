@@ -4,9 +4,9 @@
 use super::change::{Change, InLog, Rules, Scope};
 use super::codec::UnknownFormat;
 use crate::{
-    Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast, config, dnssec,
-    drill, generation, health, hosts, joining, latency, nodes, places, records, safety,
-    secondaries, secondary_zones, traffic, tsig,
+    Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
+    audit_retention, config, dnssec, drill, generation, health, hosts, joining, latency, nodes,
+    places, records, safety, secondaries, secondary_zones, traffic, tsig,
 };
 
 /// Makes the enum, its codec and its dispatch from rows `number = Name(Type): RULES scope undo why`.
@@ -175,6 +175,8 @@ commands! {
     192 = PutTransfer(secondary_zones::PutTransfer): REPORT cluster final silent;
     193 = NoteRefresh(secondary_zones::NoteRefresh): REPORT cluster final silent;
     194 = Retransfer(secondary_zones::Retransfer): OPERATING own final reason;
+    // Deleted records cannot be brought back.
+    200 = SetAuditRetention(audit_retention::SetAuditRetention): ADMINISTRATION cluster final reason;
 }
 
 impl Command {

@@ -37,8 +37,17 @@ pub struct Rollout {
     pub index: u64,
 }
 
+impl PlaceData {
+    /// Returns the file lists of the pending, the active and the previous rollout, in this order.
+    pub fn file_sets(&self) -> impl Iterator<Item = &[PlaceFile]> {
+        let next = self.next.as_ref().map(|next| &next.files);
+        let sets = [next, Some(&self.active.files), self.before.as_ref()];
+        sets.into_iter().flatten().map(Vec::as_slice).filter(|files| !files.is_empty())
+    }
+}
+
 /// File names for people.
-fn names(files: &[PlaceFile]) -> String {
+pub fn names(files: &[PlaceFile]) -> String {
     if files.is_empty() {
         return "the files of each node".to_owned();
     }

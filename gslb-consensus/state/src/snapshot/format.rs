@@ -8,7 +8,8 @@
 //!            secret headers, the signed zones that are being disabled, pauses of probes, measured round trips,
 //!            the place data that was rolled out, the addresses behind host names, the servers that load balancers
 //!            have up, the records that were set one by one, the keys for DNS updates, secondary servers and
-//!            secondary zones
+//!            secondary zones; written in generation 14
+//! format 13: the same, followed by the retention of the audit trail
 //! ```
 
 use super::format_3::StateV3;
@@ -27,6 +28,7 @@ const FORMAT_3: u8 = 3;
 const FORMAT_4: u8 = 4;
 const FORMAT_11: u8 = 11;
 const FORMAT_12: u8 = 12;
+const FORMAT_13: u8 = 13;
 
 #[derive(Serialize, Deserialize)]
 struct Added {
@@ -65,8 +67,12 @@ impl State {
             bytes.push(FORMAT_4);
             return append(self, bytes);
         }
-        let is_newest = self.generation >= Generation::FOURTEENTH;
-        bytes.push(if is_newest { FORMAT_12 } else { FORMAT_11 });
+        let format = match self.generation {
+            Generation::THIRTEENTH => FORMAT_11,
+            Generation::FOURTEENTH => FORMAT_12,
+            _ => FORMAT_13,
+        };
+        bytes.push(format);
         bytes = append(&self.inverses, append(&Added::of(self), append(self, bytes)));
         bytes = append(&self.dnssec, append(&self.anycast, bytes));
         bytes = append(&self.of_signed(|of| of.rollover.as_ref()), bytes);
@@ -76,7 +82,7 @@ impl State {
         bytes = append(&self.of_signed(|of| of.zone_signing.as_ref()), bytes);
         bytes = append(&self.of_signed(|of| of.key_plan.as_ref()), bytes);
         bytes = append(&self.replaced_until_ms, bytes);
-        if is_newest {
+        if format >= FORMAT_12 {
             bytes = append(&self.secrets_withheld, append(&self.health.confirmed(), bytes));
             bytes = append(&self.of_signed(|of| of.disabling.as_ref()), bytes);
             bytes = append(&self.latency, append(&self.probe_pauses, bytes));
@@ -84,6 +90,9 @@ impl State {
             bytes = append(&self.single_records, append(&self.server_shares, bytes));
             bytes = append(&self.secondaries, append(&self.tsig_keys, bytes));
             bytes = append(&self.secondary_zones, append(&self.transfer_digests, bytes));
+        }
+        if format >= FORMAT_13 {
+            bytes = append(&self.audit_retention, bytes);
         }
         bytes
     }
@@ -96,9 +105,9 @@ impl State {
         let Some((&format, mut body)) = bytes.split_first() else {
             return Err(UnknownFormat { what: "a snapshot is empty".to_owned() });
         };
-        if ![FORMAT_3, FORMAT_4, FORMAT_11, FORMAT_12].contains(&format) {
+        if ![FORMAT_3, FORMAT_4, FORMAT_11, FORMAT_12, FORMAT_13].contains(&format) {
             let what = format!(
-                "a snapshot has format {format}, known are {FORMAT_3}, {FORMAT_4}, {FORMAT_11} and {FORMAT_12}"
+                "a snapshot has format {format}, known are {FORMAT_3}, {FORMAT_4}, {FORMAT_11}, {FORMAT_12} and {FORMAT_13}"
             );
             return Err(UnknownFormat { what });
         }
@@ -125,6 +134,9 @@ impl State {
             (state.probe_pauses, state.latency, state.places, state.hosts) = take(body)?;
             (state.server_shares, state.single_records, state.tsig_keys) = take(body)?;
             (state.secondaries, state.transfer_digests, state.secondary_zones) = take(body)?;
+        }
+        if format >= FORMAT_13 {
+            state.audit_retention = take(body)?;
         }
         known(whole(state, body)?)
     }

@@ -1,6 +1,7 @@
 //! Every change that operators can ask for: a row here, and a file with its fields and the command that it means.
 
 mod accept;
+mod audit_retention;
 mod autopilot;
 mod clear;
 mod disable_zone;
@@ -31,6 +32,7 @@ mod weight;
 mod zone_signing;
 
 pub use accept::AcceptRequest;
+pub use audit_retention::AuditRetentionRequest;
 pub use autopilot::AutopilotRequest;
 pub use clear::ClearRequest;
 pub use disable_zone::{DisableZoneRequest, UnsignZoneRequest, ds_seen_absent, ds_ttl_ms};
@@ -183,6 +185,9 @@ changes! {
         /// Removes a token; it is refused from then on.
         #[at(DELETE, "/v1/tokens/{name}")]
         RemoveToken(RemoveTokenRequest),
+        /// Sets how long the nodes keep audit records.
+        #[at(PUT, "/v1/audit/retention")]
+        AuditRetention(AuditRetentionRequest),
         /// Adds a node and gives it its number; it joins when it runs.
         #[own(POST, "/v1/nodes")]
         Node(NewNode),

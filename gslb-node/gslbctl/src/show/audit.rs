@@ -1,5 +1,6 @@
 //! `gslbctl audit`.
 
+use super::audit_retention::Retention;
 use super::audit_verify::Verify;
 use crate::print::{Cell, Table, dated, utc};
 use crate::read::{Read, tell_age};
@@ -17,8 +18,8 @@ const TEXT_MAX: usize = 32;
     args_conflicts_with_subcommands = true,
     after_help = "\
 Records every accepted change by an operator or a node, and everything that expired. Each record \
-contains the hash of the one before. The newest 1,000 are agreed state; every node keeps all of them \
-in its data folder. Probe results are not recorded here: see gslbctl health --history.
+contains the hash of the one before. The newest 1,000 are agreed state; every node keeps the older ones \
+in its data folder, within the limits of gslbctl audit retention. Probe results are not recorded here: see gslbctl health --history.
 
 Examples:
   gslbctl audit
@@ -41,6 +42,7 @@ pub struct Audit {
 commands! {
     enum AuditCommand {
         Verify(Verify),
+        Retention(Retention),
     }
 }
 

@@ -58,6 +58,12 @@ impl Verify {
                         format!("{node}: record {number} in {}: {}", broken.place, broken.why);
                     o.line_in(Tone::Bad, &what);
                 }
+                if verdict.verdict.expired > 0 {
+                    let (node, expired) = (&verdict.node, verdict.verdict.expired);
+                    o.line(&format!(
+                        "{node}: records 1 to {expired} have expired and were deleted"
+                    ));
+                }
                 if let Some(missing) = &verdict.missing {
                     o.line_in(Tone::Warn, &format!("{}: {missing}", verdict.node));
                 }

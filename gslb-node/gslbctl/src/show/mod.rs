@@ -1,6 +1,7 @@
 //! What is happening: status, health, events, explanations, queries, the audit trail.
 
 pub(crate) mod audit;
+mod audit_retention;
 mod audit_verify;
 mod endpoints;
 pub(crate) mod events;

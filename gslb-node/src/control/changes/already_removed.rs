@@ -159,7 +159,9 @@ mod tests {
         let state = State { audit: Arc::new(audit.clone()), ..State::default() };
         let (_sender, states) = watch::channel(Arc::new(state));
         tokio::spawn(trail.clone().follow(states));
-        while trail.verify(Arc::new(audit.clone())).await.unwrap().records == 0 {}
+        while trail.verify(Arc::new(audit.clone()), Default::default()).await.unwrap().records == 0
+        {
+        }
         (0..AUDIT_MAX).for_each(|_| audit.add(entry("autopilot on")));
         assert!(newest(&trail, &audit, |of| of.change == "token remove ci").await.is_some());
         assert!(newest(&trail, &audit, |of| of.change == "token remove c").await.is_none());

@@ -1,4 +1,4 @@
-//! What this node's files lack of the audit trail is fetched from the other nodes, in the background.
+//! Fetches missing audit records from the other nodes and deletes expired ones, in the background.
 //!
 //! ```text
 //!  started, a snapshot came --> gaps? --> ask a node for the page below what is here --> checked, written
@@ -12,10 +12,13 @@ use gslb_consensus::trail::{FillError, Gap};
 use gslb_model::digest::hex;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::sleep;
 
 /// How long until what nobody gave is asked for again: at first, and at most.
 const AGAIN: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
+
+/// How often expired records are deleted, besides after each change of the retention.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(crate) struct AuditRepair(Mutex<Option<Open>>);
@@ -40,30 +43,40 @@ impl AuditRepair {
 }
 
 impl Api {
-    /// Fetches what the files lack, for as long as the node lives: spawn it once.
+    /// Repairs and shortens the trail until the node ends. One task does both, because each moves records in the files.
     pub async fn mend_trail(self) {
-        let mut gaps = self.parts.trail.watch_gaps();
-        let mut again = AGAIN.0;
+        let (mut gaps, mut states) = (self.parts.trail.watch_gaps(), self.parts.cluster.watch());
+        let (mut needs_repair, mut again) = (true, AGAIN.0);
         loop {
-            gaps.mark_unchanged();
-            let open = self.mend().await;
-            let is_whole = open.is_none();
-            self.mending.set(open);
-            if is_whole {
-                again = AGAIN.0;
-                if gaps.changed().await.is_err() {
-                    return;
+            let retention = states.borrow().audit_retention;
+            if needs_repair {
+                gaps.mark_unchanged();
+                let open = self.mend().await;
+                needs_repair = open.is_some();
+                self.mending.set(open);
+            }
+            let cutoff = self.parts.cluster.state().audit_cutoff();
+            if let Err(error) = self.parts.trail.delete_expired(cutoff).await {
+                tracing::error!(%error, "cannot delete expired audit records; retrying");
+            }
+            let pause = if needs_repair { again } else { EXPIRY_INTERVAL };
+            again = if needs_repair { (again * 2).min(AGAIN.1) } else { AGAIN.0 };
+            tokio::select! {
+                Ok(()) = gaps.changed() => needs_repair = true,
+                changed = states.wait_for(|state| state.audit_retention != retention) => {
+                    if changed.is_err() {
+                        return;
+                    }
                 }
-            } else {
-                let _ = timeout(again, gaps.changed()).await;
-                again = (again * 2).min(AGAIN.1);
+                () = sleep(pause) => {}
             }
         }
     }
 
     /// Fills what can be filled now; gives the first gap that stays.
     async fn mend(&self) -> Option<Open> {
-        let found = match self.parts.trail.gaps().await {
+        let cutoff = self.parts.cluster.state().audit_cutoff();
+        let found = match self.parts.trail.gaps(cutoff).await {
             Ok(found) => found,
             Err(error) => {
                 let says = format!("cannot read its files: {error}");

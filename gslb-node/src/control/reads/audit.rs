@@ -3,9 +3,13 @@
 use crate::control::{Api, ApiError, Params, Result, now_ms};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
-use gslb_api::{AuditLine, AuditParams, AuditReply, AuditVerdict, Broken, RecordsParams, duration};
+use gslb_api::{
+    AuditLine, AuditParams, AuditReply, AuditRetentionReply, AuditVerdict, Broken, ReadParams,
+    RecordsParams, duration,
+};
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
+use gslb_state::audit_retention::Limits;
 use gslb_state::{Audit, AuditEntry, Drill, State as Agreed};
 use std::sync::Arc;
 
@@ -71,13 +75,32 @@ fn line(entry: &AuditEntry) -> AuditLine {
 /// `GET /v1/audit/verify`: checks the audit trail in this node's files against the agreed state.
 pub(crate) async fn verify(api: Api) -> Result<Json<AuditVerdict>> {
     let state = api.parts.cluster.state();
-    let mut verdict = api.parts.trail.verify(Arc::clone(&state.audit)).await.map_err(unreadable)?;
+    let trail = &api.parts.trail;
+    let verdict = trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await;
+    let mut verdict = verdict.map_err(unreadable)?;
     if verdict.broken.is_none() {
         verdict.broken = forged_report(&api, &state).await?;
     }
     let node = api.parts.identity.name.clone();
-    let missing = api.mending.open().map(|open| open.says);
+    let mut missing = api.mending.open().map(|open| open.says);
+    let absent = verdict.first.saturating_sub(1);
+    if missing.is_none() && absent > verdict.expired {
+        // The files were shortened while the node was running.
+        trail.report_gap();
+        missing =
+            Some(format!("records up to {absent} are missing, and not all of them have expired"));
+    }
     Ok(Json(AuditVerdict { node, revision: state.revision(), verdict, missing }))
+}
+
+/// `GET /v1/audit/retention`: how long the nodes keep audit records.
+pub(crate) async fn retention(
+    api: Api,
+    Params(params): Params<ReadParams>,
+) -> Result<Json<AuditRetentionReply>> {
+    let (state, read) = api.read(params.consistency).await?;
+    let Limits { max_records, max_age_ms } = state.audit_retention.limits;
+    Ok(Json(AuditRetentionReply { revision: state.revision(), read, max_records, max_age_ms }))
 }
 
 /// `GET /v1/audit/records` of the nodes: a page of the records that another node lacks, as lines.
@@ -101,7 +124,10 @@ async fn forged_report(api: &Api, state: &Agreed) -> Result<Option<Broken>> {
     let in_state = |number: u64| state.audit.entries.iter().find(|entry| entry.number == number);
     let files = match state.drills.ended.iter().all(|drill| in_state(drill.record).is_some()) {
         true => Vec::new(),
-        false => api.parts.trail.newest(0, usize::MAX).await.map_err(unreadable)?,
+        false => {
+            let numbers = state.drills.ended.iter().map(|drill| drill.record).collect();
+            api.parts.trail.numbered(numbers).await.map_err(unreadable)?
+        }
     };
     let is_forged = |drill: &Drill| {
         let in_files = || files.iter().rfind(|entry| entry.number == drill.record);

@@ -1,0 +1,71 @@
+//! Deletes expired records from the start of the trail.
+//!
+//! Whole files are deleted oldest first, and then the oldest remaining file is replaced by its unexpired part. A crash
+//! at any step leaves a chain without gaps.
+
+use super::writer::Writer;
+use super::{line, read};
+use gslb_identity::write_atomic;
+use gslb_state::AuditEntry;
+use gslb_state::audit_retention::Cutoff;
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+/// A file is rewritten only if one in this many of its records has expired, which bounds the write amplification.
+const REWRITE_ONE_IN: usize = 10;
+
+/// The position of the record with which the trail will start.
+pub(super) struct Start {
+    file: u64,
+    /// The line in that file, if the file is to be rewritten.
+    line: Option<usize>,
+}
+
+/// Finds the newest record with which the trail may start. Returns `None` if there is nothing to delete.
+pub(super) fn find_start(dir: &Path, cutoff: &Cutoff) -> io::Result<Option<Start>> {
+    // After a restore, the chain continues from an earlier record. The start must precede that fork.
+    let mut lowest_later = u64::MAX;
+    let mut is_start = |entry: &AuditEntry| {
+        let precedes_later = entry.number < lowest_later;
+        lowest_later = lowest_later.min(entry.number);
+        precedes_later && cutoff.allows_start_at(entry)
+    };
+    let mut files = read::files(dir)?;
+    while let Some((file, path)) = files.pop() {
+        let Some(first) = read::first(&path)? else { continue };
+        if !cutoff.allows_start_at(&first) {
+            is_start(&first);
+            continue;
+        }
+        let records = read::records(&path)?;
+        let found =
+            records.iter().rposition(|(_, record)| record.as_ref().is_ok_and(&mut is_start));
+        let Some(expired) = found else { continue };
+        let start = records.get(expired).filter(|_| expired * REWRITE_ONE_IN >= records.len());
+        let line = start.map(|(line, _)| *line);
+        return Ok((line.is_some() || !files.is_empty()).then_some(Start { file, line }));
+    }
+    Ok(None)
+}
+
+impl Writer {
+    /// Deletes all records before `start`.
+    pub(super) fn delete_before(&mut self, start: &Start) -> io::Result<()> {
+        for (_, path) in read::files(self.dir())?.iter().take_while(|(file, _)| *file < start.file)
+        {
+            fs::remove_file(path)?;
+        }
+        File::open(self.dir())?.sync_all()?;
+        let Some(first_line) = start.line else { return Ok(()) };
+        let path = read::path(self.dir(), start.file);
+        let mut kept = line::head().into_bytes();
+        // Copied unparsed, so that `verify` still finds altered records.
+        for line in fs::read(&path)?.split_inclusive(|byte| *byte == b'\n').skip(first_line - 1) {
+            kept.extend_from_slice(line);
+        }
+        write_atomic(&path, &kept, 0o600)?;
+        self.has_shrunk(start.file, kept.len() as u64);
+        Ok(())
+    }
+}
