@@ -184,7 +184,9 @@ impl PlaceTable {
             })
         };
         let (v4, v6) = (self.v4().zip(&v4, &mut join), self.v6().zip(&v6, &mut join));
-        Ok(Self::assemble(edition_over(self.edition(), overlay), &interner, &v4, &v6))
+        let mut table = Self::assemble(edition_over(self.edition(), overlay), &interner, &v4, &v6);
+        table.base = self.base;
+        Ok(table)
     }
 }
 

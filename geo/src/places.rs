@@ -2,7 +2,7 @@
 
 use crate::builtin;
 use crate::country;
-use crate::edition::Edition;
+use crate::edition::{Edition, EditionId};
 use crate::merge::Interner;
 use crate::place::{Country, Place};
 use crate::prefix::Prefix;
@@ -16,6 +16,8 @@ use std::sync::LazyLock;
 #[derive(Clone, Debug)]
 pub struct PlaceTable {
     edition: Edition,
+    /// The edition without overlays.
+    pub(crate) base: EditionId,
     land: Land,
 }
 
@@ -72,7 +74,8 @@ impl PlaceTable {
     /// country's centre.
     #[must_use]
     pub fn builtin() -> Self {
-        Self { edition: builtin::edition(), land: Land::Builtin }
+        let edition = builtin::edition();
+        Self { base: edition.id, edition, land: Land::Builtin }
     }
 
     pub(crate) fn assemble(
@@ -81,7 +84,7 @@ impl PlaceTable {
         v4: &Runs<u32, u32>,
         v6: &Runs<u64, u32>,
     ) -> Self {
-        Self { edition, land: Land::Own(Places::assemble(interner, v4, v6)) }
+        Self { base: edition.id, edition, land: Land::Own(Places::assemble(interner, v4, v6)) }
     }
 
     fn land(&self) -> &Places {
@@ -95,6 +98,12 @@ impl PlaceTable {
     #[must_use]
     pub fn edition(&self) -> &Edition {
         &self.edition
+    }
+
+    /// Returns the id that the table's edition had before any overlay was applied.
+    #[must_use]
+    pub fn base_edition(&self) -> EditionId {
+        self.base
     }
 
     /// The distinct places; the first is the unknown one.

@@ -8,6 +8,7 @@ mod access;
 mod anycast;
 mod anycast_last_site;
 mod backups;
+mod backups_with_geoip;
 mod balancers;
 mod capacity;
 mod certificates;

@@ -1,26 +1,22 @@
-//! The bytes of a backup.
+//! The state in a backup, and its encoding as format 1 or 2.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use serde::{Deserialize, Serialize};
 
 use super::{BackupError, secrets};
-use gslb_identity::{ClusterKey, write_atomic};
+use gslb_identity::ClusterKey;
 use gslb_model::MonitorId;
 use gslb_state::{Revision, State};
 
 /// What a backup begins with; behind it stands the version of the layout.
-const MAGIC: &[u8; 7] = b"GSLBBAK";
+pub(super) const MAGIC: &[u8; 7] = b"GSLBBAK";
 /// All is in clear, for there is no secret.
 const CLEAR: u8 = b'1';
 const SEALED: u8 = b'2';
 
 const PURPOSE: &str = "secrets of a backup";
-
-/// Permission bits of a backup: it tells all of the traffic, if no secret.
-const MODE: u32 = 0o600;
 
 /// What a backup says of itself; later versions may add fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,26 +144,6 @@ impl Backup {
         }
         Ok(Self { about, state, sealed })
     }
-
-    /// The hash of a whole backup's bytes, in hexadecimal: its last bytes.
-    pub fn hash_of(bytes: &[u8]) -> String {
-        let from = bytes.len().saturating_sub(SHA256_OUTPUT_LEN);
-        bytes.iter().skip(from).map(|byte| format!("{byte:02x}")).collect()
-    }
-
-    pub fn load(path: &Path) -> Result<Self, BackupError> {
-        let bytes = std::fs::read(path)
-            .map_err(|source| BackupError::File { path: path.to_path_buf(), source })?;
-        Self::decode(&bytes)
-    }
-
-    /// Writes a file, whole or not at all.
-    pub fn write_bytes(path: &Path, bytes: &[u8]) -> Result<Self, BackupError> {
-        let backup = Self::decode(bytes)?;
-        write_atomic(path, bytes, MODE)
-            .map_err(|source| BackupError::File { path: path.to_path_buf(), source })?;
-        Ok(backup)
-    }
 }
 
 /// A part behind its length, and what follows.
@@ -177,10 +153,10 @@ fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
-    fn backup() -> Backup {
+    pub(crate) fn backup() -> Backup {
         let about = About {
             cluster: "lab".to_owned(),
             cluster_uuid: "0123".to_owned(),
@@ -214,26 +190,13 @@ mod tests {
                     version = \"0.1.0\"\nmade_ms = 1700000000000\nhistory = 2\nindex = 42\n";
         let text: String = good.iter().map(|byte| *byte as char).collect();
         assert!(text.starts_with(head), "{text:?}");
-        assert_eq!(Backup::hash_of(&good).len(), 64);
     }
 
     #[test]
     fn a_later_layout_is_told_apart_from_damage() {
         let mut later = backup().encode().unwrap();
-        later[7] = b'3';
+        later[7] = b'4';
         assert!(matches!(Backup::decode(&later), Err(BackupError::Unknown(_))));
         assert!(matches!(Backup::decode(b"no"), Err(BackupError::Damaged(_))));
-    }
-
-    #[test]
-    fn a_file_is_written_whole_and_only_for_its_owner() {
-        use std::os::unix::fs::PermissionsExt;
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("lab.gslb");
-        Backup::write_bytes(&path, b"torn").unwrap_err();
-        assert!(!path.exists());
-        Backup::write_bytes(&path, &backup().encode().unwrap()).unwrap();
-        assert_eq!(Backup::load(&path).unwrap(), backup());
-        assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     }
 }

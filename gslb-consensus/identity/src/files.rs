@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -15,20 +15,63 @@ pub(crate) const SECRET: u32 = 0o600;
 pub(crate) const PUBLIC: u32 = 0o644;
 
 /// Replaces a file so that a crash leaves the old or the new content, never a part.
-///
-/// Written beside it, synced, renamed over it, and the folder synced.
 pub fn write_atomic(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let folder = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut beside = path.as_os_str().to_os_string();
-    beside.push(".tmp");
-    let beside = Path::new(&beside);
-    let written = write_beside(beside, content, mode).and_then(|()| fs::rename(beside, path));
-    if written.is_err() {
-        // On a full disk a part that nobody reads would keep the room that is missing.
-        let _ = fs::remove_file(beside);
+    let mut pending = PendingFile::create(path, mode)?;
+    pending.write_all(content)?;
+    pending.commit()
+}
+
+/// A temporary file that replaces its target on [`Self::commit`], and is removed if it is dropped before.
+#[derive(Debug)]
+pub struct PendingFile {
+    file: File,
+    temporary: PathBuf,
+    target: PathBuf,
+    is_committed: bool,
+}
+
+impl PendingFile {
+    /// Creates the temporary file in the directory of `target`.
+    pub fn create(target: &Path, mode: u32) -> io::Result<Self> {
+        let mut temporary = target.as_os_str().to_os_string();
+        temporary.push(".tmp");
+        let temporary = PathBuf::from(temporary);
+        let file = create_anew(&temporary, mode)?;
+        Ok(Self { file, temporary, target: target.to_path_buf(), is_committed: false })
     }
-    written?;
-    sync_folder(folder)
+
+    /// Returns the path of the temporary file.
+    pub fn path(&self) -> &Path {
+        &self.temporary
+    }
+
+    /// Syncs the file, renames it to its target, and syncs the directory.
+    pub fn commit(mut self) -> io::Result<()> {
+        self.file.sync_all()?;
+        fs::rename(&self.temporary, &self.target)?;
+        self.is_committed = true;
+        let directory = self.target.parent().filter(|parent| !parent.as_os_str().is_empty());
+        sync_folder(directory.unwrap_or(Path::new(".")))
+    }
+}
+
+impl Write for PendingFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+impl Drop for PendingFile {
+    fn drop(&mut self) {
+        // On a full disk, a partial file would hold on to the space that is needed.
+        if !self.is_committed {
+            let _ = fs::remove_file(&self.temporary);
+        }
+    }
 }
 
 /// Creates a file with these permission bits in the place of what a crash left there, which may have others.
@@ -37,13 +80,6 @@ pub fn create_anew(path: &Path, mode: u32) -> io::Result<File> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => create_new(path, mode),
     }
-}
-
-/// Writes and syncs the file that is to take another's place.
-fn write_beside(beside: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let mut file = create_anew(beside, mode)?;
-    file.write_all(content)?;
-    file.sync_all()
 }
 
 /// What stands behind the name of a file that is to take another's place.

@@ -68,7 +68,7 @@ pub use validity::Validity;
 pub use zone_key::{KeyParts, ZoneKey};
 
 pub use authority::random_uuid;
-pub use files::{create_anew, write_atomic};
+pub use files::{PendingFile, create_anew, write_atomic};
 pub use node_tls::NodeTls;
 pub use peer::node_of_host;
 

@@ -6,8 +6,8 @@
 //! places/editions            the files of the newest edition, then of the one before
 //! ```
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -19,9 +19,12 @@ use super::place_file_store::{PIECE_BYTES, name_of, piece};
 use gslb_identity::write_atomic;
 use gslb_model::digest::hex;
 use gslb_state::feed::PlaceFile;
+use gslb_state::places::PlaceData;
 
 /// Most octets of a place file.
 pub const PLACE_FILE_BYTES_MAX: u64 = 1 << 30;
+
+const EDITIONS_KEPT: usize = 2;
 
 #[derive(Clone, Debug)]
 pub struct PlaceStore {
@@ -80,6 +83,48 @@ impl PlaceStore {
         Ok(file)
     }
 
+    /// Returns whether the store has a file of this hash, name and size, without reading it.
+    pub fn contains(&self, file: &PlaceFile) -> bool {
+        let metadata = line_of(file).ok().and_then(|line| fs::metadata(self.root.join(line)).ok());
+        metadata.is_some_and(|metadata| metadata.len() == file.bytes)
+    }
+
+    /// Verifies the hash of a file and opens it. Returns `None` if the file is missing or corrupt.
+    pub fn open(&self, file: &PlaceFile) -> Option<File> {
+        let path = self.root.join(line_of(file).ok()?);
+        let opened = File::open(&path).ok()?;
+        (name_of(&path).ok()?.sha256 == file.sha256).then_some(opened)
+    }
+
+    /// Adds a file from a backup.
+    ///
+    /// # Errors
+    /// The name is invalid, the content does not match the hash, or the file cannot be written.
+    pub fn insert(&self, file: &PlaceFile, content: &mut dyn Read) -> io::Result<()> {
+        let target = self.root.join(line_of(file).map_err(io::Error::other)?);
+        let part = self.folder()?.join(format!("{}.part", hex(&file.sha256)));
+        if let Err(error) = io::copy(content, &mut File::create(&part)?) {
+            let _ = fs::remove_file(&part);
+            return Err(error);
+        }
+        if take_in(&part, &target, file.sha256)? {
+            return Ok(());
+        }
+        Err(io::Error::other(format!("the checksum of {} does not match", file.name)))
+    }
+
+    /// Records the rollouts of a restored state as the newest editions, so that the next fetch keeps their files.
+    ///
+    /// # Errors
+    /// The list of editions cannot be written.
+    pub fn adopt(&self, places: &PlaceData) -> io::Result<()> {
+        let is_stored = |files: &&[PlaceFile]| files.iter().all(|file| self.contains(file));
+        let lines = |files: &[PlaceFile]| files.iter().flat_map(line_of).collect();
+        let stored = places.file_sets().filter(is_stored).take(EDITIONS_KEPT);
+        let editions: Vec<Vec<String>> = stored.map(lines).collect();
+        if editions.is_empty() { Ok(()) } else { self.write_editions(&editions) }
+    }
+
     /// The files, fetched as far as they are not there; older editions go.
     ///
     /// # Errors
@@ -92,7 +137,7 @@ impl PlaceStore {
         let mut lines = Vec::new();
         for file in files {
             let line = line_of(file)?;
-            if !self.has(file, &line).await {
+            if !self.has(file).await {
                 let why = |error: FollowError| format!("{}: {error}", file.name);
                 self.fetch_one(file, &line, ask).await.map_err(why)?;
             }
@@ -106,10 +151,9 @@ impl PlaceStore {
     }
 
     /// Whether the file is there and is what its name says.
-    async fn has(&self, file: &PlaceFile, line: &str) -> bool {
-        let (path, wanted) = (self.root.join(line), file.sha256);
-        let read = spawn_blocking(move || name_of(&path)).await;
-        matches!(read, Ok(Ok(found)) if found.sha256 == wanted)
+    async fn has(&self, file: &PlaceFile) -> bool {
+        let (store, file) = (self.clone(), file.clone());
+        matches!(spawn_blocking(move || store.open(&file)).await, Ok(Some(_)))
     }
 
     async fn fetch_one(
@@ -149,10 +193,8 @@ impl PlaceStore {
         let mut editions = self.editions();
         if editions.first() != Some(&lines) {
             editions.insert(0, lines);
-            editions.truncate(2);
-            fs::create_dir_all(&self.root)?;
-            let text: Vec<String> = editions.iter().map(|lines| lines.join("\n")).collect();
-            write_atomic(&self.root.join("editions"), text.join("\n\n").as_bytes(), 0o644)?;
+            editions.truncate(EDITIONS_KEPT);
+            self.write_editions(&editions)?;
         }
         let wanted: Vec<&str> =
             editions.iter().flatten().filter_map(|line| line.split('/').next()).collect();
@@ -170,6 +212,11 @@ impl PlaceStore {
             }
         }
         Ok(())
+    }
+
+    fn write_editions(&self, editions: &[Vec<String>]) -> io::Result<()> {
+        let text: Vec<String> = editions.iter().map(|lines| lines.join("\n")).collect();
+        write_atomic(&self.folder()?.join("editions"), text.join("\n\n").as_bytes(), 0o644)
     }
 
     /// The files of the editions that were fetched, newest first.
@@ -206,7 +253,7 @@ fn take_in(part: &Path, target: &Path, wanted: [u8; 32]) -> io::Result<bool> {
         fs::remove_file(part)?;
         return Ok(false);
     }
-    fs::File::open(part)?.sync_all()?;
+    File::open(part)?.sync_all()?;
     if let Some(folder) = target.parent() {
         fs::create_dir_all(folder)?;
     }

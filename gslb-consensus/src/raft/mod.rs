@@ -60,7 +60,7 @@ pub use disk::log::{
     DataReport, FileReport, NOT_OF_RAFT, OpenError, Verdict, is_in_use, verify_data,
 };
 pub use disk::restore::{Restore, RestoreError, Restored, restore};
-pub use disk::space::SpaceLimits;
+pub use disk::space::{SpaceLimits, free_bytes};
 pub use errors::{PeerError, ProposeError, ReadError, StartError, TransferError};
 pub use leader::wall_clock::{Reading, WallClock};
 pub use observer::FeedConfig;

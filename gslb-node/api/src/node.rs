@@ -168,6 +168,9 @@ pub struct PlaceEdition {
     /// The rollout that it has loaded and that is to come next, by its `id`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
+    /// Whether the node steers by other data than the GeoIP files of the active rollout.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_rollout: bool,
 }
 
 /// What an operator wants of a node.

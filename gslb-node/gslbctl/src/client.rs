@@ -25,6 +25,8 @@ const CONFIG_WITHIN: Duration = Duration::from_secs(60);
 
 /// The same of a file of up to a gigabyte.
 const FILE_WITHIN: Duration = Duration::from_secs(1_800);
+/// A download fails if no data arrives for this long.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A node that says within this how the cluster is has some time left before a page must say that nobody does.
 pub(super) const STATUS_WITHIN: Duration = Duration::from_millis(2_500);
@@ -125,12 +127,23 @@ impl Client {
         answer.text().await.map_err(|error| CtlError::Answer(chain(&error)))
     }
 
-    /// Reads bytes, which may be many.
-    pub async fn get_bytes(&self, path: &str, params: &impl Serialize) -> Result<Vec<u8>> {
-        let within = Duration::from_secs(60);
-        let answer = self.send(Method::GET, path, params, &None, within).await?;
-        let bytes = answer.bytes().await.map_err(|error| CtlError::Answer(chain(&error)))?;
-        Ok(bytes.into())
+    /// Passes a response of any size to `write`, chunk by chunk.
+    pub async fn download(
+        &self,
+        path: &str,
+        params: &impl Serialize,
+        mut write: impl FnMut(&[u8]) -> Result<()>,
+    ) -> Result<()> {
+        let failed = |reason| CtlError::Answer(format!("the download was interrupted: {reason}"));
+        let mut response = self.send(Method::GET, path, params, &None, FILE_WITHIN).await?;
+        loop {
+            let chunk = tokio::time::timeout(CHUNK_TIMEOUT, response.chunk()).await;
+            let chunk = chunk.map_err(|_| failed("timed out".to_owned()))?;
+            match chunk.map_err(|error| failed(why(&error)))? {
+                Some(chunk) => write(&chunk)?,
+                None => return Ok(()),
+            }
+        }
     }
 
     pub async fn change<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {

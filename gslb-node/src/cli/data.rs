@@ -62,6 +62,7 @@ fn add_others(folder: &Path, report: &mut DataReport) {
             },
             // The node checks them when it reads them, and does without what is damaged.
             "load" => (Verdict::Skipped, "the load of the last days".to_owned()),
+            "places" => (Verdict::Skipped, "rolled-out GeoIP files".to_owned()),
             _ => (Verdict::Skipped, "DNSSEC signatures that were made before".to_owned()),
         };
         report.files.push(FileReport { file: name.to_owned(), verdict, says });

@@ -1,24 +1,26 @@
 //! `gslbctl snapshot restore`: begins a cluster again from a backup, in the data folder of a node on this machine.
 
 use crate::config;
-use gslb_backup::Backup;
+use gslb_backup::{Backup, BackupFile};
+use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::{Restore, RestoreError, restore as restore_data};
+use gslb_consensus::trail::Trail;
 use gslb_identity::{ClusterKey, Identity, ZoneKey};
 use gslb_model::SigningAlgorithm;
 use gslb_state::NodeRecord;
 use gslbctl::print::{Output, Tone, paint};
-use gslbctl::snapshot::{in_file, read};
+use gslbctl::snapshot::open;
 use gslbctl::{CtlError, SnapshotRestore};
 use std::collections::BTreeSet;
 use std::io::{BufRead, IsTerminal, Write};
+use std::path::Path;
 use std::sync::Arc;
 
 pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlError> {
-    let bytes = read(&args.file)?;
-    let backup = Backup::decode(&bytes).map_err(|error| in_file(&args.file, &error))?;
+    let file = open(&args.file)?;
     let config = config::load(&args.config).map_err(|faults| CtlError::Faults(faults.0))?;
     let identity = Identity::load(&config.identity)?;
-    let (backup, lost) = resealed(backup, &identity, &args)?;
+    let (backup, lost) = resealed(file.backup.clone(), &identity, &args)?;
     let about = backup.about.clone();
     let saved: Vec<String> = backup.state.nodes.values().map(|node| node.name.clone()).collect();
     let record = NodeRecord {
@@ -53,6 +55,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         done => done,
     };
     let done = done.map_err(|error| CtlError::File(error.to_string()))?;
+    let missing_geoip = restore_files(&file, &config.data, done.before.as_deref())?;
     let is_own = about.cluster_uuid == identity.cluster_uuid;
     let others = others(&identity, if is_own { saved } else { Vec::new() });
     let told = serde_json::json!({
@@ -66,6 +69,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         "without_secrets": lost.headers,
         "without_zone_key": lost.zones,
         "without_secret": lost.keys,
+        "missing_geoip_files": missing_geoip,
     });
     output.show(&told, |o| {
         let (from, now) = (about.revision(), done.revision);
@@ -76,14 +80,56 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         if let Some(before) = &done.before {
             o.line(&format!("the old contents of its data folder are in {}", before.display()));
         }
-        if !lost.headers.is_empty() {
-            let headers = lost.headers.join(", ");
-            o.line(&format!("these monitors have lost their secret headers: {headers}. Until you"));
-            o.line("apply the headers again, healthy endpoints may be reported as down.");
-        }
+        print_lost_headers(&lost.headers, o);
         tell_lost_keys(&lost.zones, &lost.keys, o);
+        print_missing_geoip(&missing_geoip, o);
         tell_what_is_next(&others, done.new_cluster, o);
     })
+}
+
+/// Restores the files that are kept outside the Raft log. Returns the names of the active GeoIP files that are missing.
+fn restore_files(
+    file: &BackupFile,
+    data: &Path,
+    before: Option<&Path>,
+) -> Result<Vec<String>, CtlError> {
+    let (state, store) = (&file.backup.state, PlaceStore::new(data));
+    let failed = |what: &str, error: std::io::Error| {
+        CtlError::File(format!(
+            "the state is restored, but not {what} in {}: {error}. Fix this and restore again",
+            data.display()
+        ))
+    };
+    if let Some(before) = before {
+        Trail::move_if_newer(&data.join("audit"), &state.audit, &before.join("audit"))
+            .map_err(|error| failed("the audit trail", error))?;
+    }
+    file.extract_geoip_files(|geoip, content| store.insert(geoip, content))
+        .and_then(|()| store.adopt(&state.places))
+        .map_err(|error| failed("the GeoIP files", error))?;
+    // A node that was in use may still have the files that the backup lacks.
+    let missing = file.missing_geoip_files().filter(|geoip| store.open(geoip).is_none());
+    Ok(missing.map(|geoip| geoip.name.clone()).collect())
+}
+
+fn print_missing_geoip(files: &[String], o: Output) {
+    if !files.is_empty() {
+        let warning = format!(
+            "warning: the backup lacks these rolled-out GeoIP files: {}. The nodes steer by their own \
+             data, and clients may get other answers, until you run gslbctl geo rollout with these or \
+             newer files.",
+            files.join(", ")
+        );
+        o.say(Tone::Warn, &warning);
+    }
+}
+
+fn print_lost_headers(monitors: &[String], o: Output) {
+    if !monitors.is_empty() {
+        let monitors = monitors.join(", ");
+        o.line(&format!("these monitors have lost their secret headers: {monitors}. Until you"));
+        o.line("apply the headers again, healthy endpoints may be reported as down.");
+    }
 }
 
 /// What is lost because no key decrypts it.

@@ -40,6 +40,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::ops::Deref;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::Instant;
@@ -74,6 +75,8 @@ pub trait LocalStatus: Send + Sync + 'static {
     fn next_places(&self) -> Option<u64>;
     fn answers_dns(&self) -> bool;
     fn places_refused(&self) -> Option<String>;
+    /// Returns whether this node steers by other data than the GeoIP files of the active rollout.
+    fn lacks_rollout(&self, state: &State) -> bool;
     fn backup_failed(&self) -> Option<String>;
     /// Until when this node's certificates are valid, and what became of their files.
     fn certificate(&self) -> CertificateReport;
@@ -124,6 +127,8 @@ pub struct Shared {
     pub(super) roll: Heartbeats,
     pub(super) rates: Rates,
     pub(super) mending: AuditRepair,
+    /// Set when a GeoIP file is uploaded while this node lacks the active rollout.
+    pub(super) is_repairing_rollout: AtomicBool,
     pub(super) gathered: Gathered,
     pub(super) last_probes: LastProbes,
     pub(super) alike: Alike,
@@ -160,6 +165,7 @@ impl Api {
             roll: Heartbeats::default(),
             rates: Rates::default(),
             mending: AuditRepair::default(),
+            is_repairing_rollout: AtomicBool::new(false),
             gathered: Gathered::default(),
             last_probes: LastProbes::default(),
             alike: Alike::default(),
@@ -229,6 +235,7 @@ impl Shared {
             coarse: self.parts.local.places_are_coarse(),
             refused: self.parts.local.places_refused(),
             next: self.parts.local.next_places(),
+            lacks_rollout: self.parts.local.lacks_rollout(&self.parts.cluster.state()),
         }
     }
 

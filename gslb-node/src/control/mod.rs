@@ -33,7 +33,7 @@ pub(crate) mod tests;
 
 pub use api::{Api, ApiParts, ApiSlot, LocalStatus};
 pub(crate) use cluster::place_data::PEER_PATH as PLACE_DATA_PEER_PATH;
-pub use cluster::snapshot::backup_of;
+pub use cluster::snapshot::archive_of;
 pub(crate) use dns_requests::DnsRequests;
 pub(crate) use http::authenticate::Who;
 pub(crate) use http::consistency::now_ms;

@@ -1,33 +1,30 @@
 //! How current the node's answers are: the wait at the start, and the mark on answers later.
 
 use gslb_consensus::raft::Cluster;
-use gslb_state::{Revision, State};
+use gslb_state::State;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::place_tables::PlaceTables;
+use super::local_status::LocalStatus;
+use super::place_wait::wait_for_rollout;
 use crate::config::WhenStale;
+use crate::control::Api;
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 use gslb_serve::Publication;
 
 /// How long a node that has state waits for the others before it answers by what it has.
 const CATCH_UP: Duration = Duration::from_secs(2);
-/// How long a node that lacks the place data of all nodes waits for it before it answers by what it has.
-const PLACES: Duration = Duration::from_secs(60);
 /// How long after a leader could not be asked it is asked again.
 const ASK_AGAIN: Duration = Duration::from_millis(10);
 /// How often the age of the quorum is looked at.
 const LOOK: Duration = Duration::from_millis(500);
 
 /// Waits until there is something to answer by: state at all, then what the others know, for a while.
-pub(super) async fn wait_for_state(
-    cluster: &Cluster,
-    mut served: watch::Receiver<Revision>,
-    mut places: watch::Receiver<PlaceTables>,
-) {
+pub(super) async fn wait_for_state(api: &Api, local: &LocalStatus) {
+    let (cluster, mut served) = (&api.parts.cluster, api.parts.served.clone());
     let has_state = |state: &Arc<State>| state.config_index > 0 || !state.nodes.is_empty();
     let mut states = cluster.watch();
     if !has_state(&states.borrow()) {
@@ -48,20 +45,8 @@ pub(super) async fn wait_for_state(
     if timeout(CATCH_UP, current).await.is_err() {
         tracing::warn!("no contact with other nodes: using the stored state");
     }
-    let state = cluster.state();
-    let files = &state.places.active.files;
-    if !places.borrow().has(files) {
-        served.mark_unchanged();
-        let loaded = async {
-            // It is answered by once it is built.
-            places.wait_for(|places| places.has(files)).await.is_ok()
-                && served.changed().await.is_ok()
-        };
-        if timeout(PLACES, loaded).await.is_err() {
-            tracing::warn!("the place data for all nodes has not come: using what this node has");
-        }
-    }
-    let applied = state.revision();
+    let applied = cluster.state().revision();
+    wait_for_rollout(api, local).await;
     if served.wait_for(|served| *served >= applied).await.is_err() {
         std::future::pending().await
     }

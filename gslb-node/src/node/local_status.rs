@@ -125,6 +125,12 @@ impl control::LocalStatus for LocalStatus {
         self.places.borrow().refused.clone()
     }
 
+    fn lacks_rollout(&self, state: &State) -> bool {
+        let files = &state.places.active.files;
+        let loaded = self.tables.borrow().rolled_out(files).map(|loaded| loaded.table.edition().id);
+        !files.is_empty() && loaded != Some(self.laid.borrow().base_edition())
+    }
+
     fn backup_failed(&self) -> Option<String> {
         self.backups.borrow().failed.clone()
     }

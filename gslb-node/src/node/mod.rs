@@ -29,6 +29,7 @@ mod place_feed;
 mod place_files;
 mod place_rollout;
 mod place_tables;
+mod place_wait;
 mod rebuild;
 mod removal;
 mod renewal;

@@ -7,6 +7,7 @@ use geo::PlaceTable;
 use gslb_consensus::follow::{FollowError, PlaceStore};
 use gslb_consensus::raft::Cluster;
 use gslb_state::State;
+use gslb_state::feed::PlaceFile;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,23 +86,18 @@ impl PlaceRollout {
     /// Loads what is active and what comes next, and builds ahead what answers by the latter take.
     async fn load(&self, state: &State) -> Result<(), String> {
         let places = &state.places;
-        let wanted = [Some(&places.active), places.next.as_ref()];
-        for rollout in wanted.into_iter().flatten() {
-            if self.tables.borrow().has(&rollout.files) {
-                continue;
-            }
-            let ask = |hash, from| self.ask(hash, from);
-            let paths = self.store.fetch(&rollout.files, &ask).await?;
-            let files = paths.clone();
-            let table = spawn_blocking(move || PlaceTable::load(&files)).await;
-            let table = table.map_err(|error| error.to_string())?;
-            let table = Arc::new(table.map_err(|error| error.to_string())?);
-            let loaded = RolledOut { files: rollout.files.clone(), paths, table };
-            self.tables.send_modify(|tables| tables.add(loaded));
+        // Active files that no node has must not block the rollout that replaces them.
+        let active = self.load_files(&places.active.files).await;
+        if let Some(next) = &places.next {
+            self.load_files(&next.files).await?;
         }
-        self.tables.send_if_modified(|tables| {
-            tables.keep(|files| wanted.iter().flatten().any(|of| of.files == files))
-        });
+        // The previous files stay in use until the active ones are loaded.
+        let is_needed = |files: &[PlaceFile]| {
+            files == places.active.files
+                || places.next.as_ref().is_some_and(|next| files == next.files)
+                || (active.is_err() && places.before.as_deref() == Some(files))
+        };
+        self.tables.send_if_modified(|tables| tables.keep(is_needed));
         if let Some(next) = places.next.clone() {
             let mut state = state.clone();
             Arc::make_mut(&mut state.places).active = next;
@@ -110,6 +106,22 @@ impl PlaceRollout {
             // What cannot be built is told when it is to be served.
             let _ = aside(move || compiling.try_next(&state, &table)).await;
         }
+        active
+    }
+
+    /// Fetches and loads the files of one rollout, unless they are loaded already.
+    async fn load_files(&self, files: &[PlaceFile]) -> Result<(), String> {
+        if self.tables.borrow().has(files) {
+            return Ok(());
+        }
+        let ask = |hash, from| self.ask(hash, from);
+        let paths = self.store.fetch(files, &ask).await?;
+        let to_load = paths.clone();
+        let table = spawn_blocking(move || PlaceTable::load(&to_load)).await;
+        let table = table.map_err(|error| error.to_string())?;
+        let table = Arc::new(table.map_err(|error| error.to_string())?);
+        let loaded = RolledOut { files: files.to_vec(), paths, table };
+        self.tables.send_modify(|tables| tables.add(loaded));
         Ok(())
     }
 
@@ -138,9 +150,9 @@ impl PlaceRollout {
         };
         if let Some(why) = refused {
             report.refused = Some(why.clone());
-        } else {
-            report.next = places.next.as_ref().map(|next| next.index);
         }
+        report.next =
+            places.next.as_ref().filter(|next| tables.has(&next.files)).map(|next| next.index);
         self.reports.send_if_modified(|known| std::mem::replace(known, report) != *known);
     }
 }

@@ -31,7 +31,6 @@ use super::parent_watch::{self, ParentRecords};
 use super::place_feed;
 use super::place_files::PlaceFiles;
 use super::place_rollout::PlaceRollout;
-use super::place_tables::PlaceTables;
 use super::rebuild::Rebuild;
 use super::removal;
 use super::renewal;
@@ -137,7 +136,7 @@ impl RunningNode {
         });
         let _ = slot.set(api.clone());
         let mut node = Self::idle(config, api, local);
-        node.wait_for_state(alone.lost.clone(), places.tables.subscribe());
+        node.wait_for_state(alone.lost.clone());
         node.start_cookies(feed.cookies);
         node.follow_files(places, rollout, certificates);
         node.start_parent_watch(parents);
@@ -290,9 +289,9 @@ impl RunningNode {
         tracing::info!("ended");
     }
 
-    fn wait_for_state(&mut self, lost: watch::Sender<bool>, places: watch::Receiver<PlaceTables>) {
-        let (cluster, served) = (self.cluster(), self.api.parts.served.clone());
-        self.ready.spawn(async move { freshness::wait_for_state(&cluster, served, places).await });
+    fn wait_for_state(&mut self, lost: watch::Sender<bool>) {
+        let (api, local) = (self.api.clone(), Arc::clone(&self.local));
+        self.ready.spawn(async move { freshness::wait_for_state(&api, &local).await });
         let when = (self.config.stale_after, self.config.dns.when_stale);
         let publication = Arc::clone(&self.local.publication);
         self.tasks.spawn(freshness::mark_stale(self.cluster(), publication, when, lost));
@@ -316,8 +315,8 @@ impl RunningNode {
 
     fn start_backups(&mut self, report: watch::Sender<BackupReport>) {
         if let Some(plan) = self.config.backup.clone() {
-            let identity = Arc::clone(self.identity());
-            self.tasks.spawn(backups::run(self.cluster(), identity, plan, report));
+            let reserve_bytes = self.config.space.low_bytes;
+            self.tasks.spawn(backups::run(self.api.clone(), plan, reserve_bytes, report));
         }
     }
 

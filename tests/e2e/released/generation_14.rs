@@ -25,6 +25,7 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     tsig_keys_authorize_transfers_and_updates(cluster);
     latency_table_is_kept(cluster.operator);
     geoip_files_are_loaded(cluster.operator);
+    only_a_new_backup_has_the_geoip_files(cluster);
     // These expire, or follow the probes, once the nodes run.
     let paused = cluster.snapshot.probe_pauses.keys().map(ToString::to_string);
     assert_eq!(paused.collect::<Vec<_>>(), ["lab"]);
@@ -90,4 +91,16 @@ fn geoip_files_are_loaded(operator: &Operator) {
     let active = column(&status["active"], "files", "name");
     assert_eq!(active, ["lab-asn.mmdb", "lab-city.mmdb", "second.mmdb"]);
     assert_eq!(column(&status, "before", "name"), ["first.mmdb", "lab-asn.mmdb", "lab-city.mmdb"]);
+}
+
+fn only_a_new_backup_has_the_geoip_files(cluster: &Reopened<'_>) {
+    let run = |command: &str, file: &str| {
+        let file = cluster.directory.join(file);
+        cluster.operator.run(command, &[file.to_str().unwrap()]).json()
+    };
+    let old = run("snapshot inspect --json", "saved.gslb");
+    assert_eq!((&old["format"], &old["geoip_files"]), (&json!(2), &json!([])), "{old}");
+    assert_ne!(old["missing_geoip_files"], json!([]), "{old}");
+    let new = run("snapshot save --consistency linearizable --json", "upgraded.gslb");
+    assert_eq!((&new["format"], &new["missing_geoip_files"]), (&json!(3), &json!([])), "{new}");
 }

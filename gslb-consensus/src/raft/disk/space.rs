@@ -59,7 +59,8 @@ const fn with_margin(limit: u64) -> u64 {
     limit.saturating_add(limit / 4)
 }
 
-fn free_bytes(folder: &Path) -> Option<u64> {
+/// Returns the free space of a directory's file system, or `None` if it is unknown.
+pub fn free_bytes(folder: &Path) -> Option<u64> {
     let found = rustix::fs::statvfs(folder).ok()?;
     Some(found.f_bavail.saturating_mul(found.f_frsize))
 }

@@ -40,7 +40,7 @@ pub(super) fn judge(served: &Served, findings: &mut Findings) {
     for (warning, code) in status.warnings.iter().zip(codes) {
         let what = match code {
             "certificate" => "certificate",
-            "places_refused" | "places_differ" => "place data",
+            "places_missing" | "places_refused" | "places_differ" => "place data",
             "parent_ds" => "delegation",
             _ if reports.iter().any(|of| warning.ends_with(&of.space.to_string())) => continue,
             _ => "cluster",

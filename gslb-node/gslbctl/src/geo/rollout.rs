@@ -55,7 +55,7 @@ impl Rollout {
         }
         if self.if_changed {
             let now: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
-            if now.next.is_none() && now.active.files == files {
+            if is_served(&now, &files) {
                 return session
                     .output
                     .show(&now, |o| o.line("the nodes use this place data already"));
@@ -63,6 +63,13 @@ impl Rollout {
         }
         self.wait.roll_out(session, &client, PlaceDataRequest { files, reason: self.reason }).await
     }
+}
+
+/// Returns whether these files are the active rollout and all reachable nodes steer by them.
+fn is_served(reply: &PlaceDataReply, files: &[PlaceFileLine]) -> bool {
+    reply.next.is_none()
+        && reply.active.files == files
+        && reply.nodes.iter().all(|node| !node.places.lacks_rollout)
 }
 
 /// What is rolled out replaces all files: who updates one of two would take the places of all clients away.
@@ -155,7 +162,7 @@ impl WaitForNodes {
         let began = Instant::now();
         loop {
             let now: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
-            if now.next.is_none() && now.active.files == files {
+            if is_served(&now, files) {
                 return Ok(());
             }
             if began.elapsed() > within {

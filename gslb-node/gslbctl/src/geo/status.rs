@@ -26,7 +26,12 @@ impl Status {
 }
 
 pub(super) fn tell(reply: &PlaceDataReply, o: Output) {
-    o.line(&format!("all nodes use {}", in_words(&reply.active)));
+    let active = in_words(&reply.active);
+    if reply.nodes.iter().any(|node| node.places.lacks_rollout) {
+        o.say(Tone::Warn, &format!("rolled out, but not in use on every node: {active}"));
+    } else {
+        o.line(&format!("all nodes use {active}"));
+    }
     if let Some(next) = &reply.next {
         o.say(Tone::Warn, &format!("being rolled out: {}", in_words(next)));
     }
@@ -35,6 +40,7 @@ pub(super) fn tell(reply: &PlaceDataReply, o: Output) {
     for of in &reply.nodes {
         let rollout = match (&reply.next, &of.places.refused) {
             (_, Some(why)) => why.as_str(),
+            (None, None) if of.places.lacks_rollout => "loading",
             (None, None) => "-",
             (Some(next), None) if of.places.next == Some(next.id) => "loaded",
             (Some(_), None) => "loading",

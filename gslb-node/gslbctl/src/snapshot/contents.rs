@@ -1,8 +1,8 @@
 //! What a backup holds.
 
-use crate::print::{Output, Table, utc};
+use crate::print::{Output, Table, Tone, utc};
 use crate::{CtlError, Result};
-use gslb_backup::{Backup, BackupError};
+use gslb_backup::{BackupError, BackupFile};
 use serde::Serialize;
 use std::path::Path;
 
@@ -30,34 +30,39 @@ struct Contents {
     overrides: usize,
     audit: usize,
     nodes: Vec<String>,
+    /// Names of the GeoIP files in the backup, including those for a rollback.
+    geoip_files: Vec<String>,
+    /// Names of the active rollout's files that are not in the backup.
+    missing_geoip_files: Vec<String>,
 }
 
-/// Reads a file that was named on the command line.
-pub fn read(file: &Path) -> Result<Vec<u8>> {
-    std::fs::read(file).map_err(|error| CtlError::File(format!("{}: {error}", file.display())))
+/// Opens and verifies a backup that was named on the command line.
+pub fn open(file: &Path) -> Result<BackupFile> {
+    BackupFile::open(file).map_err(|error| in_file(file, &error))
 }
 
-pub fn in_file(file: &Path, error: &BackupError) -> CtlError {
+pub(super) fn in_file(file: &Path, error: &BackupError) -> CtlError {
     CtlError::File(match error {
         BackupError::File { .. } => error.to_string(),
         _ => format!("{}: {error}", file.display()),
     })
 }
 
-fn contents(backup: &Backup, bytes: &[u8]) -> Contents {
+fn contents(file: &BackupFile) -> Contents {
+    let backup = &file.backup;
     let (about, state) = (backup.about.clone(), &backup.state);
     let config = &state.config;
     Contents {
         revision: about.revision().to_string(),
         cluster: about.cluster,
         cluster_uuid: about.cluster_uuid,
-        format: backup.format(),
+        format: file.format,
         sealed: backup.is_sealed(),
         made_ms: about.made_ms,
         node: about.node,
         version: about.version,
-        bytes: bytes.len() as u64,
-        sha256: Backup::hash_of(bytes),
+        bytes: file.bytes,
+        sha256: file.sha256.clone(),
         zones: config.zones.len(),
         records: config.zones.values().map(|zone| zone.records.len()).sum(),
         regions: config.regions.len(),
@@ -69,11 +74,13 @@ fn contents(backup: &Backup, bytes: &[u8]) -> Contents {
         overrides: state.overrides.len(),
         audit: state.audit.entries.len(),
         nodes: state.nodes.values().map(|node| node.name.clone()).collect(),
+        geoip_files: file.geoip_files().map(|file| file.name.clone()).collect(),
+        missing_geoip_files: file.missing_geoip_files().map(|file| file.name.clone()).collect(),
     }
 }
 
-pub(super) fn tell(backup: &Backup, bytes: &[u8], output: Output) -> Result<()> {
-    let of = contents(backup, bytes);
+pub(super) fn tell(file: &BackupFile, output: Output) -> Result<()> {
+    let of = contents(file);
     output.show(&of, |o| {
         let mut table = Table::new(&["ITEM", "IN THE BACKUP"]);
         let mut row = |what: &str, says: String| table.row(&[&what, &says]);
@@ -89,6 +96,9 @@ pub(super) fn tell(backup: &Backup, bytes: &[u8], output: Output) -> Result<()> 
         row("names", of.names.to_string());
         row("runtime settings", format!("{} weights, {} overrides", of.weights, of.overrides));
         row("nodes", of.nodes.join(", "));
+        if !of.geoip_files.is_empty() {
+            row("GeoIP files", of.geoip_files.join(", "));
+        }
         if of.sealed {
             row(
                 "secrets",
@@ -96,5 +106,13 @@ pub(super) fn tell(backup: &Backup, bytes: &[u8], output: Output) -> Result<()> 
             );
         }
         o.table(&table);
+        if !of.missing_geoip_files.is_empty() {
+            let files = of.missing_geoip_files.join(", ");
+            let warning = format!(
+                "warning: the backup lacks these rolled-out GeoIP files: {files}. Keep a copy to roll out \
+                 after a restore."
+            );
+            o.say(Tone::Warn, &warning);
+        }
     })
 }

@@ -1,9 +1,8 @@
 //! `gslbctl snapshot inspect`.
 
-use super::contents::{in_file, read, tell};
+use super::contents::{open, tell};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_backup::Backup;
 use std::path::PathBuf;
 
 /// Check a backup and show what it contains.
@@ -21,8 +20,6 @@ pub struct Inspect {
 
 impl Inspect {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let bytes = read(&self.file)?;
-        let backup = Backup::decode(&bytes).map_err(|error| in_file(&self.file, &error))?;
-        tell(&backup, &bytes, session.output)
+        tell(&open(&self.file)?, session.output)
     }
 }

@@ -6,7 +6,7 @@ mod inspect;
 mod restore;
 mod save;
 
-pub use contents::{in_file, read};
+pub use contents::open;
 pub use restore::{Restore, SnapshotRestore};
 
 commands! {

@@ -13,7 +13,8 @@ pub type Restore = fn(SnapshotRestore, Output) -> Result<()>;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The node continues from the backup as the only voter. Its revisions start above all earlier ones.
-The old contents of its data folder are moved aside, not deleted.
+The old contents of its data folder are moved aside, not deleted. Rolled-out GeoIP files are restored, too; \
+if the backup lacks them, a warning lists the files to roll out again.
 
 Restore into a new cluster: create it (cluster init), restore on its first node before that starts, \
 then start all nodes: they join by themselves. Pass the cluster.key of the old cluster with \

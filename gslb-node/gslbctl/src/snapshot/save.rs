@@ -2,16 +2,17 @@
 
 use super::contents::{in_file, tell};
 use crate::read::Read;
-use crate::{Result, Session};
+use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_backup::Backup;
+use gslb_backup::PendingBackup;
+use std::io::Write;
 use std::path::PathBuf;
 
 /// Save a backup of the agreed state to a file.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Works with any node, even without a leader. The backup contains zones, policies, weights, overrides, \
-health and the audit trail. Keys of signed zones and secret headers of probes are encrypted with \
+health, the newest audit records and the rolled-out GeoIP files. Keys of signed zones and secret headers of probes are encrypted with \
 cluster.key: keep a copy of it. An incomplete or damaged backup is never written.
 
 Examples:
@@ -26,10 +27,12 @@ pub struct Save {
 
 impl Save {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let bytes = session.client()?.get_bytes("/v1/snapshot", &self.read.params()).await?;
-        // Checked as it came: what is written can be restored.
-        let backup = Backup::write_bytes(&self.file, &bytes);
-        let backup = backup.map_err(|error| in_file(&self.file, &error))?;
-        tell(&backup, &bytes, session.output)
+        let client = session.client()?;
+        let io_error = |error| CtlError::File(format!("{}: {error}", self.file.display()));
+        let mut pending = PendingBackup::create(&self.file).map_err(io_error)?;
+        let write = |chunk: &[u8]| pending.write_all(chunk).map_err(io_error);
+        client.download("/v1/snapshot", &self.read.params(), write).await?;
+        let saved = pending.commit().map_err(|error| in_file(&self.file, &error))?;
+        tell(&saved, session.output)
     }
 }

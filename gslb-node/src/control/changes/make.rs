@@ -13,6 +13,7 @@ use super::shared_addresses::shared_notes;
 use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
 use crate::control::cluster::dnssec_disable::disable_notes;
+use crate::control::cluster::place_data::repaired_rollout;
 use crate::control::{Api, ApiError, Body, Operator, Result};
 use axum::Json;
 use gslb_api::{Applied, Asked, ChangeRequest, Consistency, StayingNames};
@@ -34,6 +35,9 @@ pub(crate) async fn change(
     operator: Operator,
     ask: &ChangeRequest,
 ) -> Result<Json<Applied>> {
+    if let Some(repaired) = repaired_rollout(api, &operator, ask) {
+        return Ok(Json(repaired));
+    }
     let who = operator.who.clone();
     let removed = match agreed_change(api, operator, ask).await {
         Err(refusal) => already_removed(api, ask, refusal).await?,

@@ -15,14 +15,17 @@ use axum::body::{Body, HttpBody as _};
 use axum::extract::Path;
 use futures::StreamExt;
 use geo::PlaceTable;
-use gslb_api::{NodePlaces, PlaceDataReply, PlaceFileLine, ReadParams, RolloutLine};
+use gslb_api::{
+    Applied, ChangeRequest, NodePlaces, PlaceDataReply, PlaceFileLine, ReadParams, RolloutLine,
+};
 use gslb_consensus::follow::PLACE_FILE_BYTES_MAX;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::Command;
 use gslb_state::feed::PlaceFile;
-use gslb_state::places::{RollOutPlaces, Rollout};
+use gslb_state::places::{RollOutPlaces, Rollout, names};
 use serde::Deserialize;
 use std::slice::from_ref;
+use std::sync::atomic::Ordering;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 use tokio::task::spawn_blocking;
@@ -58,6 +61,7 @@ pub(crate) async fn upload(
         file.write_all(&piece).await.map_err(disk)?;
     }
     file.flush().await.map_err(disk)?;
+    let is_repair = api.parts.local.lacks_rollout(&api.parts.cluster.state());
     let take = move || {
         let path = written.path().to_owned();
         let no_place =
@@ -66,7 +70,32 @@ pub(crate) async fn upload(
         store.take(&path, &name).map_err(ApiError::bad_request)
     };
     let taken = spawn_blocking(take).await.map_err(ApiError::internal)??;
+    api.is_repairing_rollout.fetch_or(is_repair, Ordering::Relaxed);
     Ok(Json(line(&taken)))
+}
+
+/// Returns the reply to a rollout of the active files if their upload has supplied files that were missing.
+///
+/// Such a rollout changes no replicated state: the nodes keep trying to load the active files, and now succeed.
+pub(crate) fn repaired_rollout(
+    api: &Api,
+    operator: &Operator,
+    request: &ChangeRequest,
+) -> Option<Applied> {
+    let ChangeRequest::PlaceData(request) = request else { return None };
+    let state = api.parts.cluster.state();
+    let files = &state.places.active.files;
+    let is_repair = state.places.next.is_none()
+        && !files.is_empty()
+        && files.iter().map(line).eq(request.files.iter().cloned())
+        && files.iter().all(|file| api.parts.places.contains(file))
+        && may_roll_out(api, operator).is_ok()
+        && api.is_repairing_rollout.swap(false, Ordering::Relaxed);
+    is_repair.then(|| {
+        let change = format!("supply the missing GeoIP files {}", names(files));
+        tracing::info!(by = operator.who.name, change, "repaired the active rollout");
+        Applied::new(state.revision(), change)
+    })
 }
 
 /// Files take disk or memory of a node: only who may roll them out may send them.

@@ -182,6 +182,10 @@ impl LocalStatus for Fixed {
         None
     }
 
+    fn lacks_rollout(&self, _: &Agreed) -> bool {
+        false
+    }
+
     fn backup_failed(&self) -> Option<String> {
         None
     }

@@ -78,6 +78,7 @@ impl Seen<'_> {
             ("secret_headers", secret_headers::withheld_warnings(state)),
             ("vantage_out", probe_disagreement::probing_node_warnings(state, nodes)),
             ("probes_differ", probe_disagreement::dispute_warnings(state, now_ms)),
+            ("places_missing", places::missing_warnings(state, nodes)),
             ("places_refused", places::refused_warnings(nodes)),
             ("places_differ", places::differing_warnings(nodes)),
             ("observer", observers::warnings(self.observers, at)),

@@ -21,7 +21,7 @@ use crate::raft::disk::snapshots::{SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
 /// What else a node keeps in its data folder: who knows these files looks at them.
-pub const NOT_OF_RAFT: [&str; 3] = ["audit", "load", "signatures"];
+pub const NOT_OF_RAFT: [&str; 4] = ["audit", "load", "places", "signatures"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -1,0 +1,315 @@
+//! Reads and writes backup files, with the GeoIP files that format 3 adds to the state.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+
+use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+
+use super::file::MAGIC;
+use super::{Backup, BackupError};
+use gslb_identity::PendingFile;
+use gslb_model::digest::hex;
+use gslb_state::feed::PlaceFile;
+
+const WITH_GEOIP: u8 = b'3';
+
+/// Only the owner may read a backup: it contains the whole configuration.
+const MODE: u32 = 0o600;
+
+const BUFFER_BYTES: usize = 256 << 10;
+
+/// The contents of a backup that is to be written.
+#[derive(Debug)]
+pub struct Archive {
+    pub backup: Backup,
+    /// The files are open, so a concurrent rollout that deletes them does not affect the backup.
+    pub geoip: Vec<(PlaceFile, File)>,
+}
+
+impl Archive {
+    /// Writes the backup: in format 3 if it has GeoIP files, and otherwise in format 1 or 2.
+    pub fn write_to(self, out: &mut impl Write) -> io::Result<()> {
+        let state = self.backup.encode().map_err(io::Error::other)?;
+        if self.geoip.is_empty() {
+            return out.write_all(&state);
+        }
+        let mut out = Hashed::new(out);
+        out.write_all(MAGIC)?;
+        out.write_all(&[WITH_GEOIP])?;
+        write_part(&mut out, &state)?;
+        drop(state);
+        out.write_all(&(self.geoip.len() as u64).to_le_bytes())?;
+        for (file, content) in self.geoip {
+            out.write_all(&file.sha256)?;
+            write_part(&mut out, file.name.as_bytes())?;
+            out.write_all(&file.bytes.to_le_bytes())?;
+            let mut content = BufReader::with_capacity(BUFFER_BYTES, content.take(file.bytes));
+            if io::copy(&mut content, &mut out)? != file.bytes {
+                return Err(io::Error::other(format!("{} is truncated", file.name)));
+            }
+        }
+        let hash = out.hash();
+        out.write_all(&hash)
+    }
+}
+
+fn write_part(out: &mut impl Write, part: &[u8]) -> io::Result<()> {
+    out.write_all(&(part.len() as u64).to_le_bytes())?;
+    out.write_all(part)
+}
+
+/// A backup file whose checksum was verified.
+#[derive(Debug)]
+pub struct BackupFile {
+    pub backup: Backup,
+    pub bytes: u64,
+    /// The checksum at the end of the file, in hexadecimal.
+    pub sha256: String,
+    pub format: u8,
+    /// The GeoIP files with the offsets of their contents.
+    geoip: Vec<(PlaceFile, u64)>,
+    file: File,
+}
+
+impl BackupFile {
+    /// Reads and verifies a backup of any format.
+    pub fn open(path: &Path) -> Result<Self, BackupError> {
+        let io_error = |source: io::Error| match source.kind() {
+            io::ErrorKind::UnexpectedEof => BackupError::Damaged("it is incomplete".to_owned()),
+            io::ErrorKind::InvalidData => BackupError::Damaged(source.to_string()),
+            _ => BackupError::File { path: path.to_path_buf(), source },
+        };
+        let file = File::open(path).map_err(io_error)?;
+        let mut input = Hashed::new(BufReader::with_capacity(BUFFER_BYTES, &file));
+        let Parts { state, geoip, checksum } = read_parts(&mut input).map_err(io_error)?;
+        let backup = Backup::decode(&state)?;
+        let format = if geoip.is_empty() { backup.format() } else { 3 };
+        Ok(Self { backup, bytes: input.bytes, sha256: hex(&checksum), format, geoip, file })
+    }
+
+    /// Returns the GeoIP files that the backup contains.
+    pub fn geoip_files(&self) -> impl Iterator<Item = &PlaceFile> {
+        self.geoip.iter().map(|(file, _)| file)
+    }
+
+    /// Returns the files of the active rollout that the backup does not contain.
+    pub fn missing_geoip_files(&self) -> impl Iterator<Item = &PlaceFile> {
+        let active = self.backup.state.places.active.files.iter();
+        active.filter(|wanted| !self.geoip_files().any(|file| file == *wanted))
+    }
+
+    /// Calls `extract` with each GeoIP file and its content.
+    pub fn extract_geoip_files(
+        &self,
+        mut extract: impl FnMut(&PlaceFile, &mut dyn Read) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut input = &self.file;
+        for (file, offset) in &self.geoip {
+            input.seek(SeekFrom::Start(*offset))?;
+            extract(file, &mut BufReader::with_capacity(BUFFER_BYTES, input.take(file.bytes)))?;
+        }
+        Ok(())
+    }
+}
+
+struct Parts {
+    /// A backup of format 1 or 2, which has its own checksum.
+    state: Vec<u8>,
+    geoip: Vec<(PlaceFile, u64)>,
+    checksum: [u8; SHA256_OUTPUT_LEN],
+}
+
+fn read_parts(input: &mut Hashed<impl Read>) -> io::Result<Parts> {
+    let damaged = |reason: &str| io::Error::new(io::ErrorKind::InvalidData, reason);
+    let head: [u8; 8] = read_array(input)?;
+    match head.strip_prefix(MAGIC) {
+        None => return Err(damaged("it is not a backup file")),
+        Some([WITH_GEOIP]) => {}
+        Some(_) => {
+            let mut state = head.to_vec();
+            input.read_to_end(&mut state)?;
+            let checksum = state.last_chunk().copied().ok_or(io::ErrorKind::UnexpectedEof)?;
+            return Ok(Parts { state, geoip: Vec::new(), checksum });
+        }
+    }
+    let state = read_part(input)?;
+    let mut geoip = Vec::new();
+    for _ in 0..u64::from_le_bytes(read_array(input)?) {
+        let sha256 = read_array(input)?;
+        let name = String::from_utf8_lossy(&read_part(input)?).into_owned();
+        let bytes = u64::from_le_bytes(read_array(input)?);
+        geoip.push((PlaceFile { sha256, bytes, name }, input.bytes));
+        io::copy(&mut input.take(bytes), &mut io::sink())?;
+    }
+    let checksum = input.hash();
+    if read_array(input)? != checksum || input.read(&mut [0])? > 0 {
+        return Err(damaged("its checksum does not match"));
+    }
+    Ok(Parts { state, geoip, checksum })
+}
+
+fn read_array<const N: usize>(input: &mut impl Read) -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    input.read_exact(&mut bytes).map(|()| bytes)
+}
+
+/// Reads a length and that many bytes. The length may be corrupt, so nothing is allocated in advance.
+fn read_part(input: &mut impl Read) -> io::Result<Vec<u8>> {
+    let length = u64::from_le_bytes(read_array(input)?);
+    let mut part = Vec::new();
+    input.take(length).read_to_end(&mut part)?;
+    Ok(part)
+}
+
+/// A backup file that is being written. It replaces its target only if it is complete and intact.
+#[derive(Debug)]
+pub struct PendingBackup {
+    file: PendingFile,
+    path: PathBuf,
+}
+
+impl PendingBackup {
+    pub fn create(path: &Path) -> io::Result<Self> {
+        Ok(Self { file: PendingFile::create(path, MODE)?, path: path.to_path_buf() })
+    }
+
+    /// Verifies the written bytes and moves the file into place.
+    pub fn commit(self) -> Result<BackupFile, BackupError> {
+        let written = BackupFile::open(self.file.path())?;
+        self.file.commit().map_err(|source| BackupError::File { path: self.path, source })?;
+        Ok(written)
+    }
+}
+
+impl Write for PendingBackup {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+/// Counts and hashes the bytes that pass through a reader or writer.
+struct Hashed<T> {
+    inner: T,
+    context: Context,
+    bytes: u64,
+}
+
+impl<T> Hashed<T> {
+    fn new(inner: T) -> Self {
+        Self { inner, context: Context::new(&SHA256), bytes: 0 }
+    }
+
+    fn update(&mut self, buffer: &[u8], length: usize) -> usize {
+        self.context.update(buffer.get(..length).unwrap_or_default());
+        self.bytes += length as u64;
+        length
+    }
+
+    fn hash(&self) -> [u8; SHA256_OUTPUT_LEN] {
+        let mut hash = [0; SHA256_OUTPUT_LEN];
+        hash.copy_from_slice(self.context.clone().finish().as_ref());
+        hash
+    }
+}
+
+impl<R: Read> Read for Hashed<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.inner.read(buffer).map(|length| self.update(buffer, length))
+    }
+}
+
+impl<W: Write> Write for Hashed<W> {
+    fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
+        self.inner.write(buffer).map(|length| self.update(buffer, length))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::file::tests::backup;
+    use gslb_model::digest::sha256;
+    use std::fs;
+
+    fn encoded(contents: &[&str]) -> Vec<u8> {
+        let open = |content: &&str| {
+            let mut file = tempfile::tempfile().unwrap();
+            file.write_all(content.as_bytes()).unwrap();
+            file.rewind().unwrap();
+            let (sha256, bytes) = (sha256(content.as_bytes()), content.len() as u64);
+            (PlaceFile { sha256, bytes, name: format!("{content}.mmdb") }, file)
+        };
+        let archive = Archive { backup: backup(), geoip: contents.iter().map(open).collect() };
+        let mut bytes = Vec::new();
+        archive.write_to(&mut bytes).unwrap();
+        bytes
+    }
+
+    fn save(path: &Path, bytes: &[u8]) -> Result<BackupFile, BackupError> {
+        let mut pending = PendingBackup::create(path).unwrap();
+        pending.write_all(bytes).unwrap();
+        pending.commit()
+    }
+
+    #[test]
+    fn geoip_files_are_extracted_as_they_were_written() {
+        let (dir, bytes) = (tempfile::tempdir().unwrap(), encoded(&["city", "asn"]));
+        assert!(bytes.starts_with(b"GSLBBAK3"));
+        let read = save(&dir.path().join("lab.gslb"), &bytes).unwrap();
+        assert_eq!((&read.backup, read.format, read.bytes), (&backup(), 3, bytes.len() as u64));
+        assert_eq!(read.sha256, hex(&sha256(&bytes[..bytes.len() - 32])));
+        let mut extracted = Vec::new();
+        let extract = |file: &PlaceFile, content: &mut dyn Read| {
+            extracted.push(format!("{}: {}", file.name, io::read_to_string(content)?));
+            Ok(())
+        };
+        read.extract_geoip_files(extract).unwrap();
+        assert_eq!(extracted, ["city.mmdb: city", "asn.mmdb: asn"]);
+    }
+
+    #[test]
+    fn a_backup_without_geoip_files_keeps_the_earlier_format() {
+        let (dir, bytes) = (tempfile::tempdir().unwrap(), encoded(&[]));
+        assert_eq!(bytes, backup().encode().unwrap());
+        let read = save(&dir.path().join("lab.gslb"), &bytes).unwrap();
+        assert_eq!((&read.backup, read.format, read.bytes), (&backup(), 1, bytes.len() as u64));
+        assert_eq!(read.sha256, hex(&bytes[bytes.len() - 32..]));
+    }
+
+    #[test]
+    fn every_changed_missing_or_extra_byte_is_detected() {
+        let (dir, good) = (tempfile::tempdir().unwrap(), encoded(&["city", "asn"]));
+        let path = dir.path().join("lab.gslb");
+        let is_refused = |bytes: &[u8]| {
+            fs::write(&path, bytes).unwrap();
+            BackupFile::open(&path).is_err()
+        };
+        for at in 0..good.len() {
+            let mut changed = good.clone();
+            changed[at] ^= 1;
+            assert!(is_refused(&changed) && is_refused(&good[..at]), "byte {at}");
+        }
+        assert!(is_refused(&[&good[..], b"x"].concat()) && !is_refused(&good));
+    }
+
+    #[test]
+    fn an_incomplete_backup_does_not_replace_the_previous_one() {
+        use std::os::unix::fs::PermissionsExt;
+        let (dir, good) = (tempfile::tempdir().unwrap(), encoded(&["city"]));
+        let path = dir.path().join("lab.gslb");
+        save(&path, &good).unwrap();
+        assert!(matches!(save(&path, &good[..good.len() - 1]), Err(BackupError::Damaged(_))));
+        assert_eq!(fs::read(&path).unwrap(), good);
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+    }
+}
