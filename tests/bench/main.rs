@@ -14,6 +14,7 @@
 //! size       what many names cost
 //! endpoints  what many endpoints cost who looks at them
 //! region_sets  what very many sets of regions cost
+//! limits     each documented limit at a tenth and in full
 //! storm      three nodes while everything happens at once  ---> weather   what happens
 //! report     a table for people, JSON for programs
 //! ```
@@ -30,6 +31,7 @@ mod batch;
 mod client;
 mod cpu;
 mod endpoints;
+mod limits;
 mod options;
 mod region_sets;
 mod report;
@@ -62,6 +64,7 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     let (table, json, sound) = match (options.storm, options.size, options.endpoints) {
+        _ if options.limits => limits::run(&options),
         (true, ..) => storm::run(&options),
         (_, true, _) => size::run(&options),
         (.., true) => size::run_endpoints(&options),

@@ -25,6 +25,7 @@ Examples (each after `cargo bench -p gslb-tests --bench load --`):
   --size                                memory, start and CPU a query with a million names
   --endpoints                           CPU of looking at 20,000 endpoints over that of 2,000
   --region-sets                         2,000 pools, each over regions of its own: memory and start
+  --limits --only zones                 CPU and memory at a tenth of a limit and at the limit
   --server-core 2 --client-core 3       on a machine with more cores
 
 Columns: CPU ns/query of node and bare responder; x bare, x static: medians of ratios of
@@ -81,6 +82,16 @@ pub(crate) struct Options {
     /// latency, instead of the scenarios.
     #[arg(long, conflicts_with_all = ["storm", "size", "endpoints"])]
     pub(crate) region_sets: bool,
+    /// Measure CPU time and peak memory at a tenth of each documented limit and at the limit, instead of the scenarios.
+    #[arg(long, conflicts_with_all = ["storm", "size", "endpoints"])]
+    pub(crate) limits: bool,
+    /// With --limits: only this limit; may be given more than once [default: all].
+    #[arg(long, value_name = "NAME", requires = "limits", value_parser = crate::limits::names())]
+    pub(crate) only: Vec<String>,
+    /// With --limits: divide all sizes by this, for unoptimised binaries.
+    #[arg(long, value_name = "DIVISOR", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) scale: u32,
     /// Seconds of the storm, 5 to 60.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(5..=60))]
     pub(crate) storm_seconds: u64,

@@ -78,8 +78,10 @@ fn update(labels: &[String]) -> Vec<u8> {
     let head = [0, 1, 0x28, 0, 0, 1, 0, 0, high, low, 0, 0];
     let mut message = [&head, &wire(ZONE)[..], &[0, 6, 0, 1]].concat();
     for label in labels {
-        message.push(label.len() as u8);
-        message.extend(label.as_bytes());
+        for part in label.split('.') {
+            message.push(part.len() as u8);
+            message.extend(part.as_bytes());
+        }
         // The zone by pointer, then: 300 IN A 192.0.2.1.
         message.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 1, 44, 0, 4, 192, 0, 2, 1]);
     }

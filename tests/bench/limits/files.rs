@@ -1,0 +1,149 @@
+//! Workloads for the limits of files: traffic files, imports and query logs.
+
+use super::lab::Lab;
+use gslb_model::limits::ENDPOINTS_PER_REGION_MAX;
+use serde_json::json;
+use std::net::Ipv4Addr;
+
+/// The zone that `updater` changes.
+pub(super) const ZONE: &str = "large.example";
+
+/// Concatenates `count` numbered pieces of text.
+pub(super) fn repeat(count: usize, piece: impl Fn(usize) -> String) -> String {
+    (0..count).map(piece).collect()
+}
+
+/// Declares a zone with two records at its apex and these further lines.
+pub(super) fn zone(apex: &str, lines: &str) -> String {
+    format!(
+        "[[zones]]\nname = \"{apex}\"\nrecords = '''\n@ 60 SOA ns.example.net. host 1 7200 900 86400 60\n\
+         @ 60 NS ns.example.net.\n{lines}'''\n"
+    )
+}
+
+/// Declares regions all over the world, the policy `near`, and the pools `p0`, `p1`, ... with endpoints in each region.
+pub(super) fn pools(pools: usize, regions: usize, endpoints_per_region: usize) -> String {
+    let region = |n: usize| {
+        let (lat, lon) = ((n * 37 % 120) as f64 - 55.0, (n * 101 % 359) as f64 - 179.0);
+        format!("[[regions]]\nid = \"r{n}\"\nlocation = {{ lat = {lat:?}, lon = {lon:?} }}\n")
+    };
+    let per_pool = regions * endpoints_per_region;
+    let pool = |pool: usize| {
+        let endpoints = repeat(per_pool, |n| {
+            let (id, region) = (pool * per_pool + n, n % regions);
+            format!(
+                "{{ id = \"e{id}\", region = \"r{region}\", address = \"{}\" }},\n",
+                address(id)
+            )
+        });
+        format!("[[pools]]\nid = \"p{pool}\"\nendpoints = [\n{endpoints}]\n")
+    };
+    let policy = "[[policies]]\nid = \"near\"\nfilters = [{ kind = \"proximity\" }]\n";
+    repeat(regions, region) + &repeat(pools, pool) + policy
+}
+
+/// Declares a name that the policy `near` steers.
+pub(super) fn steered(name: &str, pool: usize) -> String {
+    format!("[[names]]\nname = \"{name}\"\npool = \"p{pool}\"\npolicy = \"near\"\n")
+}
+
+/// Declares pools as [`pools`] does, with one steered name each.
+pub(super) fn services(count: usize, regions: usize, endpoints_per_region: usize) -> String {
+    let names = repeat(count, |pool| steered(&format!("w{pool}.{ZONE}"), pool));
+    zone(ZONE, "") + &pools(count, regions, endpoints_per_region) + &names
+}
+
+/// Declares zones `z0.example`, `z1.example`, ... with ten records and one steered name each.
+pub(super) fn many_zones(count: usize) -> String {
+    let hosts = repeat(8, |n| format!("h{n} 60 A 192.0.2.1\n"));
+    let one =
+        |n| zone(&format!("z{n}.example"), &hosts) + &steered(&format!("www.z{n}.example"), 0);
+    pools(1, 2, 1) + &repeat(count, one)
+}
+
+fn address(number: usize) -> Ipv4Addr {
+    Ipv4Addr::from_bits((10 << 24) + 1 + number as u32)
+}
+
+fn apply_and_export(lab: &mut Lab, traffic: &str) {
+    lab.apply(traffic);
+    lab.gslbctl("export", &[]);
+}
+
+pub(super) fn regions(lab: &mut Lab, count: usize) {
+    apply_and_export(lab, &services(30, count, 1));
+    lab.gslbctl("drain r0 --for 1m --reason benchmark --wait", &[]);
+}
+
+pub(super) fn regions_of_one_pool(lab: &mut Lab, count: usize) {
+    apply_and_export(lab, &services(1, count, ENDPOINTS_PER_REGION_MAX));
+    lab.gslbctl("drain r0 --for 1m --reason benchmark --wait", &[]);
+}
+
+pub(super) fn endpoints(lab: &mut Lab, count: usize) {
+    apply_and_export(lab, &services(count.div_ceil(20), 4, 5));
+    lab.gslbctl("drain r0 --for 1m --reason benchmark --wait", &[]);
+    lab.gslbctl("health", &[]);
+}
+
+pub(super) fn zones(lab: &mut Lab, count: usize) {
+    apply_and_export(lab, &many_zones(count));
+    lab.gslbctl("zone list", &[]);
+}
+
+pub(super) fn static_records(lab: &mut Lab, count: usize) {
+    let hosts = repeat(count.saturating_sub(2), |n| format!("h{n} 60 A {}\n", address(n)));
+    apply_and_export(lab, &zone(ZONE, &hosts));
+}
+
+pub(super) fn file_bytes(lab: &mut Lab, bytes: usize) {
+    // As long as `gslbctl` writes it when it sends the file.
+    let line = |n| format!("t{n:07}.{ZONE}. 60 IN TXT \"{n:0200}\"\n");
+    let count = bytes.saturating_sub(1_000) / line(0).len();
+    apply_and_export(lab, &zone(ZONE, &repeat(count, line)));
+}
+
+pub(super) fn places(lab: &mut Lab, count: usize) {
+    let place = |n: usize| {
+        let prefix = Ipv4Addr::from_bits((10 << 24) + 64 * n as u32);
+        let (lat, lon) = ((n % 1_000) as f64 / 10.0 - 50.0, (n / 1_000) as f64);
+        format!(
+            "[[places]]\nprefix = \"{prefix}/26\"\nlocation = {{ lat = {lat:.1}, lon = {lon:.1} }}\n"
+        )
+    };
+    apply_and_export(lab, &(services(1, 8, 1) + &repeat(count, place)));
+}
+
+/// Imports a Route 53 export, indented as the AWS CLI prints it.
+pub(super) fn import_bytes(lab: &mut Lab, bytes: usize) {
+    let rrset = |name: &str, rtype: &str, value: &str| {
+        format!(
+            "        {{\n            \"Name\": \"{name}{ZONE}.\",\n            \"Type\": \"{rtype}\",\n            \
+             \"TTL\": 300,\n            \"ResourceRecords\": [\n                {{\n                    \
+             \"Value\": \"{value}\"\n                }}\n            ]\n        }}"
+        )
+    };
+    let host =
+        |n| rrset(&format!("h{n:07}."), "AAAA", "2001:db8:1111:2222:3333:4444:5555:1") + ",\n";
+    let hosts = repeat(bytes.saturating_sub(1_000) / host(0).len(), host);
+    let soa = rrset("", "SOA", "ns.example.net. host.example.net. 1 7200 900 86400 60");
+    let ns = rrset("", "NS", "ns.example.net.");
+    let export = format!("{{\"ResourceRecordSets\": [\n{hosts}{soa},\n{ns}]}}");
+    let file = lab.cluster.write("records.json", export);
+    let out = lab.cluster.folder().join("imported").display().to_string();
+    lab.gslbctl("import route53 --name-server ns.example.net", &[&file, "--out", &out]);
+}
+
+/// Replays queries for different names, all of whose answers change.
+pub(super) fn replay_names(lab: &mut Lab, count: usize) {
+    let query = |n| {
+        format!(
+            "{}\n",
+            json!({ "qname": format!("h{n}.{ZONE}"), "qtype": "A", "client": address(n) })
+        )
+    };
+    let log = lab.cluster.write("queries.jsonl", repeat(count, query));
+    let old = lab.cluster.write("old.toml", zone(ZONE, "* 60 A 192.0.2.1\n"));
+    let new = lab.cluster.write("new.toml", zone(ZONE, ""));
+    lab.gslbctl("replay", &[&log, "-f", &new, "--against", &old]);
+}

@@ -1,0 +1,121 @@
+//! Measures each limit of `docs/limits.md` at a tenth of the limit and at the limit, each time on a new node.
+//!
+//! ```text
+//! LIMITS -> workload(lab, size) -> lab: CPU time and peak memory of the node and of gslbctl -> ratio
+//! ```
+
+mod files;
+mod lab;
+mod primary;
+mod runtime;
+mod transfers;
+#[allow(dead_code, reason = "the cluster benchmark uses the rest")]
+#[path = "../cluster/updater.rs"]
+mod updater;
+
+use crate::options::Options;
+use crate::report;
+use gslb_model::limits::{
+    BELOW_WILDCARD_MAX, DOCUMENT_BYTES_MAX, ENDPOINTS_MAX, PLACES_MAX, RECORDS_MAX, REGIONS_MAX,
+    SECONDARIES_MAX, SINGLE_NAMES_MAX, TOKENS_MAX, ZONES_MAX,
+};
+use lab::{Lab, Usage};
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use std::panic::catch_unwind;
+
+/// The highest accepted ratio of CPU time: linear growth gives 10, quadratic growth 100.
+const RATIO_MAX: f64 = 30.0;
+
+/// The CPU time of the small run counts as at least this, because the kernel reports it in steps of 10 ms.
+const CPU_S_MIN: f64 = 0.02;
+
+struct Limit {
+    name: &'static str,
+    size: usize,
+    workload: fn(&mut Lab, usize),
+}
+
+const fn limit(name: &'static str, size: usize, workload: fn(&mut Lab, usize)) -> Limit {
+    Limit { name, size, workload }
+}
+
+const LIMITS: [Limit; 22] = [
+    limit("regions", REGIONS_MAX, files::regions),
+    limit("regions-of-one-pool", REGIONS_MAX, files::regions_of_one_pool),
+    limit("endpoints", ENDPOINTS_MAX, files::endpoints),
+    limit("zones", ZONES_MAX, files::zones),
+    limit("static-records", RECORDS_MAX, files::static_records),
+    limit("file-bytes", DOCUMENT_BYTES_MAX, files::file_bytes),
+    limit("places", PLACES_MAX, files::places),
+    limit("import-bytes", 256 << 20, files::import_bytes),
+    limit("replay-names", 100_000, files::replay_names),
+    limit("dynamic-names", SINGLE_NAMES_MAX, runtime::dynamic_names),
+    limit("names-below-wildcard", BELOW_WILDCARD_MAX, runtime::names_below_wildcard),
+    // No more new names fit into a DNS message.
+    limit("changes-in-one-update", 3_000, runtime::changes_in_one_update),
+    limit("tsig-keys", TOKENS_MAX, runtime::tsig_keys),
+    limit("measured-networks", 200_000, runtime::measured_networks),
+    limit("secondary-servers", SECONDARIES_MAX, transfers::secondary_servers),
+    limit("zones-sent", ZONES_MAX, transfers::zones_sent),
+    limit("secondary-zones", ZONES_MAX, transfers::secondary_zones),
+    limit("steered-secondary-zones", ZONES_MAX, transfers::steered_secondary_zones),
+    limit("secondary-zones-primary-down", ZONES_MAX, transfers::primary_down),
+    // The catalog itself is a zone.
+    limit("catalog-members", ZONES_MAX - 1, transfers::catalog_members),
+    limit("secondary-records", RECORDS_MAX, transfers::records_in_many_zones),
+    limit("secondary-records-one-zone", RECORDS_MAX, transfers::records_in_one_zone),
+];
+
+/// Returns the names that `--only` accepts.
+pub(crate) fn names() -> [&'static str; LIMITS.len()] {
+    LIMITS.map(|limit| limit.name)
+}
+
+/// Measures the chosen limits. Returns the table, the JSON, and whether all ran and grew about linearly.
+pub(crate) fn run(options: &Options) -> (String, Value, bool) {
+    let mut table = format!(
+        "\nEach pair is at a tenth of the size and at the size. CPU time is that of the node and gslbctl together.\n\
+         {:<29} {:>9} {:>15} {:>6} {:>15} {:>6} {:>15}\n",
+        "limit", "size", "CPU s", "ratio", "node peak MiB", "ratio", "gslbctl MiB"
+    );
+    let (mut rows, mut passed) = (Vec::new(), true);
+    let is_chosen = |limit: &&Limit| {
+        options.only.is_empty() || options.only.iter().any(|name| name == limit.name)
+    };
+    for Limit { name, size, workload } in LIMITS.iter().filter(is_chosen) {
+        let size = (size / options.scale as usize).max(10);
+        let measure = || [size / 10, size].map(|size| Lab::measure(|lab| workload(lab, size)));
+        let Ok([small, large]) = catch_unwind(measure) else {
+            writeln!(table, "{name:<29} {size:>9}  FAILED").unwrap();
+            passed = false;
+            continue;
+        };
+        let cpu_ratio = large.cpu_s() / small.cpu_s().max(CPU_S_MIN);
+        passed &= cpu_ratio <= RATIO_MAX;
+        let line = format!("{name:<29} {size:>9} {}\n", columns(small, large, cpu_ratio));
+        eprint!("{line}");
+        table.push_str(&line);
+        let (tenth, full) = (small.json(), large.json());
+        rows.push(json!({ "limit": name, "size": size, "tenth": tenth, "full": full, "cpu_ratio": cpu_ratio }));
+    }
+    (
+        table,
+        json!({ "kind": "limits", "settings": report::settings(options), "limits": rows }),
+        passed,
+    )
+}
+
+fn columns(small: Usage, large: Usage, cpu_ratio: f64) -> String {
+    format!(
+        "{:>7.2} {:>7.2} {cpu_ratio:>6.1} {:>7.0} {:>7.0} {:>6.1} {:>7.0} {:>7.0}{}",
+        small.cpu_s(),
+        large.cpu_s(),
+        small.node_mib,
+        large.node_mib,
+        large.node_mib / small.node_mib,
+        small.gslbctl_mib,
+        large.gslbctl_mib,
+        if cpu_ratio > RATIO_MAX { "  GROWS FASTER THAN ITS INPUT" } else { "" }
+    )
+}
