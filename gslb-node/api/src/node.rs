@@ -70,6 +70,9 @@ pub struct NodeReport {
     pub served: Revision,
     /// Which place data it uses.
     pub places: PlaceEdition,
+    /// The builds that it has not finished. Absent in the reports of older releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub building: Option<PendingBuilds>,
     /// How long it has run.
     pub uptime_ms: u64,
     /// Steered answers by region.
@@ -94,6 +97,17 @@ pub struct NodeReport {
     /// How many signed zones it answers with SERVFAIL, because it cannot decrypt their keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zones_without_key: Option<usize>,
+}
+
+/// The unfinished builds that the activation of a latency table or of GeoIP data waits for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingBuilds {
+    /// How long the node has been building a latency table, ms. Absent if it has none to build.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latency_ms: Option<u64>,
+    /// How long the node has been fetching, loading and building GeoIP data, ms. Absent if it has none to build.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub geoip_ms: Option<u64>,
 }
 
 /// A node's way to another one, as it sees it.

@@ -22,8 +22,8 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use geo::PlaceTable;
 use gslb_api::{
-    AnycastReport, CertificateReport, CutNetworkLine, ParentLine, PlaceEdition, ProbeLine,
-    SigningReport,
+    AnycastReport, CertificateReport, CutNetworkLine, ParentLine, PendingBuilds, PlaceEdition,
+    ProbeLine, SigningReport,
 };
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::Cluster;
@@ -73,6 +73,8 @@ pub trait LocalStatus: Send + Sync + 'static {
     fn place_files(&self) -> String;
     /// Which rollout of place data this node has loaded that is to come next.
     fn next_places(&self) -> Option<u64>;
+    /// Returns the builds of a latency table or GeoIP data that this node has not finished at `state`.
+    fn pending_builds(&self, state: &State) -> PendingBuilds;
     fn answers_dns(&self) -> bool;
     fn places_refused(&self) -> Option<String>;
     /// Returns whether this node steers by other data than the GeoIP files of the active rollout.

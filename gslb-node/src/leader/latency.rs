@@ -1,13 +1,16 @@
 //! Makes the table of measured round trips that all nodes answer by, of what load balancers reported to any of them.
 
+use super::activation::{self, Pending};
 use super::propose;
 use crate::control::Api;
 use crate::control::peers::round_trips::hour;
+use gslb_api::NodeReport;
 use gslb_clock::unix_ms;
 use gslb_model::latency::{Measured, Samples};
 use gslb_state::command::StageChunk;
 use gslb_state::latency::{PutMeasured, UseMeasured};
-use gslb_state::{Command, Generation};
+use gslb_state::{Command, Generation, Revision, State};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
@@ -16,6 +19,37 @@ use tokio::time::{Instant, sleep};
 const EVERY_MS: u64 = 600_000;
 /// How often it looks whether there is a first one.
 const LOOK: Duration = Duration::from_secs(2);
+
+/// The rows that a member of an older release is assumed to build in a second.
+const UNREPORTED_ROWS_PER_S: u64 = 10_000;
+
+/// A table that is replicated but not active yet.
+pub(super) struct PendingTable {
+    pub(super) table: Arc<Measured>,
+    /// A revision that has this table. Reports from earlier revisions may be about another table.
+    pub(super) seen_at: Revision,
+    /// The time allowed to members of older releases, which build the table but do not report that.
+    pub(super) unreported_build_time: Duration,
+}
+
+impl Pending for PendingTable {
+    const NAME: &'static str = "latency table";
+
+    fn is_pending(&self, state: &State) -> bool {
+        state.latency.next.as_ref().is_some_and(|next| Arc::ptr_eq(next, &self.table))
+    }
+
+    fn is_built(&self, report: &NodeReport, waited: Duration) -> bool {
+        match report.building {
+            Some(building) => report.revision >= self.seen_at && building.latency_ms.is_none(),
+            None => waited >= self.unreported_build_time,
+        }
+    }
+
+    fn is_usable_unbuilt(&self) -> bool {
+        true
+    }
+}
 
 pub(super) async fn follow(api: &Api) {
     let (mut looked, mut is_due): (Option<Instant>, bool) = (None, false);
@@ -29,9 +63,15 @@ pub(super) async fn follow(api: &Api) {
             continue;
         }
         if let Some(next) = &latency.next {
-            // Nodes take about a second for so many rows, and need not be as fast as this one.
-            sleep(Duration::from_secs(next.extra.rows().len() as u64 / 10_000)).await;
-            propose(api, Command::UseMeasured(UseMeasured {})).await;
+            let rows = next.extra.rows().len() as u64;
+            let pending = PendingTable {
+                table: Arc::clone(next),
+                seen_at: state.revision(),
+                unreported_build_time: Duration::from_secs(rows / UNREPORTED_ROWS_PER_S),
+            };
+            if activation::wait(api, &pending).await {
+                propose(api, Command::UseMeasured(UseMeasured {})).await;
+            }
             continue;
         }
         let every = Duration::from_millis(EVERY_MS);

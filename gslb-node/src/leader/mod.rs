@@ -1,5 +1,6 @@
 //! What only the leader does beside Raft: a file for each duty, and the one place that asks whether this node leads.
 
+mod activation;
 mod drills;
 mod host_names;
 mod latency;

@@ -12,6 +12,7 @@ use super::compiling::Compiling;
 use super::demand::Demand;
 use super::dns::Dns;
 use super::parent_watch::ParentRecords;
+use super::pending_builds::BuildProgress;
 use super::place_files::PlaceReport;
 use super::place_tables::PlaceTables;
 use crate::anycast::Announcer;
@@ -19,7 +20,9 @@ use crate::config::Family;
 use crate::control;
 use crate::probe::{Board, Heartbeats, Measured, Measures};
 use crate::telemetry::Metrics;
-use gslb_api::{AnycastReport, CertificateReport, CutNetworkLine, ProbeLine, SigningReport};
+use gslb_api::{
+    AnycastReport, CertificateReport, CutNetworkLine, PendingBuilds, ProbeLine, SigningReport,
+};
 use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{OwnVerdicts, Published, ZoneKeys};
@@ -38,6 +41,7 @@ pub(super) struct LocalStatus {
     /// What is left out by this node's own probes alone.
     pub(super) subtracted: watch::Receiver<Arc<Subtracted>>,
     pub(super) places: watch::Receiver<PlaceReport>,
+    pub(super) builds: BuildProgress,
     pub(super) backups: watch::Receiver<BackupReport>,
     pub(super) certificates: watch::Receiver<CertificateReport>,
     /// Announces the anycast routes, if the file has some.
@@ -111,6 +115,10 @@ impl control::LocalStatus for LocalStatus {
 
     fn next_places(&self) -> Option<u64> {
         self.places.borrow().next
+    }
+
+    fn pending_builds(&self, state: &State) -> PendingBuilds {
+        self.builds.report(state)
     }
 
     fn places_are_coarse(&self) -> bool {

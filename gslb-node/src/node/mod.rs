@@ -25,6 +25,7 @@ mod open_files;
 mod opening;
 mod own_probes;
 mod parent_watch;
+mod pending_builds;
 mod place_feed;
 mod place_files;
 mod place_rollout;

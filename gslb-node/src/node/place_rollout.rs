@@ -16,6 +16,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::compiling::Compiling;
+use super::pending_builds::BuildProgress;
 use super::place_files::{PlaceFiles, PlaceReport, report_of};
 use super::place_tables::{PlaceTables, RolledOut};
 use super::rebuild::aside;
@@ -27,6 +28,7 @@ const AGAIN: Duration = Duration::from_secs(2);
 pub(super) struct PlaceRollout {
     cluster: Cluster,
     compiling: Compiling,
+    pub(super) progress: BuildProgress,
     pub(super) store: PlaceStore,
     tables: watch::Sender<PlaceTables>,
     /// What became of the node's own files.
@@ -45,6 +47,7 @@ impl PlaceRollout {
         Self {
             cluster: cluster.clone(),
             compiling: compiling.clone(),
+            progress: BuildProgress::default(),
             store: PlaceStore::new(data),
             tables: own.tables.clone(),
             own: own.reports.subscribe(),
@@ -58,7 +61,9 @@ impl PlaceRollout {
         let mut told = None;
         loop {
             let state = Arc::clone(&states.borrow_and_update());
+            self.progress.start_geoip();
             let loaded = self.load(&state).await;
+            self.progress.finish_geoip();
             let is_whole = loaded.is_ok();
             if let Err(why) = &loaded
                 && told.as_ref() != Some(why)

@@ -25,7 +25,6 @@ use crate::telemetry::Metrics;
 use gslb_clock as clock;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{OwnVerdicts, ZoneKeys};
-use gslb_model::latency::Measured;
 use gslb_serve::Publication;
 use gslb_serve::{give_back_memory, stand_back};
 
@@ -55,8 +54,6 @@ pub(super) struct Rebuild {
     ahead: Option<JoinHandle<()>>,
     /// Compiles all names together, so that their overlay is empty again.
     all_names: Option<JoinHandle<()>>,
-    /// The next table of round trips, once what it needs is being built.
-    next_latency: Option<Arc<Measured>>,
 }
 
 /// What the voters' clocks said, with every correction.
@@ -92,7 +89,6 @@ impl Rebuild {
             keys: Arc::default(),
             ahead: None,
             all_names: None,
-            next_latency: None,
         })
     }
 
@@ -127,7 +123,6 @@ impl Rebuild {
             let fed = self.fed_keys(&mut state, &mut own, &table).await;
             let (compiling, revision) = (self.compiling.clone(), state.revision());
             let (signed, counting) = (Arc::clone(&state), own.clone());
-            let places = Arc::clone(&table);
             // The start used much memory that is worth giving back, and so did whoever read a new configuration.
             let is_new = served.as_ref().is_none_or(|served| !Arc::ptr_eq(served, &state.config));
             let is_new = self.all_names.take_if(|task| task.is_finished()).is_some() || is_new;
@@ -144,7 +139,6 @@ impl Rebuild {
                     self.metrics.compiled(took);
                     self.laid.send_replace(laid);
                     self.served.send_replace(revision);
-                    self.build_for_next_latency(&signed, places);
                     self.keys = self.compiling.keys.note_served();
                     if !self.keys.is_empty() {
                         self.sign_ahead(signed);
@@ -189,23 +183,6 @@ impl Rebuild {
             }
         };
         self.all_names.get_or_insert_with(|| tokio::spawn(compile));
-    }
-
-    /// Builds ahead what answers by the next table of round trips take: it may be much, and health must not wait for it.
-    fn build_for_next_latency(&mut self, state: &State, places: Arc<PlaceTable>) {
-        let next = &state.latency.next;
-        if next.as_ref().map(Arc::as_ptr) == self.next_latency.as_ref().map(Arc::as_ptr) {
-            return;
-        }
-        self.next_latency.clone_from(next);
-        let Some(measured) = next.clone() else { return };
-        let mut state = state.clone();
-        Arc::make_mut(&mut state.latency).measured = measured;
-        let compiling = self.compiling.clone();
-        tokio::spawn(async move {
-            // What cannot be built is told when it is to be served.
-            let _ = aside(move || compiling.try_next(&state, &places)).await;
-        });
     }
 
     /// The signatures ended: the machine slept, or its clock was set. Waits until it is known what time it is.

@@ -113,6 +113,7 @@ impl RunningNode {
             laid: rebuild.laid.subscribe(),
             subtracted: rebuild.subtracted.subscribe(),
             places: rollout.reports.subscribe(),
+            builds: rollout.progress.clone(),
             backups: backups.subscribe(),
             certificates: certificates.reports.subscribe(),
             anycast: OnceLock::new(),
@@ -202,6 +203,13 @@ impl RunningNode {
     ) {
         self.tasks.spawn(places.follow());
         self.tasks.spawn(rollout.follow());
+        let LocalStatus { builds, compiling, tables, .. } = &*self.local;
+        let states = self.cluster().watch();
+        self.tasks.spawn(builds.clone().build_latency_tables(
+            compiling.clone(),
+            states,
+            tables.clone(),
+        ));
         self.tasks.spawn(certificates.follow());
     }
 

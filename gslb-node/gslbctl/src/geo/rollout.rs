@@ -1,6 +1,7 @@
 //! `gslbctl geo rollout`.
 
 use super::place_table;
+use crate::change::{Wait, tell_wait, verdict};
 use crate::client::Client;
 use crate::print::Output;
 use crate::values::duration;
@@ -163,7 +164,12 @@ impl WaitForNodes {
         loop {
             let now: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
             if is_served(&now, files) {
-                return Ok(());
+                let wait = Wait { wait: true, timeout: self.timeout.clone() };
+                let served = wait.served(client, now.revision).await?;
+                if served.as_ref().is_some_and(|reply| !reply.done) {
+                    tell_wait(served.as_ref(), output);
+                }
+                return verdict(served.as_ref());
             }
             if began.elapsed() > within {
                 super::status::tell(&now, output);

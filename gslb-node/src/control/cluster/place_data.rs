@@ -7,7 +7,6 @@
 //! ```
 
 use crate::control::cluster::names::heard_reports;
-use crate::control::peers::heartbeats::SILENT_AFTER;
 use crate::control::reads::status::{hear_all, known_nodes};
 use crate::control::{Api, ApiError, Operator, Params, Result};
 use axum::Json;
@@ -153,16 +152,4 @@ pub(crate) async fn piece(
 ) -> Result<Vec<u8>> {
     let sha256 = unhex_hash(&sha256).ok_or_else(|| ApiError::bad_request("expected a SHA-256"))?;
     api.parts.places.read(sha256, ask.from).await.map_err(ApiError::not_found)
-}
-
-impl Api {
-    /// Whether all members that are heard have loaded what is to come next.
-    pub(crate) fn have_loaded(&self, next: &Rollout) -> bool {
-        let is_ready = |report: &gslb_api::NodeReport| report.places.next == Some(next.index);
-        is_ready(&self.report())
-            && self.others().into_iter().all(|id| match self.roll.last(id) {
-                Some(last) => last.at.elapsed() >= SILENT_AFTER || is_ready(&last.report),
-                None => self.roll.is_silent(id),
-            })
-    }
 }

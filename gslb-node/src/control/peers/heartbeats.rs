@@ -138,6 +138,14 @@ impl Api {
         join_all(self.others().into_iter().map(|id| self.ask(id, path, within(id)))).await;
     }
 
+    /// Returns the last report of each member that is not silent, this node included. `None` stands for a member that has
+    /// not had time to answer yet.
+    pub(crate) fn reachable_members(&self) -> Vec<Option<NodeReport>> {
+        let reachable = self.others().into_iter().filter(|id| !self.roll.is_silent(*id));
+        let reports = reachable.map(|id| self.roll.last(id).map(|last| last.report));
+        reports.chain([Some(self.report())]).collect()
+    }
+
     pub(crate) fn others(&self) -> Vec<u64> {
         let (state, own) = (self.parts.cluster.state(), self.node_id());
         state.nodes.keys().copied().filter(|id| *id != own).collect()

@@ -47,6 +47,7 @@ impl Api {
             revision: state.revision(),
             served: self.served(),
             places: self.place_edition(),
+            building: Some(self.parts.local.pending_builds(&state)),
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
             answers: answers.iter().map(of_region).collect(),
             cut_networks: self.parts.local.cut_networks(),

@@ -146,6 +146,10 @@ impl LocalStatus for Fixed {
         None
     }
 
+    fn pending_builds(&self, _: &State) -> gslb_api::PendingBuilds {
+        gslb_api::PendingBuilds::default()
+    }
+
     fn places_are_coarse(&self) -> bool {
         true
     }

@@ -6,6 +6,7 @@ pub(crate) mod anycast;
 pub(crate) mod certificates;
 pub(crate) mod failover_tiers;
 pub(crate) mod host_names;
+pub(crate) mod late_builds;
 pub(crate) mod manual_failback;
 pub(crate) mod members;
 pub(crate) mod named_places;
@@ -81,6 +82,7 @@ impl Seen<'_> {
             ("places_missing", places::missing_warnings(state, nodes)),
             ("places_refused", places::refused_warnings(nodes)),
             ("places_differ", places::differing_warnings(nodes)),
+            ("late_build", late_builds::late_warnings(state, self.members, now_ms)),
             ("observer", observers::warnings(self.observers, at)),
             ("secondary", transfers::secondary_warnings(api, state)),
             ("zone_keys", dnssec_waits::key_warnings(api, state, nodes)),

@@ -1,0 +1,111 @@
+//! Builds the next latency table before it becomes active, and tracks such builds for the node's report.
+
+use gslb_api::PendingBuilds;
+use gslb_model::latency::Measured;
+use gslb_state::State;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::compiling::Compiling;
+use super::place_tables::PlaceTables;
+use super::rebuild::aside;
+
+/// The progress of this node with pending latency tables and GeoIP rollouts. Clones share it.
+#[derive(Clone, Default)]
+pub(super) struct BuildProgress(Arc<Mutex<Progress>>);
+
+#[derive(Default)]
+struct Progress {
+    /// The latency table that was built last.
+    latency_built: Weak<Measured>,
+    latency_since: Option<Instant>,
+    geoip_since: Option<Instant>,
+}
+
+impl BuildProgress {
+    /// Returns the builds that this node has not finished at `state`.
+    pub(super) fn report(&self, state: &State) -> PendingBuilds {
+        let progress = self.lock();
+        let elapsed_ms =
+            |since: Instant| since.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
+        // The task may not have seen the table yet.
+        let is_due = progress.unbuilt_table(state).is_some();
+        PendingBuilds {
+            latency_ms: progress.latency_since.map(elapsed_ms).or(is_due.then_some(0)),
+            geoip_ms: progress.geoip_since.map(elapsed_ms),
+        }
+    }
+
+    /// Records that GeoIP files are being fetched, loaded or built.
+    pub(super) fn start_geoip(&self) {
+        self.lock().geoip_since = Some(Instant::now());
+    }
+
+    pub(super) fn finish_geoip(&self) {
+        self.lock().geoip_since = None;
+    }
+
+    /// Builds the serving set for each pending latency table, until the node ends.
+    pub(super) async fn build_latency_tables(
+        self,
+        compiling: Compiling,
+        mut states: watch::Receiver<Arc<State>>,
+        tables: watch::Receiver<PlaceTables>,
+    ) {
+        loop {
+            let has_unbuilt = |state: &Arc<State>| self.lock().unbuilt_table(state).is_some();
+            let Ok(mut next) = states.wait_for(has_unbuilt).await.map(|state| State::clone(&state))
+            else {
+                return;
+            };
+            let Some(table) = next.latency.next.clone() else { continue };
+            Arc::make_mut(&mut next.latency).measured = Arc::clone(&table);
+            let (compiling, places) = (compiling.clone(), Arc::clone(tables.borrow().of(&next)));
+            self.lock().latency_since = Some(Instant::now());
+            // A failed build counts as finished: waiting would not change the result.
+            if let Err(error) = aside(move || compiling.try_next(&next, &places)).await.flatten() {
+                tracing::warn!(error, "cannot build the next latency table");
+            }
+            let mut progress = self.lock();
+            (progress.latency_built, progress.latency_since) = (Arc::downgrade(&table), None);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Progress> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Progress {
+    fn unbuilt_table<'s>(&self, state: &'s State) -> Option<&'s Arc<Measured>> {
+        state.latency.next.as_ref().filter(|next| Arc::as_ptr(next) != self.latency_built.as_ptr())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::zone_keys::Keyring;
+
+    fn with_next_table() -> Arc<State> {
+        let mut state = State::default();
+        Arc::make_mut(&mut state.latency).next = Some(Arc::default());
+        Arc::new(state)
+    }
+
+    #[tokio::test]
+    async fn a_latency_table_is_reported_as_pending_until_that_table_is_built() {
+        let (progress, first) = (BuildProgress::default(), with_next_table());
+        assert_eq!(progress.report(&State::default()), PendingBuilds::default());
+        assert_eq!(progress.report(&first).latency_ms, Some(0));
+
+        // Without senders the task ends once it has nothing left to build.
+        let (_, states) = watch::channel(Arc::clone(&first));
+        let (_, tables) = watch::channel(PlaceTables::new(geo::PlaceTable::empty()));
+        let compiling = Compiling::new(0, Keyring::default());
+        progress.clone().build_latency_tables(compiling, states, tables).await;
+        assert_eq!(progress.report(&first).latency_ms, None);
+        assert_eq!(progress.report(&with_next_table()).latency_ms, Some(0));
+    }
+}
