@@ -3,7 +3,7 @@
 use crate::states::{TRAFFIC, Trial};
 
 fn serial(trial: &Trial) -> u32 {
-    trial.state.serials[&"example.org.".parse().unwrap()]
+    *trial.state.serials.get::<gslb_model::DnsName>(&"example.org.".parse().unwrap()).unwrap()
 }
 
 fn with_serial(serial: u32, address: &str) -> String {
@@ -27,7 +27,8 @@ fn a_serial_is_the_files_or_one_more_whichever_is_later() {
         trial.put(&with_serial(old, "192.0.2.1"));
         let first = serial(&trial);
         // The first file came with serial 10, so that `old` may lie behind it.
-        trial.state.serials = std::sync::Arc::new([("example.org.".parse().unwrap(), old)].into());
+        trial.state.serials =
+            std::sync::Arc::new([("example.org.".parse().unwrap(), old)].into_iter().collect());
         assert!(first == old || first == 11);
         trial.put(&with_serial(file, "192.0.2.2"));
         assert_eq!(serial(&trial), expected, "{old} then a file with {file}");

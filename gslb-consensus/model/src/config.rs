@@ -69,6 +69,16 @@ impl Config {
         }
     }
 
+    /// Returns the steered names in the zone `apex`, without those in zones below it.
+    pub fn steered_names_in<'c>(
+        &'c self,
+        apex: &'c DnsName,
+    ) -> impl Iterator<Item = &'c Arc<SteeredName>> {
+        let below = self.names.range(apex..).take_while(|(name, _)| name.is_in(apex));
+        let is_own = |name: &DnsName| self.zone_of(name).is_some_and(|zone| zone.name == *apex);
+        below.filter(move |(name, _)| is_own(name)).map(|(_, name)| name)
+    }
+
     /// The zone with the longest apex that `name` lies in.
     pub fn zone_of(&self, name: &DnsName) -> Option<&Arc<Zone>> {
         // In canonical order all that lies in a zone stands right behind its apex.

@@ -14,7 +14,7 @@ use crate::tsig::TsigKeys;
 use crate::{
     Access, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation, HealthTable,
     HealthTransitions, Hosts, Joining, NodeRecord, ObserverRecord, Override, OverrideTarget,
-    ProbePause, Revision, SafetyRule, Sessions, Staged, Weights,
+    ProbePause, Revision, SafetyRule, Sessions, SharedMap, Staged, Weights,
 };
 use gslb_model::{Config, DnsName, EndpointId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ pub struct State {
     pub config: Arc<Config>,
     /// Log index at which the configuration last changed.
     pub config_index: u64,
-    pub serials: Arc<BTreeMap<DnsName, u32>>,
+    pub serials: Arc<SharedMap<DnsName, u32>>,
     pub weights: Arc<Weights>,
     pub overrides: Arc<BTreeMap<OverrideTarget, Override>>,
     pub health: Arc<HealthTable>,
@@ -81,7 +81,7 @@ pub struct State {
     pub site_drills: Arc<SiteDrills>,
     /// When caches have forgotten what applied configurations changed or removed, by zone.
     #[serde(skip)]
-    pub replaced_until_ms: Arc<BTreeMap<DnsName, u64>>,
+    pub replaced_until_ms: Arc<SharedMap<DnsName, u64>>,
     /// Endpoints that were set by somebody who may not change their monitor: see `access`.
     #[serde(skip)]
     pub secrets_withheld: Arc<BTreeSet<EndpointId>>,

@@ -2,8 +2,11 @@
 //!
 //! Look-ups allocate nothing, so that queries can use it: the persistent maps of libraries do when they look for a neighbour.
 
+use serde::ser::SerializeMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Borrow;
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -46,6 +49,21 @@ impl<K, V> SharedMap<K, V> {
         self.pieces.iter().flat_map(|piece| piece.iter())
     }
 
+    pub fn keys(&self) -> impl Iterator<Item = &K> {
+        self.iter().map(|(key, _)| key)
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &V> {
+        self.iter().map(|(_, value)| value)
+    }
+
+    pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.get(key).is_some()
+    }
+
     pub fn last(&self) -> Option<&(K, V)> {
         self.pieces.last()?.last()
     }
@@ -72,6 +90,12 @@ impl<K, V> SharedMap<K, V> {
         let Place { piece, entry } = self.behind(is_before);
         let pieces = self.pieces.get(piece..).unwrap_or_default();
         pieces.iter().flat_map(|piece| piece.iter()).skip(entry)
+    }
+
+    /// Counts the entries that `is_before` holds for, without visiting them.
+    pub fn count_before(&self, is_before: impl Fn(&K) -> bool) -> usize {
+        let Place { piece, entry } = self.behind(is_before);
+        self.pieces.iter().take(piece).map(|entries| entries.len()).sum::<usize>() + entry
     }
 
     /// The place behind the last entry that `is_before`, in the piece of that entry.
@@ -197,12 +221,40 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for SharedMap<K, V> {
     }
 }
 
+impl<K: Ord + Clone, V: Clone> FromIterator<(K, V)> for SharedMap<K, V> {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
+        let mut map = Self::default();
+        for (key, value) in entries {
+            map.insert(key, value);
+        }
+        map
+    }
+}
+
+/// Writes the same bytes as a `BTreeMap`.
+impl<K: Serialize, V: Serialize> Serialize for SharedMap<K, V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(Some(self.len))?;
+        self.iter().try_for_each(|(key, value)| map.serialize_entry(key, value))?;
+        map.end()
+    }
+}
+
+impl<'de, K, V> Deserialize<'de> for SharedMap<K, V>
+where
+    K: Deserialize<'de> + Ord + Clone,
+    V: Deserialize<'de> + Clone,
+{
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(BTreeMap::deserialize(deserializer)?.into_iter().collect())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
-    use std::collections::BTreeMap;
 
     proptest! {
         #![proptest_config(ProptestConfig {
@@ -224,10 +276,12 @@ mod tests {
                     None => assert_eq!(map.remove(&key), plain.remove(&key)),
                 }
                 assert_eq!(map.len(), plain.len());
+                assert_eq!(postcard::to_stdvec(&map), postcard::to_stdvec(&plain));
                 let (asked, pair) = (key.wrapping_mul(7) % 41, |(k, v): (&u8, &u8)| (*k, *v));
                 assert_eq!(map.get(&asked), plain.get(&asked));
                 let before = plain.range(..asked).next_back().map(pair);
                 assert_eq!(map.last_where(|key| *key < asked).copied(), before);
+                assert_eq!(map.count_before(|key| *key < asked), plain.range(..asked).count());
                 let rest = plain.range(asked..).map(pair);
                 assert!(map.skipping(|key| *key < asked).copied().eq(rest));
                 let (earlier, was) = &copies[copies.len().saturating_sub(1 + back)];

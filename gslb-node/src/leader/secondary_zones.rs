@@ -3,7 +3,7 @@
 use super::propose;
 use crate::control::Api;
 use crate::probe::TlsSettings;
-use crate::transfers::refresh;
+use crate::transfers::{Schedule, refresh};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use gslb_consensus::raft::Origin;
@@ -12,7 +12,7 @@ use gslb_model::zone::Soa;
 use gslb_model::{DnsName, Zone};
 use gslb_state::command::StageChunk;
 use gslb_state::secondary_zones::{NoteRefresh, PutTransfer, SecondaryZone};
-use gslb_state::{Command, Reply, State};
+use gslb_state::{Command, Differing, Reply, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,71 +35,107 @@ struct Timer {
     is_hurried: bool,
     /// When the refresh that runs began.
     running: Option<Instant>,
-    /// That of the zone when it was last looked at.
-    index: u64,
     confirmed_ms: u64,
     failures: u32,
 }
 
+/// The timers of all zones. A zone is in one of the two queues unless its refresh is running.
+#[derive(Default)]
+struct Timers {
+    by_zone: BTreeMap<DnsName, Timer>,
+    hurried: Schedule,
+    regular: Schedule,
+}
+
 pub(super) async fn follow(api: &Api) {
     let (mut states, tls) = (api.parts.cluster.watch(), TlsSettings::default());
-    let mut timers: BTreeMap<DnsName, Timer> = BTreeMap::new();
-    let mut running = FuturesUnordered::new();
+    let (mut timers, mut running) = (Timers::default(), FuturesUnordered::new());
     let mut seen = Arc::<State>::default();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        follow_state(&mut timers, &seen, &state);
+        timers.follow_state(&seen, &state);
         seen = state;
         let now = Instant::now();
-        let mut due: Vec<_> =
-            timers.iter_mut().filter(|(_, of)| of.running.is_none() && of.due <= now).collect();
-        due.sort_by_key(|(_, timer)| (!timer.is_hurried, timer.due));
-        for (apex, timer) in due.into_iter().take(AT_ONCE - running.len()) {
-            timer.running = Some(now);
+        while running.len() < AT_ONCE
+            && let Some((apex, timer)) = timers.start_due(now)
+        {
             let is_hurried = std::mem::take(&mut timer.is_hurried);
-            running.push(keep_up(api, apex.clone(), timer.confirmed_ms, is_hurried, &tls));
+            running.push(keep_up(api, apex, timer.confirmed_ms, is_hurried, &tls));
         }
-        let waiting = timers.values().filter(|of| of.running.is_none() && running.len() < AT_ONCE);
-        let next = waiting.map(|timer| timer.due).min();
+        let next = timers.next_due().filter(|_| running.len() < AT_ONCE);
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
             () = sleep_until(next.unwrap_or(now)), if next.is_some() => {}
             zones = api.transfers.notified.take() => for apex in zones {
-                timers.entry(apex).and_modify(Timer::hurry);
+                timers.update(&apex, Timer::hurry);
             },
             Some((apex, confirmed_ms)) = running.next() => {
-                let state = api.parts.cluster.state();
-                if let (Some(timer), Some(zone)) = (timers.get_mut(&apex), state.secondary_zones.get(&apex)) {
-                    timer.set(zone, confirmed_ms, api.parts.cluster.voters_ms());
-                }
+                // The zone may have been removed meanwhile. Its timer goes with the next state.
+                let zone = api.parts.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
+                timers.update(&apex, |timer| timer.set(&zone, confirmed_ms, api.parts.cluster.voters_ms()));
             }
         }
     }
 }
 
-/// A new leader asks for every zone at once: a NOTIFY may have been lost with the last one.
-fn follow_state(timers: &mut BTreeMap<DnsName, Timer>, old: &State, new: &State) {
-    // A key that was missing may be there now.
-    let has_other_keys =
-        !(Arc::ptr_eq(&old.tsig_keys, &new.tsig_keys) && Arc::ptr_eq(&old.dnssec, &new.dnssec));
-    if Arc::ptr_eq(&old.secondary_zones, &new.secondary_zones) && !has_other_keys {
-        return;
-    }
-    timers.retain(|apex, _| new.secondary_zones.contains_key(apex));
-    for (apex, zone) in new.secondary_zones.iter() {
-        let index = zone.index;
-        let timer = timers.entry(apex.clone()).or_insert_with(|| Timer::new(index));
-        if (zone.wants_all && timer.index != index) || (has_other_keys && zone.failure.is_some()) {
-            timer.hurry();
+impl Timers {
+    /// Adds, hurries and removes the timers of the zones that changed. A new leader starts from an empty state and so
+    /// refreshes every zone at once: a NOTIFY may have been lost with the previous leader.
+    fn follow_state(&mut self, old: &State, new: &State) {
+        for Differing { key, old, new } in old.secondary_zones.differing(&new.secondary_zones) {
+            match (old, new) {
+                (_, None) => {
+                    self.by_zone.remove(key);
+                    self.hurried.remove(key);
+                    self.regular.remove(key);
+                }
+                (None, Some(_)) => {
+                    let timer = Timer::new();
+                    self.regular.set(key, timer.due);
+                    self.by_zone.insert(key.clone(), timer);
+                }
+                (Some(old), Some(new)) if new.wants_all && old.index != new.index => {
+                    self.update(key, Timer::hurry);
+                }
+                (Some(_), Some(_)) => {}
+            }
         }
-        timer.index = index;
+        // A key that was missing may be there now.
+        if !(Arc::ptr_eq(&old.tsig_keys, &new.tsig_keys) && Arc::ptr_eq(&old.dnssec, &new.dnssec)) {
+            let failing = new.secondary_zones.iter().filter(|(_, zone)| zone.failure.is_some());
+            failing.for_each(|(apex, _)| self.update(apex, Timer::hurry));
+        }
+    }
+
+    /// Changes the timer of a zone and queues the zone accordingly.
+    fn update(&mut self, apex: &DnsName, change: impl FnOnce(&mut Timer)) {
+        let Some(timer) = self.by_zone.get_mut(apex) else { return };
+        change(timer);
+        self.hurried.remove(apex);
+        self.regular.remove(apex);
+        if timer.running.is_none() {
+            let queue = if timer.is_hurried { &mut self.hurried } else { &mut self.regular };
+            queue.set(apex, timer.due);
+        }
+    }
+
+    /// Marks the most urgent zone that is due as running, and returns it.
+    fn start_due(&mut self, now: Instant) -> Option<(DnsName, &mut Timer)> {
+        let apex = self.hurried.pop_due(now).or_else(|| self.regular.pop_due(now))?;
+        let timer = self.by_zone.get_mut(&apex)?;
+        timer.running = Some(now);
+        Some((apex, timer))
+    }
+
+    fn next_due(&self) -> Option<Instant> {
+        self.hurried.next_due().into_iter().chain(self.regular.next_due()).min()
     }
 }
 
 impl Timer {
-    fn new(index: u64) -> Self {
+    fn new() -> Self {
         let due = Instant::now();
-        Self { due, is_hurried: false, running: None, index, confirmed_ms: 0, failures: 0 }
+        Self { due, is_hurried: false, running: None, confirmed_ms: 0, failures: 0 }
     }
 
     /// Has it refreshed now, or once more after the refresh that runs.
@@ -202,6 +238,31 @@ async fn put(api: &Api, known: SecondaryZone, zone: Zone) -> Result<(), String> 
 mod tests {
     use super::*;
     use gslb_model::zone::read::read;
+    use gslb_state::Generation;
+    use gslb_state::command::PutConfig;
+
+    fn declaring(state: &State, zones: &[&str]) -> State {
+        let zone = |name| format!("[[zones]]\nname = \"{name}\"\nprimaries = \"192.0.2.53\"\n");
+        let config = crate::probe::declared(&zones.iter().map(zone).collect::<String>());
+        state.tried(Command::PutConfig(PutConfig::new(config))).unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn notified_zones_go_first_and_running_or_removed_zones_are_not_started() {
+        let empty = State { generation: Generation::NEWEST, ..State::default() };
+        let state = declaring(&empty, &["a.example", "b.example", "c.example"]);
+        let (mut timers, notified) = (Timers::default(), "c.example".parse().unwrap());
+        timers.follow_state(&empty, &state);
+        timers.update(&notified, Timer::hurry);
+        timers.follow_state(&state, &declaring(&state, &["a.example", "c.example"]));
+        let now = Instant::now();
+        let started = std::iter::from_fn(|| Some(timers.start_due(now)?.0.to_string()));
+        assert_eq!(started.collect::<Vec<_>>(), ["c.example.", "a.example."]);
+        timers.update(&notified, Timer::hurry);
+        assert_eq!(timers.next_due(), None);
+        timers.update(&notified, |timer| timer.set(&SecondaryZone::default(), Some(0), 0));
+        assert_eq!(timers.next_due(), Some(now + PAUSE));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn rfc1034_section_4_3_5_the_soa_record_says_when_a_zone_is_refreshed() {
@@ -209,7 +270,7 @@ mod tests {
         let zone = Some(Arc::new(read(&"a.example.".parse().unwrap(), text).unwrap()));
         let (zone, none) = (SecondaryZone { zone, ..Default::default() }, SecondaryZone::default());
         let now = Instant::now();
-        let mut timer = Timer::new(0);
+        let mut timer = Timer::new();
         let mut after = |zone: &SecondaryZone, confirmed_ms, now_s: u64, is_notified| {
             (timer.due, timer.running) = (now, Some(now));
             if is_notified {

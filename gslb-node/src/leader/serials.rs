@@ -2,7 +2,7 @@
 
 use super::propose;
 use crate::control::Api;
-use crate::control::transfers::Prepared;
+use crate::control::transfers::{Prepared, has_other_transfers};
 use gslb_state::secondaries::RaiseSerials;
 use gslb_state::{Command, State};
 use std::collections::BTreeMap;
@@ -46,16 +46,4 @@ async fn raise(api: &Api, state: &Arc<State>) -> bool {
     // What cannot be compiled is told where it is to be served.
     let Ok(Ok(digests)) = spawn_blocking(changed).await else { return true };
     digests.is_empty() || propose(api, Command::RaiseSerials(RaiseSerials { digests })).await
-}
-
-fn has_other_transfers(old: &State, new: &State) -> bool {
-    !(Arc::ptr_eq(&old.config, &new.config)
-        && Arc::ptr_eq(&old.weights, &new.weights)
-        && Arc::ptr_eq(&old.overrides, &new.overrides)
-        && Arc::ptr_eq(&old.hosts, &new.hosts)
-        && Arc::ptr_eq(&old.latency, &new.latency)
-        && Arc::ptr_eq(&old.places, &new.places)
-        && Arc::ptr_eq(&old.dnssec, &new.dnssec)
-        && Arc::ptr_eq(&old.secondaries, &new.secondaries)
-        && Arc::ptr_eq(&old.secondary_zones, &new.secondary_zones))
 }

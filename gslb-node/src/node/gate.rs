@@ -3,7 +3,6 @@
 use geo::PlaceTable;
 use gslb_consensus::raft::Gate;
 use gslb_data_path::compile::Compiler;
-use gslb_model::{Config, Zone};
 use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -23,12 +22,8 @@ pub(super) fn trial(tables: watch::Receiver<PlaceTables>, compiling: Compiling) 
         Command::PutTransfer(put) => {
             let next = state.tried(proposal)?;
             let table = Arc::clone(tables.borrow().of(&next));
-            let is_member = !next.config.zones.contains_key(&put.zone);
-            let tried = match next.zone(&put.zone) {
-                // A catalog may bring thousands: each would have all others compiled again.
-                Some(zone) if is_member && state.zone(&put.zone).is_none() => {
-                    try_alone(zone, &table)
-                }
+            let tried = match next.transferred_zone_alone(state, &put.zone) {
+                Some(alone) if alone.dnssec.is_empty() => try_alone(&alone, &table),
                 _ => compiling.try_next(&next, &table),
             };
             tried.map_err(|fault| unservable("zone", &fault))
@@ -43,11 +38,8 @@ pub(super) fn trial(tables: watch::Receiver<PlaceTables>, compiling: Compiling) 
     })
 }
 
-fn try_alone(zone: &Arc<Zone>, table: &Arc<PlaceTable>) -> Result<(), String> {
-    let config =
-        Config { zones: [(zone.name.clone(), Arc::clone(zone))].into(), ..Config::default() };
-    let alone = State { config: Arc::new(config), ..State::default() };
-    Compiler::new(0).compile(&alone, table).map(drop).map_err(|fault| fault.to_string())
+fn try_alone(alone: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
+    Compiler::new(0).compile(alone, table).map(drop).map_err(|fault| fault.to_string())
 }
 
 fn unservable(what: &str, fault: &str) -> Reply {

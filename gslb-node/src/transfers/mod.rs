@@ -11,6 +11,8 @@ mod exchange;
 mod notify;
 mod received;
 mod refresh;
+mod schedule;
 
 pub(crate) use notify::notify_secondaries;
 pub(crate) use refresh::refresh;
+pub(crate) use schedule::Schedule;

@@ -4,6 +4,7 @@
 //! asks at once.
 
 use super::exchange::Exchange;
+use super::schedule::Schedule;
 use crate::control::Api;
 use crate::control::cluster::tsig_keys::{Signer, now_s};
 use futures::future::join_all;
@@ -12,8 +13,8 @@ use gslb_data_path::wire::header::{AA, NOTIFY};
 use gslb_data_path::wire::opt::PAYLOAD;
 use gslb_data_path::wire::records::request;
 use gslb_model::DnsName;
-use gslb_state::State;
 use gslb_state::secondaries::Secondary;
+use gslb_state::{SharedMap, State};
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
@@ -77,33 +78,34 @@ struct Target<'a> {
     source: IpAddr,
 }
 
-/// A NOTIFY that has not been answered.
+/// The zones whose NOTIFY has not been answered.
+#[derive(Default)]
 struct Open {
-    due: Instant,
-    tries: u32,
+    schedule: Schedule,
+    /// How often the NOTIFY of a zone was sent in vain.
+    tries: BTreeMap<DnsName, u32>,
 }
 
 impl Target<'_> {
     async fn follow(self) {
         let (mut states, mut served) =
             (self.api.parts.cluster.watch(), self.api.parts.served.clone());
-        let mut known = Arc::<BTreeMap<DnsName, u32>>::default();
-        let (mut open, mut silent_rounds) = (BTreeMap::new(), 0);
+        let mut known = Arc::<SharedMap<DnsName, u32>>::default();
+        let (mut open, mut silent_rounds) = (Open::default(), 0);
         loop {
             let state = Arc::clone(&states.borrow_and_update());
             if served.wait_for(|served| served.index >= state.index).await.is_err() {
                 return;
             }
-            if !Arc::ptr_eq(&known, &state.serials) {
-                let new =
-                    state.serials.iter().filter(|(apex, serial)| known.get(*apex) != Some(*serial));
-                for (apex, _) in new.filter(|(apex, _)| self.secondary.has(apex)) {
-                    open.insert(apex.clone(), Open { due: Instant::now(), tries: 0 });
+            for serial in known.differing(&state.serials) {
+                if serial.new.is_some() && self.secondary.has(serial.key) {
+                    open.schedule.set(serial.key, Instant::now());
+                    open.tries.remove(serial.key);
                 }
-                known = Arc::clone(&state.serials);
             }
+            known = Arc::clone(&state.serials);
             self.send_due(&state, &mut open, &mut silent_rounds).await;
-            let next = open.values().map(|of| of.due).min();
+            let next = open.schedule.next_due();
             tokio::select! {
                 changed = states.changed() => if changed.is_err() { return },
                 () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
@@ -111,15 +113,17 @@ impl Target<'_> {
         }
     }
 
-    async fn send_due(
-        &self,
-        state: &State,
-        open: &mut BTreeMap<DnsName, Open>,
-        silent_rounds: &mut u32,
-    ) {
-        open.retain(|apex, _| state.zone(apex).is_some());
-        let due = open.iter().filter(|(_, of)| of.due <= Instant::now());
-        let due: Vec<DnsName> = due.take(AT_ONCE).map(|(apex, _)| apex.clone()).collect();
+    async fn send_due(&self, state: &State, open: &mut Open, silent_rounds: &mut u32) {
+        let mut due = Vec::new();
+        while due.len() < AT_ONCE
+            && let Some(apex) = open.schedule.pop_due(Instant::now())
+        {
+            if state.zone(&apex).is_some() {
+                due.push(apex);
+            } else {
+                open.tries.remove(&apex);
+            }
+        }
         if due.is_empty() {
             return;
         }
@@ -141,10 +145,11 @@ impl Target<'_> {
             }
         }
         for (apex, sent) in due.into_iter().zip(sent) {
-            let tries = open.remove(&apex).map_or(0, |of| of.tries) + 1;
+            let tries = open.tries.remove(&apex).unwrap_or(0) + 1;
             if sent.is_err() && tries < TRIES {
                 let due = Instant::now() + Duration::from_secs(1 << (tries - 1));
-                open.insert(apex, Open { due, tries });
+                open.schedule.set(&apex, due);
+                open.tries.insert(apex, tries);
             }
         }
         sleep(PAUSE).await;

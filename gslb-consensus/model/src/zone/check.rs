@@ -95,11 +95,11 @@ pub(crate) fn check_new(zone: &Zone, config: &Config, faults: &mut Faults) {
                         "a name can have only one DNAME record (RFC 6672 2.4)",
                     );
                 }
-                let hides = |name: &&DnsName| name.depth() > first.owner_name().depth();
-                let steered = config.names.keys().filter(|name| name.is_in(&first.owner_name()));
-                for name in steered.filter(hides) {
-                    let what = below_dname(&first.owner_name());
-                    faults.add(format!("names[{name}]"), what);
+                let owner = first.owner_name();
+                let following = config.names.range(&owner..).map(|(name, _)| name);
+                let steered = following.take_while(|name| name.is_in(&owner));
+                for name in steered.filter(|name| **name != owner) {
+                    faults.add(format!("names[{name}]"), below_dname(&owner));
                 }
             }
             None => {}

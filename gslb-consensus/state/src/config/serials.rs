@@ -1,6 +1,6 @@
 //! The SOA serial of each zone.
 
-use crate::State;
+use crate::{SharedMap, State};
 use gslb_model::limits::ZONES_MAX;
 use gslb_model::zone::is_newer;
 use gslb_model::{Config, DnsName, Zone, differing};
@@ -11,8 +11,8 @@ use std::sync::Arc;
 pub(super) fn next_serials(
     old: &Config,
     new: &Config,
-    serials: &BTreeMap<DnsName, u32>,
-) -> BTreeMap<DnsName, u32> {
+    serials: &SharedMap<DnsName, u32>,
+) -> SharedMap<DnsName, u32> {
     let with_other_names = zones_with_other_names(old, new);
     let same = |name: &DnsName, zone: &Arc<Zone>| {
         old.zones.get(name) == Some(zone) && !with_other_names.contains(name)
@@ -40,7 +40,7 @@ pub(crate) fn next_serial(served: u32, declared: u32) -> u32 {
 }
 
 /// Keeps the serials of zones that catalogs list, and of those that are gone, so that one which comes back goes on behind its last.
-pub(super) fn keep_gone(old: &State, next: &mut BTreeMap<DnsName, u32>) {
+pub(super) fn keep_gone(old: &State, next: &mut SharedMap<DnsName, u32>) {
     for (zone, serial) in old.serials.iter() {
         let has_room = next.len() < 2 * ZONES_MAX || old.secondary_zones.contains_key(zone);
         if has_room && !next.contains_key(zone) {
@@ -99,7 +99,7 @@ mod tests {
             (["a.example", "b.example"], ["a.example", "b.example", "x.a.example"]);
         let names = [("w.a.example", 30), ("w.x.a.example", 30)];
         let old = config(&zones, &names);
-        let serials = BTreeMap::from(zones.map(|zone| (zone.parse().unwrap(), 40)));
+        let serials = SharedMap::from_iter(zones.map(|zone| (zone.parse().unwrap(), 40)));
         for (new, expected) in [
             (config(&zones, &names), vec![40, 40]),
             (config(&zones, &[("w.a.example", 60), names[1]]), vec![40, 40]),
@@ -108,7 +108,7 @@ mod tests {
             // A name that is the same lies in a zone of its own now.
             (config(&inner, &names), vec![41, 7, 40]),
         ] {
-            let next: Vec<u32> = next_serials(&old, &new, &serials).into_values().collect();
+            let next: Vec<u32> = next_serials(&old, &new, &serials).values().copied().collect();
             assert_eq!(next, expected);
         }
     }

@@ -1,7 +1,7 @@
 //! How long caches keep what the nodes answered for a zone.
 
 use crate::config::changes::Changes;
-use crate::{Generation, State};
+use crate::{Generation, SharedMap, State};
 use gslb_model::limits::CACHED_MS_MAX;
 use gslb_model::signing::KEY_TTL;
 use gslb_model::{Config, DnsName, Zone};
@@ -30,9 +30,7 @@ impl State {
 
     /// Notes that caches keep for so many seconds what the zone does not have any more.
     pub(crate) fn note_cached(&mut self, zone: &DnsName, ttl: u32) {
-        let kept_ms = (u64::from(ttl) * 1_000).min(CACHED_MS_MAX);
-        let until_ms = Arc::make_mut(&mut self.replaced_until_ms).entry(zone.clone()).or_insert(0);
-        *until_ms = self.time_ms.saturating_add(kept_ms).max(*until_ms);
+        extend_cached(Arc::make_mut(&mut self.replaced_until_ms), zone, self.time_ms, ttl);
     }
 
     /// The TTL, ms, that the configuration has, or what is left of one that was lowered or removed lately.
@@ -53,13 +51,9 @@ impl State {
             return;
         }
         let now_ms = self.time_ms;
-        let mut replaced = (*self.replaced_until_ms).clone();
-        replaced.retain(|_, until_ms| *until_ms > now_ms);
-        let mut note = |zone: &DnsName, ttl: u32| {
-            let kept_ms = (u64::from(ttl) * 1_000).min(CACHED_MS_MAX);
-            let until_ms = replaced.entry(zone.clone()).or_insert(0);
-            *until_ms = now_ms.saturating_add(kept_ms).max(*until_ms);
-        };
+        let cached = self.replaced_until_ms.iter().filter(|(_, until_ms)| *until_ms > now_ms);
+        let mut replaced = cached.cloned().collect();
+        let mut note = |zone: &DnsName, ttl: u32| extend_cached(&mut replaced, zone, now_ms, ttl);
         let old = changes.old_objects(before);
         for zone in old.zones.values() {
             let longest = zone.records.iter().map(|record| record.ttl).max();
@@ -72,6 +66,13 @@ impl State {
         }
         self.replaced_until_ms = Arc::new(replaced);
     }
+}
+
+/// Records that caches may keep data of `zone` for `ttl` seconds from `now_ms`.
+fn extend_cached(until_ms: &mut SharedMap<DnsName, u64>, zone: &DnsName, now_ms: u64, ttl: u32) {
+    let kept_ms = (u64::from(ttl) * 1_000).min(CACHED_MS_MAX);
+    let known_ms = until_ms.get(zone).copied().unwrap_or(0);
+    until_ms.insert(zone.clone(), now_ms.saturating_add(kept_ms).max(known_ms));
 }
 
 fn longest_ttl_ms(config: &Config, zone: &DnsName) -> u64 {

@@ -318,7 +318,7 @@ fn a_lowered_ttl_is_waited_for_however_many_files_were_applied_since() {
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
     // What caches have forgotten, the state has, too.
     assert_eq!(send(&mut state, 4_600_000, put(5)), Ok(()));
-    assert_eq!(state.replaced_until_ms[&zone], 4_660_000);
+    assert_eq!(state.replaced_until_ms.get(&zone), Some(&4_660_000));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use super::mark::Mark;
 use super::object::{Kept, Key, Object, Said, Weight};
 use super::sum::Sum;
 use crate::traffic::weights::Weighed;
-use crate::{Differing, Health, OverrideTarget, SlowStart, State, Weights};
+use crate::{Differing, Health, OverrideTarget, SharedMap, SlowStart, State, Weights};
 use gslb_model::zone::Records;
 use gslb_model::{DnsName, EndpointId, PoolId, RegionId};
 use std::cmp::Ordering;
@@ -95,7 +95,7 @@ fn config(old: &State, new: &State, tell: &mut Tell<'_>) {
 
 /// What changed beside the configuration.
 fn runtime(old: &State, new: &State, tell: &mut Tell<'_>) {
-    shared(&old.serials, &new.serials, |zone, of| Object::Serial(zone.clone(), *of), tell);
+    changed(&old.serials, &new.serials, |zone, of| Object::Serial(zone.clone(), *of), tell);
     if !Arc::ptr_eq(&old.weights, &new.weights) {
         weights(&old.weights, &new.weights, tell);
     }
@@ -135,10 +135,8 @@ fn runtime(old: &State, new: &State, tell: &mut Tell<'_>) {
     let records = |(zone, name): &(DnsName, DnsName), of: &Arc<Records>| {
         Object::SingleRecords(zone.clone(), name.clone(), Arc::clone(of))
     };
-    for Differing { key, old, new } in old.single_records.differing(&new.single_records) {
-        tell(old.map(|of| records(key, of)), new.map(|of| records(key, of)));
-    }
-    shared(&old.secondary_zones, &new.secondary_zones, Object::secondary_zone, tell);
+    changed(&old.single_records, &new.single_records, records, tell);
+    changed(&old.secondary_zones, &new.secondary_zones, Object::secondary_zone, tell);
     shared(&old.observers, &new.observers, |id, _| Object::Observer(*id), tell);
 }
 
@@ -162,6 +160,18 @@ fn members<K: Ord>(
 ) {
     old.difference(new).for_each(|key| tell(Some(object(key)), None));
     new.difference(old).for_each(|key| tell(None, Some(object(key))));
+}
+
+/// Reports each entry that differs between two maps, skipping the parts that they share.
+fn changed<K: Ord, V: PartialEq>(
+    old: &SharedMap<K, V>,
+    new: &SharedMap<K, V>,
+    object: impl Fn(&K, &V) -> Object,
+    tell: &mut Tell<'_>,
+) {
+    for Differing { key, old, new } in old.differing(new) {
+        tell(old.map(|value| object(key, value)), new.map(|value| object(key, value)));
+    }
 }
 
 /// Walks two maps unless they are one.

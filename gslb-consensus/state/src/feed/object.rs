@@ -287,7 +287,9 @@ impl Object {
             Self::Policy(policy) => drop(config(state).policies.insert(policy.id.clone(), policy)),
             Self::Name(name) => drop(config(state).names.insert(name.name.clone(), name)),
             Self::Places(places) => config(state).places = places,
-            Self::Serial(zone, serial) => put(&mut state.serials, zone, serial),
+            Self::Serial(zone, serial) => {
+                Arc::make_mut(&mut state.serials).insert(zone, serial);
+            }
             Self::Weight(region, pool, weight) => {
                 Arc::make_mut(&mut state.weights).put((pool, region), Some(weight.into()));
             }
@@ -316,7 +318,8 @@ impl Object {
             Self::SignedZone(zone, signed) => put(&mut state.dnssec, zone, *signed),
             Self::Measured(measured) => Arc::make_mut(&mut state.latency).measured = measured,
             Self::SecondaryZone(apex, zone) => {
-                put(&mut state.secondary_zones, apex, SecondaryZone { zone, ..Default::default() });
+                let secondary = SecondaryZone { zone, ..Default::default() };
+                Arc::make_mut(&mut state.secondary_zones).insert(apex, secondary);
             }
             Self::Host(name, addresses) => put(&mut state.hosts, name, addresses),
             Self::ServerShare(id, share) => put(&mut state.server_shares, id, share),
@@ -337,13 +340,15 @@ impl Object {
             Key::Policy(id) => drop(config(state).policies.remove(id)),
             Key::Name(name) => drop(config(state).names.remove(name)),
             Key::Places => config(state).places = Arc::default(),
-            Key::Serial(name) => take(&mut state.serials, name),
+            Key::Serial(name) => {
+                Arc::make_mut(&mut state.serials).remove(name);
+            }
             Key::Weight(region, pool) => {
                 Arc::make_mut(&mut state.weights).put((pool.clone(), region.clone()), None);
             }
             Key::Override(target) => take(&mut state.overrides, target),
             Key::Health(id) => drop(Arc::make_mut(&mut state.health).agreed.remove(id)),
-            Key::SecondaryZone(apex) => take(&mut state.secondary_zones, apex),
+            Key::SecondaryZone(apex) => Arc::make_mut(&mut state.secondary_zones).remove(apex),
             Key::Member(id) => take(&mut state.nodes, id),
             Key::Observer(id) => take(&mut state.observers, id),
             Key::Drill(id) => drop(Arc::make_mut(&mut state.drills).running.remove(id)),

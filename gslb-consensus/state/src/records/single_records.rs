@@ -3,7 +3,6 @@
 use crate::SharedMap;
 use gslb_model::DnsName;
 use gslb_model::zone::Records;
-use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -42,6 +41,13 @@ impl SingleRecords {
         within.map(|((_, name), records)| (name, records))
     }
 
+    /// Counts the names that [`Self::at_and_below`] returns, without visiting them.
+    pub(super) fn count_at_and_below(&self, zone: &DnsName, name: &DnsName) -> usize {
+        let is_before = |(apex, own): &Key| (apex, own) < (zone, name);
+        let is_within = |(apex, own): &Key| apex == zone && own.is_in(name);
+        self.count_before(|key| is_before(key) || is_within(key)) - self.count_before(is_before)
+    }
+
     pub(crate) fn insert(&mut self, key: Key, records: Arc<Records>) {
         self.records += records.len();
         self.bytes += records.packed().len();
@@ -72,9 +78,7 @@ impl Deref for SingleRecords {
 
 impl Serialize for SingleRecords {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(Some(self.len()))?;
-        self.iter().try_for_each(|(key, records)| map.serialize_entry(key, records))?;
-        map.end()
+        self.by_name.serialize(serializer)
     }
 }
 

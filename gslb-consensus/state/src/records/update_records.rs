@@ -127,9 +127,10 @@ impl Change for UpdateRecords {
         }
         if self.records_in(state) != before {
             state.note_cached(&self.zone, kept_s);
-            let serial = Arc::make_mut(&mut state.serials).entry(self.zone.clone()).or_default();
+            let previous = state.serials.get(&self.zone).copied().unwrap_or_default();
             // Never zero (RFC 2136 7.11).
-            *serial = serial.wrapping_add(1).max(1);
+            let serial = previous.wrapping_add(1).max(1);
+            Arc::make_mut(&mut state.serials).insert(self.zone.clone(), serial);
         }
         Ok(None)
     }
@@ -222,8 +223,8 @@ impl State {
             steered_wildcard(&self.config, zone, name).map(|of| of.name.parent())
             && let Some(encloser) = encloser
         {
-            let below = self.single_records.at_and_below(&zone.name, &encloser);
-            if below.count() >= BELOW_WILDCARD_MAX {
+            let below = self.single_records.count_at_and_below(&zone.name, &encloser);
+            if below >= BELOW_WILDCARD_MAX {
                 refuse!(
                     Limit,
                     "*.{encloser} has {BELOW_WILDCARD_MAX} single records below it already"
@@ -500,7 +501,9 @@ pub(super) mod tests {
     fn a_serial_does_not_go_back_with_a_zone_that_was_gone_and_is_never_zero() {
         let file = FILE.replace("host 7 2", "host 4294967295 2");
         let mut bench = Bench::new(Generation::NEWEST, 1, &file);
-        let serial = |bench: &Bench| bench.state.serials[&"a.example.".parse().unwrap()];
+        let serial = |bench: &Bench| {
+            *bench.state.serials.get(&"a.example.".parse::<DnsName>().unwrap()).unwrap()
+        };
         bench.done(update(vec![add("x.a.example.", "TXT", "x")]));
         assert_eq!(serial(&bench), 1);
         bench.put(&file.replace("a.example", "b.example"));

@@ -33,9 +33,9 @@ impl Change for RaiseSerials {
                 None => known.remove(zone),
             };
             if before != *digest
-                && let Some(serial) = Arc::make_mut(&mut state.serials).get_mut(zone)
+                && let Some(serial) = state.serials.get(zone).copied()
             {
-                *serial = serial.wrapping_add(1);
+                Arc::make_mut(&mut state.serials).insert(zone.clone(), serial.wrapping_add(1));
             }
         }
         Ok(None)

@@ -1,18 +1,19 @@
 //! Which zones are secondary ones: it follows from the traffic file and from its catalogs.
 
+use super::zone_map::Catalogs;
 use super::{Member, SecondaryZone, SecondaryZones, catalog};
 use crate::State;
 use gslb_model::limits::ZONES_MAX;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 use std::sync::Arc;
 
 impl State {
     /// Brings them up to date; `before` is the configuration that they followed until now.
     pub(crate) fn follow_secondary_zones(&mut self, before: &Config) {
-        let mut next = SecondaryZones::new();
+        let mut next = SecondaryZones::default();
         for (apex, zone) in self.config.zones.iter().filter(|(_, zone)| zone.is_secondary()) {
             let known = self.known_zone(apex, before);
             let has_others =
@@ -37,11 +38,55 @@ impl State {
             |apex: &DnsName| self.config.zones.contains_key(apex) || next.contains_key(apex);
         // Those of zones that are gone are kept while there is room: they may come back.
         if self.serials.len() > 2 * ZONES_MAX {
-            Arc::make_mut(&mut self.serials).retain(|apex, _| is_there(apex));
+            let kept = self.serials.iter().filter(|(apex, _)| is_there(apex));
+            self.serials = Arc::new(kept.cloned().collect());
         }
         if next != *self.secondary_zones {
             self.secondary_zones = Arc::new(next);
+        } else if !matches!(self.secondary_zones.catalogs, Catalogs::Unsettled) {
+            Arc::make_mut(&mut self.secondary_zones).catalogs = Catalogs::Unsettled;
         }
+    }
+
+    /// Updates the catalog members after the NS records of the declared zone `apex` changed.
+    ///
+    /// Every first transfer changes NS records, so the evaluation of all zones is skipped where it cannot have an effect.
+    pub(super) fn follow_delegations(&mut self, apex: &DnsName) {
+        match &self.secondary_zones.catalogs {
+            Catalogs::Absent => return,
+            Catalogs::Settled(listed) => {
+                let is_listed = listed.range(apex..).next().is_some_and(|name| name.is_in(apex));
+                if !is_listed && self.serials.len() <= 2 * ZONES_MAX {
+                    return;
+                }
+            }
+            Catalogs::Unsettled => {}
+        }
+        let (config, previous) = (Arc::clone(&self.config), Arc::clone(&self.secondary_zones));
+        let catalogs = if config.zones.values().any(|zone| zone.is_catalog()) {
+            self.follow_secondary_zones(&config);
+            if self.secondary_zones != previous {
+                return;
+            }
+            Catalogs::Settled(Arc::new(self.listed_zones()))
+        } else {
+            Catalogs::Absent
+        };
+        Arc::make_mut(&mut self.secondary_zones).catalogs = catalogs;
+    }
+
+    /// Returns the members of all catalogs, and the undeclared zones that catalogs list in vain.
+    fn listed_zones(&self) -> BTreeSet<DnsName> {
+        let mut listed = BTreeSet::new();
+        for (apex, known) in self.secondary_zones.iter() {
+            if known.member_of.is_some() {
+                listed.insert(apex.clone());
+            } else if let Some(zone) = known.zone.as_ref().filter(|_| self.is_catalog(apex)) {
+                listed.extend(catalog::members(zone).unwrap_or_default().into_keys());
+            }
+        }
+        listed.retain(|apex| !self.config.zones.contains_key(apex));
+        listed
     }
 
     /// What there is of a zone. One that the file had records of is answered with these until its primary has sent its own.

@@ -15,6 +15,7 @@ mod note_refresh;
 mod put_transfer;
 mod retransfer;
 mod served;
+mod zone_map;
 
 #[cfg(test)]
 mod tests;
@@ -22,15 +23,13 @@ mod tests;
 pub use note_refresh::NoteRefresh;
 pub use put_transfer::PutTransfer;
 pub use retransfer::Retransfer;
+pub use zone_map::SecondaryZones;
 
 use crate::State;
 use gslb_model::zone::Primaries;
 use gslb_model::{DnsName, Zone};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
-
-pub type SecondaryZones = BTreeMap<DnsName, SecondaryZone>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondaryZone {
@@ -69,8 +68,7 @@ impl State {
     /// The records of a zone, from the traffic file or from its primary; none: it has none, or is not served.
     pub fn zone(&self, apex: &DnsName) -> Option<&Arc<Zone>> {
         match self.secondary_zones.get(apex) {
-            Some(_) if self.is_catalog(apex) => None,
-            Some(secondary) => secondary.zone.as_ref(),
+            Some(secondary) => secondary.zone.as_ref().filter(|_| !self.is_catalog(apex)),
             None => self.config.zones.get(apex),
         }
     }

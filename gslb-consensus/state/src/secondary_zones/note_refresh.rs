@@ -1,5 +1,6 @@
 //! The result of a refresh that transferred nothing.
 
+use super::zone_map::Catalogs;
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
@@ -26,14 +27,17 @@ impl Change for NoteRefresh {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let Some(known) = Arc::make_mut(&mut state.secondary_zones).get_mut(&self.zone) else {
+        let Some(mut known) = state.secondary_zones.get(&self.zone).cloned() else {
             refuse!(NotFound, "{} is no secondary zone", self.zone);
         };
         known.confirmed_ms = known.confirmed_ms.max(self.confirmed_ms.min(state.time_ms));
         known.failure.clone_from(&self.failure);
+        let zones = Arc::make_mut(&mut state.secondary_zones);
         if self.failure.is_some() && known.expires_ms().is_some_and(|at| at <= state.time_ms) {
             (known.zone, known.wants_all, known.index) = (None, true, state.index);
+            zones.catalogs = Catalogs::Unsettled;
         }
+        zones.insert(self.zone.clone(), known);
         Ok(None)
     }
 }

@@ -1,5 +1,6 @@
 //! Applies the changes of a zone transfer.
 
+use super::zone_map::Size;
 use super::{SecondaryZone, catalog};
 use crate::command::change::{Change, Sender};
 use crate::config::serials::next_serial;
@@ -49,11 +50,7 @@ impl State {
     /// # Errors
     /// Why the zone cannot be taken as its primary has it.
     pub fn check_transfer(&self, zone: &Zone) -> Result<(), Reply> {
-        let others = self.secondary_zones.iter().filter(|(apex, _)| **apex != zone.name);
-        let all = others.filter_map(|(_, of)| of.zone.as_deref()).chain([zone]);
-        let (records, bytes) = all.fold((0, 0), |(records, bytes), of| {
-            (records + of.records.len(), bytes + of.records.packed().len())
-        });
+        let Size { records, bytes } = self.secondary_zones.total_with(&zone.name, Some(zone));
         if records > RECORDS_MAX || bytes > TRANSFER_BYTES_MAX {
             let mib = TRANSFER_BYTES_MAX >> 20;
             refuse!(
@@ -104,8 +101,7 @@ impl Change for PutTransfer {
         };
         // Catalogs may list what a zone of the traffic file delegates.
         let delegates_anew = known.member_of.is_none()
-            && gone.iter().chain(new.iter()).any(|record| record.rtype == rtype::NS)
-            && state.config.zones.values().any(|zone| zone.is_catalog());
+            && gone.iter().chain(new.iter()).any(|record| record.rtype == rtype::NS);
         let next = SecondaryZone {
             zone: Some(Arc::new(zone)),
             wants_all: false,
@@ -118,8 +114,10 @@ impl Change for PutTransfer {
         Arc::make_mut(&mut state.secondary_zones).insert(apex.clone(), next);
         Arc::make_mut(&mut state.serials).insert(apex.clone(), serial);
         state.note_cached(apex, gone.iter().map(|record| record.ttl).max().unwrap_or(0));
-        if state.is_catalog(apex) || delegates_anew {
+        if state.is_catalog(apex) {
             state.follow_secondary_zones(&Arc::clone(&state.config));
+        } else if delegates_anew {
+            state.follow_delegations(apex);
         }
         Ok(None)
     }

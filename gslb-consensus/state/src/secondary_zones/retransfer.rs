@@ -23,10 +23,11 @@ impl Change for Retransfer {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let Some(known) = Arc::make_mut(&mut state.secondary_zones).get_mut(&self.zone) else {
+        let Some(mut known) = state.secondary_zones.get(&self.zone).cloned() else {
             refuse!(NotFound, "{} is no secondary zone: see gslbctl zone list", self.zone);
         };
         (known.wants_all, known.index) = (true, state.index);
+        Arc::make_mut(&mut state.secondary_zones).insert(self.zone.clone(), known);
         Ok(None)
     }
 }

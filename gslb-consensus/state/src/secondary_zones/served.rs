@@ -1,11 +1,13 @@
 //! Secondary zones as they are served: the primary's records, with the steered names of the traffic file over them.
 
 use crate::State;
-use crate::records::SingleRecords;
 use gslb_model::record::rtype;
 use gslb_model::zone::{Records, RecordsBuilder, type_word};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::sync::Arc;
+
+/// From this many records on, a transfer is tried by its changes instead of as a whole zone.
+const LARGE_ZONE_RECORDS: usize = 4_096;
 
 impl State {
     /// The configuration with the records of its secondary zones. One that has none is empty, and catalogs are left out:
@@ -16,15 +18,19 @@ impl State {
         }
         let mut served = (*self.config).clone();
         for apex in self.secondary_zones.keys() {
-            if self.is_catalog(apex) {
-                served.zones.remove(apex);
-                continue;
-            }
-            let empty = || Arc::new(Zone { name: apex.clone(), records: Records::default() });
-            let zone = self.zone(apex).map_or_else(empty, |zone| self.under_steered_names(zone));
-            served.zones.insert(apex.clone(), zone);
+            match self.served_secondary_zone(apex) {
+                Some(zone) => served.zones.insert(apex.clone(), zone),
+                None => served.zones.remove(apex),
+            };
         }
         Arc::new(served)
+    }
+
+    /// Returns a secondary zone as it is served: empty if it has no records, `None` if it is a catalog.
+    pub fn served_secondary_zone(&self, apex: &DnsName) -> Option<Arc<Zone>> {
+        let known = self.secondary_zones.get(apex).filter(|_| !self.is_catalog(apex))?;
+        let empty = || Arc::new(Zone { name: apex.clone(), records: Records::default() });
+        Some(known.zone.as_ref().map_or_else(empty, |zone| self.under_steered_names(zone)))
     }
 
     /// The same as it would be with another configuration.
@@ -34,21 +40,27 @@ impl State {
         next.with_secondary_zones()
     }
 
-    /// The single records but those that were set in zones before they became secondary ones.
-    pub fn single_records_of_own_zones(&self) -> Arc<SingleRecords> {
-        let mut own = Arc::clone(&self.single_records);
-        for apex in self.secondary_zones.keys() {
-            for (name, _) in self.single_records.at_and_below(apex, apex) {
-                Arc::make_mut(&mut own).remove(&(apex.clone(), name.clone()));
-            }
+    /// Returns a state that serves only the zone `apex`, for the trial of the transfer that led from `previous` to this
+    /// state. Its cost does not depend on other zones. Steered names are left out: they only make answers smaller.
+    ///
+    /// Returns `None` for a catalog, and for a change to a large zone, which is cheaper to compile incrementally.
+    pub fn transferred_zone_alone(&self, previous: &Self, apex: &DnsName) -> Option<Self> {
+        if previous.zone(apex).is_some_and(|zone| zone.records.len() >= LARGE_ZONE_RECORDS) {
+            return None;
         }
-        own
+        let zones = [(apex.clone(), self.served_secondary_zone(apex)?)].into();
+        let signed = self.dnssec.get(apex).map(|signed| (apex.clone(), signed.clone()));
+        Some(Self {
+            config: Arc::new(Config { zones, ..Config::default() }),
+            dnssec: Arc::new(signed.into_iter().collect()),
+            ..Self::default()
+        })
     }
 
     /// A zone without the records whose place steered names take.
     fn under_steered_names(&self, zone: &Arc<Zone>) -> Arc<Zone> {
         let mut replaced = RecordsBuilder::default();
-        for name in self.steered_names_in(&zone.name) {
+        for name in self.config.steered_names_in(&zone.name) {
             let is_replaced = |record: &RecordRef<'_>| self.takes_the_place(name, record.rtype);
             for record in zone.records_of(&name.name).filter(is_replaced) {
                 // What was packed once fits again.
@@ -60,12 +72,6 @@ impl State {
             return Arc::clone(zone);
         }
         Arc::new(Zone { name: zone.name.clone(), records: zone.records.without(&replaced) })
-    }
-
-    fn steered_names_in<'s>(&'s self, apex: &'s DnsName) -> impl Iterator<Item = &'s SteeredName> {
-        let below = self.config.names.range(apex..).take_while(|(name, _)| name.is_in(apex));
-        let is_own = |name: &DnsName| self.config.zone_of(name).is_some_and(|of| of.name == *apex);
-        below.filter(move |(name, _)| is_own(name)).map(|(_, name)| &**name)
     }
 
     fn takes_the_place(&self, name: &SteeredName, of: u16) -> bool {

@@ -20,7 +20,8 @@ fn name(text: &str) -> DnsName {
 fn transfer(bench: &mut Bench, apex: &str, serial: u32, lines: &str) -> Command {
     let text = format!("$TTL 60\n@ SOA ns host {serial} 10 5 100 5\n@ NS invalid.\n{lines}\n");
     let zone = read::read(&name(apex), &text).unwrap();
-    let (chunks, put) = PutTransfer::of(&bench.state.secondary_zones[&name(apex)], &zone);
+    let (chunks, put) =
+        PutTransfer::of(bench.state.secondary_zones.get(&name(apex)).unwrap(), &zone);
     for bytes in chunks {
         bench.done(Command::StageChunk(StageChunk { bytes }));
     }
@@ -43,7 +44,7 @@ fn fail(bench: &mut Bench, apex: &str) {
 
 /// Each member with its catalog.
 fn members(bench: &Bench) -> Vec<String> {
-    let told = |(apex, of): (&DnsName, &SecondaryZone)| {
+    let told = |(apex, of): &(DnsName, SecondaryZone)| {
         Some(format!("{apex} {}", of.member_of.as_ref()?.catalog))
     };
     bench.state.secondary_zones.iter().filter_map(told).collect()
@@ -65,7 +66,7 @@ fn steered_names_are_laid_over_what_is_transferred_and_only_differences_are_logg
     bench.refused_because(first, RefusalCode::Conflict, "changed during its transfer");
     let zone = served(&bench.state, "a.example.");
     assert!(zone.contains("\"kept\"") && !zone.contains("192.0.2.7"));
-    let serial = |bench: &Bench| bench.state.serials[&name("a.example.")];
+    let serial = |bench: &Bench| *bench.state.serials.get(&name("a.example.")).unwrap();
     assert_eq!(serial(&bench), 4_000_000_000);
 
     let next = transfer(&mut bench, "a.example.", 7, &hosts.replace("kept", "other"));
@@ -103,10 +104,10 @@ fn a_zone_that_turns_secondary_is_answered_until_its_primary_has_sent_it() {
         Bench::new(Generation::NEWEST, 1, &FILE.replacen("primaries = \"192.0.2.53\"", own, 1));
     bench.put(FILE);
     assert!(served(&bench.state, "a.example.").contains("old.a.example."));
-    assert!(bench.state.secondary_zones[&name("a.example.")].wants_all);
+    assert!(bench.state.secondary_zones.get(&name("a.example.")).unwrap().wants_all);
     put(&mut bench, "a.example.", 1, "");
     assert!(!served(&bench.state, "a.example.").contains("old.a.example."));
-    assert!(bench.state.serials[&name("a.example.")] > 50);
+    assert!(*bench.state.serials.get(&name("a.example.")).unwrap() > 50);
 }
 
 #[test]
@@ -118,8 +119,8 @@ fn rfc9432_section_4_1_members_come_and_go_and_the_traffic_file_counts_first() {
     assert_eq!(members(&bench), ["b.example. one.invalid."]);
     put(&mut bench, "b.example.", 5, "");
     bench.put(&FILE.replace("192.0.2.1", "192.0.2.2"));
-    assert_eq!(bench.state.serials[&name("b.example.")], 5);
-    assert!(!bench.state.secondary_zones[&name("b.example.")].wants_all);
+    assert_eq!(*bench.state.serials.get(&name("b.example.")).unwrap(), 5);
+    assert!(!bench.state.secondary_zones.get(&name("b.example.")).unwrap().wants_all);
     let zones: Vec<_> = bench.state.served_config().zones.keys().map(DnsName::to_string).collect();
     assert_eq!(zones, ["a.example.", "b.example."]);
     catalog(&mut bench, "one.invalid.", "");
@@ -151,7 +152,7 @@ fn a_member_that_is_declared_is_transferred_anew_and_one_that_loses_its_catalog_
     let left = bench.state.with_secondary_zones_of(without);
     assert_eq!(left.zones.keys().collect::<Vec<_>>(), [&name("a.example.")]);
     bench.put(&format!("{FILE}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n"));
-    assert!(bench.state.secondary_zones[&name("b.example.")].wants_all);
+    assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().wants_all);
 }
 
 #[test]
@@ -169,7 +170,7 @@ fn rfc9432_section_5_1_a_broken_or_expired_catalog_changes_nothing() {
     }
     bench.pass(100_000);
     fail(&mut bench, "one.invalid.");
-    assert!(bench.state.secondary_zones[&name("one.invalid.")].zone.is_none());
+    assert!(bench.state.secondary_zones.get(&name("one.invalid.")).unwrap().zone.is_none());
     catalog(&mut bench, "two.invalid.", "");
     assert_eq!(members(&bench), ["b.example. one.invalid."]);
 }
@@ -184,7 +185,7 @@ fn rfc9432_section_5_5_a_member_moves_only_when_its_catalog_hands_it_over() {
     assert_eq!(members(&bench), ["b.example. two.invalid."]);
     catalog(&mut bench, "two.invalid.", &format!("{member}\ncoo.x.zones PTR one.invalid."));
     assert_eq!(members(&bench), ["b.example. one.invalid."]);
-    assert!(bench.state.secondary_zones[&name("b.example.")].wants_all);
+    assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().wants_all);
     let primaries = bench.state.primaries(&name("b.example.")).unwrap();
     assert_eq!(primaries.addresses, ["192.0.2.53:53".parse().unwrap()]);
 }
@@ -202,4 +203,73 @@ fn an_operator_of_one_zone_cannot_make_it_a_catalog_of_others() {
         crate::bench::put(&(own + "catalog = true")),
     );
     assert!(why.contains("catalogs[b.example.]"), "{why}");
+}
+
+#[test]
+fn a_first_transfer_evaluates_the_catalogs_only_if_they_list_a_name_in_the_zone() {
+    let declare = |n| format!("[[zones]]\nname = \"z{n}.example\"\nprimaries = \"192.0.2.53\"\n");
+    let file = FILE.to_owned() + &(0..4).map(declare).collect::<String>();
+    let mut bench = Bench::new(Generation::NEWEST, 1, &file);
+    catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.\ny.zones PTR sub.z3.example.");
+    let evaluation = |bench: &Bench| match &bench.state.secondary_zones.catalogs {
+        zone_map::Catalogs::Settled(listed) => Arc::clone(listed),
+        other => panic!("{other:?}"),
+    };
+    put(&mut bench, "z0.example.", 1, "");
+    let first = evaluation(&bench);
+    put(&mut bench, "z1.example.", 1, "sub NS invalid.");
+    put(&mut bench, "z2.example.", 1, "");
+    assert!(Arc::ptr_eq(&first, &evaluation(&bench)));
+
+    // A node that starts from a snapshot has no cache, and must reach the same state.
+    let restarted = State::decode(&bench.state.encode()).unwrap();
+    let delegating = transfer(&mut bench, "z3.example.", 1, "sub NS invalid.");
+    assert_eq!(restarted.tried(&delegating), bench.state.tried(&delegating));
+    bench.done(delegating);
+    assert_eq!(members(&bench), ["b.example. one.invalid.", "sub.z3.example. one.invalid."]);
+}
+
+#[test]
+fn a_catalog_that_is_declared_later_sees_the_delegations_of_the_next_transfer() {
+    let without_catalogs = FILE.replace("catalog = true\n", "");
+    let mut bench = Bench::new(Generation::NEWEST, 1, &without_catalogs);
+    put(&mut bench, "a.example.", 1, "");
+    bench.put(FILE);
+    catalog(&mut bench, "one.invalid.", "x.zones PTR sub.a.example.");
+    put(&mut bench, "a.example.", 2, "sub NS invalid.");
+    assert_eq!(members(&bench), ["sub.a.example. one.invalid."]);
+}
+
+#[test]
+fn the_total_size_follows_transfers_expiry_and_snapshots() {
+    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let records = |state: &State| state.secondary_zones.total_with(&name("new."), None).records;
+    put(&mut bench, "a.example.", 1, "x TXT x\ny TXT y");
+    catalog(&mut bench, "one.invalid.", "");
+    assert_eq!(records(&bench.state), 7);
+    put(&mut bench, "a.example.", 2, "x TXT x");
+    assert_eq!(records(&State::decode(&bench.state.encode()).unwrap()), 6);
+    bench.pass(100_000);
+    fail(&mut bench, "a.example.");
+    assert_eq!(records(&bench.state), 3);
+}
+
+#[test]
+fn a_transfer_is_tried_without_the_other_zones_unless_it_changes_a_large_zone() {
+    let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+    let tried = |bench: &mut Bench, apex: &str, lines: &str| {
+        let previous = bench.state.clone();
+        put(bench, apex, 1, lines);
+        bench.state.transferred_zone_alone(&previous, &name(apex))
+    };
+    assert_eq!(tried(&mut bench, "one.invalid.", "version TXT 2\nx.zones PTR b.example."), None);
+    let large = "$GENERATE 1-4094 host$ A 192.0.2.9";
+    for (apex, lines) in
+        [("b.example.", ""), ("a.example.", "www A 192.0.2.7"), ("a.example.", large)]
+    {
+        let alone = tried(&mut bench, apex, lines).unwrap();
+        assert_eq!(alone.apexes().collect::<Vec<_>>(), [&name(apex)]);
+        assert_eq!(served(&alone, apex), served(&bench.state, apex));
+    }
+    assert_eq!(tried(&mut bench, "a.example.", &format!("{large}\nnew TXT x")), None);
 }

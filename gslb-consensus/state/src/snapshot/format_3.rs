@@ -7,7 +7,7 @@
 use crate::config::layout_1::ConfigV1;
 use crate::{
     Access, Audit, DesiredRoles, HealthTable, NodeRecord, Override, OverrideTarget, Sessions,
-    State, Weights,
+    SharedMap, State, Weights,
 };
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub(crate) struct StateV3 {
     pub(crate) time_ms: u64,
     pub(crate) config: ConfigV1,
     pub(crate) config_index: u64,
-    pub(crate) serials: Arc<BTreeMap<DnsName, u32>>,
+    pub(crate) serials: Arc<SharedMap<DnsName, u32>>,
     pub(crate) weights: Arc<Weights>,
     pub(crate) overrides: Arc<BTreeMap<OverrideTarget, Override>>,
     pub(crate) health: Arc<HealthTable>,

@@ -22,7 +22,7 @@ impl BuiltNames {
     /// Compiles all names.
     pub(super) fn new(seed: u64, inputs: Inputs) -> Result<Self, ZoneFault> {
         let config = &inputs.config;
-        let zones: Vec<_> = config.zones.values().map(|zone| inputs.zone(zone)).collect();
+        let zones: Vec<_> = config.zones.keys().filter_map(|apex| inputs.zone(apex)).collect();
         let beside: Vec<_> = zones.iter().map(|zone| zone.served.beside()).collect();
         let mut ids = SteeredIds::new(config, &inputs.resolved);
         for (name, wildcard) in beside.iter().flat_map(|beside| &beside.between) {

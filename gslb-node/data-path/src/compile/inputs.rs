@@ -8,22 +8,27 @@ use super::zone::{SteeredSource, ZoneSource};
 use crate::wire::code::rtype;
 use gslb_model::pool::Families;
 use gslb_model::signing::KEY_TTL;
-use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
-use gslb_state::State;
+use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone, differing};
 use gslb_state::records::{ServedZone, SingleRecords};
 use gslb_state::secondary_zones::SecondaryZones;
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use gslb_state::{Differing, SharedMap, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, LazyLock};
+
+/// Dynamic records that were set before a zone became a secondary zone are not served.
+static NO_DYNAMIC_RECORDS: LazyLock<SingleRecords> = LazyLock::new(SingleRecords::default);
 
 #[derive(Clone, Debug)]
 pub(super) struct Inputs {
-    /// With the records of secondary zones.
+    /// Has an entry for each served zone, but not the records of secondary zones: use [`Self::records`].
     pub(super) config: Arc<Config>,
-    /// What that was made of.
+    /// The secondary zones as they are served. They are kept apart so that a transfer does not copy `config`.
+    secondary: SharedMap<DnsName, Arc<Zone>>,
+    /// The sources of both.
     declared: Arc<Config>,
     transferred: Arc<SecondaryZones>,
     pub(super) single: Arc<SingleRecords>,
-    pub(super) serials: Arc<BTreeMap<DnsName, u32>>,
+    pub(super) serials: Arc<SharedMap<DnsName, u32>>,
     keys: Arc<ZoneKeys>,
     /// The types of the names that are answered with the addresses behind aliases.
     pub(super) resolved: BTreeMap<DnsName, Families>,
@@ -41,20 +46,54 @@ pub(super) struct ZoneInputs<'i> {
 
 impl Inputs {
     pub(super) fn of(state: &State, keys: &Arc<ZoneKeys>, earlier: Option<&Self>) -> Self {
-        let same = earlier.filter(|of| of.have_zones_of(state));
+        let updated = earlier.and_then(|earlier| {
+            Some((Arc::clone(&earlier.config), earlier.updated_secondary_zones(state)?))
+        });
+        let (config, secondary) = updated.unwrap_or_else(|| served_zones(state));
         Self {
-            config: same.map_or_else(|| state.with_secondary_zones(), |of| Arc::clone(&of.config)),
+            config,
+            secondary,
             declared: Arc::clone(&state.config),
             transferred: Arc::clone(&state.secondary_zones),
-            single: state.single_records_of_own_zones(),
+            single: Arc::clone(&state.single_records),
             serials: Arc::clone(&state.serials),
             keys: Arc::clone(keys),
             resolved: resolved(state),
         }
     }
 
+    /// Returns the secondary zones with the transfers since these inputs, or `None` if the configuration or the set of
+    /// zones has changed.
+    fn updated_secondary_zones(&self, state: &State) -> Option<SharedMap<DnsName, Arc<Zone>>> {
+        let mut secondary =
+            Arc::ptr_eq(&self.declared, &state.config).then(|| self.secondary.clone())?;
+        for Differing { key, old, new } in self.transferred.differing(&state.secondary_zones) {
+            if old?.zone != new?.zone
+                && let Some(zone) = state.served_secondary_zone(key)
+            {
+                secondary.insert(key.clone(), zone);
+            }
+        }
+        Some(secondary)
+    }
+
+    /// Returns whether `state` has the same configuration and the same transferred records.
     pub(super) fn have_zones_of(&self, state: &State) -> bool {
-        Arc::ptr_eq(&self.declared, &state.config) && self.transferred == state.secondary_zones
+        let mut changed = self.transferred.differing(&state.secondary_zones);
+        Arc::ptr_eq(&self.declared, &state.config)
+            && changed
+                .all(|zone| zone.old.zip(zone.new).is_some_and(|(old, new)| old.zone == new.zone))
+    }
+
+    /// Returns the apexes of the zones whose records may differ in `new`.
+    pub(super) fn changed_zones<'i>(&'i self, new: &'i Self) -> BTreeSet<&'i DnsName> {
+        let mut changed: BTreeSet<_> =
+            self.secondary.differing(&new.secondary).map(|zone| zone.key).collect();
+        if !Arc::ptr_eq(&self.config, &new.config) {
+            let declared = differing(&self.config.zones, &new.config.zones).into_iter();
+            changed.extend(declared.filter(|apex| !new.is_secondary(apex)));
+        }
+        changed
     }
 
     /// Whether nothing differs but records and serials. By which pool and policy names are answered plays no part.
@@ -77,9 +116,34 @@ impl Inputs {
             && (Arc::ptr_eq(&self.keys, &other.keys) || self.keys == other.keys)
     }
 
-    pub(super) fn zone<'i>(&'i self, zone: &'i Zone) -> ZoneInputs<'i> {
-        let served = ServedZone { config: &self.config, zone, single: &self.single };
-        ZoneInputs::new(served, self.serials.get(&zone.name).copied(), self.signing(zone))
+    /// Returns the declared or transferred records of a served zone.
+    pub(super) fn records(&self, apex: &DnsName) -> Option<&Zone> {
+        self.secondary.get(apex).or_else(|| self.config.zones.get(apex)).map(Arc::as_ref)
+    }
+
+    pub(super) fn zone(&self, apex: &DnsName) -> Option<ZoneInputs<'_>> {
+        let zone = self.records(apex)?;
+        let single = if self.is_secondary(apex) { &*NO_DYNAMIC_RECORDS } else { &*self.single };
+        let served = ServedZone { config: &self.config, zone, single };
+        Some(ZoneInputs::new(served, self.serials.get(apex).copied(), self.signing(zone)))
+    }
+
+    pub(super) fn is_secondary(&self, apex: &DnsName) -> bool {
+        self.secondary.contains_key(apex)
+    }
+
+    /// Returns whether `apex` is a zone that has its records and, if it is signed, its key.
+    pub(super) fn is_answered(&self, apex: &DnsName) -> bool {
+        self.records(apex).is_some_and(|zone| self.signing(zone).failure().is_none())
+    }
+
+    /// Returns the apexes of all zones below `apex`.
+    pub(super) fn zones_below<'i>(
+        &'i self,
+        apex: &'i DnsName,
+    ) -> impl Iterator<Item = &'i DnsName> {
+        let following = self.config.zones.range(apex..).map(|(name, _)| name);
+        following.take_while(|name| name.is_in(apex)).filter(move |name| *name != apex)
     }
 
     pub(super) fn signing(&self, zone: &Zone) -> Signing<'_> {
@@ -134,6 +198,23 @@ impl<'i> ZoneInputs<'i> {
         });
         ZoneSource { apex, records: records.chain(keys).collect(), steered, signing }
     }
+}
+
+/// Returns the configuration with the members of catalogs instead of the catalogs, and the served secondary zones.
+fn served_zones(state: &State) -> (Arc<Config>, SharedMap<DnsName, Arc<Zone>>) {
+    let (mut config, mut secondary) = (Arc::clone(&state.config), SharedMap::default());
+    for apex in state.secondary_zones.keys() {
+        let Some(zone) = state.served_secondary_zone(apex) else {
+            Arc::make_mut(&mut config).zones.remove(apex);
+            continue;
+        };
+        secondary.insert(apex.clone(), zone);
+        if !config.zones.contains_key(apex) {
+            let member = Zone { name: apex.clone(), records: Default::default() };
+            Arc::make_mut(&mut config).zones.insert(apex.clone(), Arc::new(member));
+        }
+    }
+    (config, secondary)
 }
 
 /// Types and RDATAs.

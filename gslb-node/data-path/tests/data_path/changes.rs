@@ -121,21 +121,21 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// None: not signed.
-fn signing() -> impl Strategy<Value = Option<Signed>> {
+pub(crate) fn signing() -> impl Strategy<Value = Option<Signed>> {
     let often = [Some(Signed::Plainly), Some(Signed::ByHash)];
     select([&often[..], &often, &[None, None, Some(Signed::Twice)]].concat())
 }
 
-struct Bench {
-    state: State,
+pub(crate) struct Bench {
+    pub(crate) state: State,
     keys: Arc<ZoneKeys>,
     places: Arc<PlaceTable>,
-    compiler: Compiler,
+    pub(crate) compiler: Compiler,
     beside: Option<Compiler>,
 }
 
 impl Bench {
-    fn new(file: &str, signing: &[(&str, Option<Signed>)]) -> Self {
+    pub(crate) fn new(file: &str, signing: &[(&str, Option<Signed>)]) -> Self {
         let config = document::read(file, None, &|_| Err(String::new()));
         let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
         let mut state = State { config, generation: Generation::NEWEST, ..State::default() };
@@ -150,8 +150,14 @@ impl Bench {
         bench
     }
 
-    fn compile(&mut self) -> Published {
+    pub(crate) fn compile(&mut self) -> Published {
         self.compiler.compile(&self.state, &self.places).unwrap()
+    }
+
+    /// Compiles the state, and returns whether a query for `name` is answered with NOERROR.
+    pub(crate) fn has_name(&mut self, name: &str) -> bool {
+        let mut engine = Engine { published: self.compile(), ..Engine::new() };
+        answer(&mut engine, &ask(name, rtype::TXT).bytes())[3] & 0xf == 0
     }
 
     /// What the state refuses changes nothing.
@@ -204,7 +210,8 @@ impl Bench {
                 }
             }),
             Step::Serial(zone) => {
-                *Arc::make_mut(&mut self.state.serials).entry(name(zone)).or_default() += 7;
+                let serial = self.state.serials.get(&name(zone)).copied().unwrap_or_default();
+                Arc::make_mut(&mut self.state.serials).insert(name(zone), serial + 7);
             }
             Step::Compile => drop(self.compile()),
             Step::AllNames => match self.beside.take() {
@@ -218,7 +225,7 @@ impl Bench {
     }
 
     /// Asks for the names and for some below each; gives the set that was compiled step by step.
-    fn compare<'n>(&mut self, names: impl Iterator<Item = &'n str>) -> Published {
+    pub(crate) fn compare<'n>(&mut self, names: impl Iterator<Item = &'n str>) -> Published {
         let mut anew = Compiler::new(2);
         anew.set_keys(Arc::clone(&self.keys));
         let (stepwise, whole) = (self.compile(), anew.compile(&self.state, &self.places).unwrap());

@@ -20,5 +20,6 @@ mod robustness;
 mod signed;
 mod signed_world;
 mod steering;
+mod transfers;
 #[allow(dead_code, reason = "shared with the tests of sockets")]
 mod world;

@@ -183,7 +183,7 @@ impl Transfer<'_> {
         let copy = move || {
             let zone = state.zone(&apex).ok_or("the zone has no records")?;
             if let Some(secondary) = secondary {
-                return api.prepared(&state)?.copy(&apex, &secondary);
+                return api.prepared(&state)?.copy(&state, &apex, &secondary);
             }
             // What a program can change: no steered names, and no signatures.
             let serial = state.serials.get(&apex).copied().unwrap_or_default();

@@ -20,7 +20,7 @@ pub(crate) async fn secondaries(
     let taker = |of: &TransferLine| (of.secondary.clone(), of.zone.clone(), of.address);
     transfers.sort_by_cached_key(|of| (taker(of), Reverse(of.at_ms)));
     transfers.dedup_by_key(|of| taker(of));
-    let serial = |(zone, serial): (&DnsName, &u32)| (zone.to_string(), *serial);
+    let serial = |(zone, serial): &(DnsName, u32)| (zone.to_string(), *serial);
     Ok(Json(SecondariesReply {
         revision: state.revision(),
         read,

@@ -10,7 +10,7 @@ mod prepared;
 mod sent;
 
 pub(crate) use notified::PEER_PATH as NOTIFIED_PATH;
-pub(crate) use prepared::Prepared;
+pub(crate) use prepared::{Prepared, has_other_transfers};
 pub(crate) use sent::{PEER_PATH as SENT_PATH, Taker};
 
 use std::collections::BTreeSet;

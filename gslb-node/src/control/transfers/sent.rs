@@ -8,7 +8,7 @@ use crate::control::Api;
 use gslb_api::TransferLine;
 use gslb_data_path::compile::ZoneCopy;
 use gslb_model::DnsName;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -30,6 +30,8 @@ pub(crate) struct Taker {
 #[derive(Default)]
 pub(super) struct Sent {
     all: BTreeMap<Taker, Last>,
+    /// The same servers and zones by the time of their last transfer.
+    by_age: BTreeSet<(u64, Taker)>,
     bytes: usize,
 }
 
@@ -52,7 +54,10 @@ impl Last {
 
 impl Sent {
     fn remove(&mut self, taker: &Taker) -> Option<Last> {
-        self.all.remove(taker).inspect(|last| self.bytes -= last.bytes())
+        let last = self.all.remove(taker)?;
+        self.by_age.remove(&(last.at_ms, taker.clone()));
+        self.bytes -= last.bytes();
+        Some(last)
     }
 }
 
@@ -73,12 +78,12 @@ impl Api {
         let mut sent = lock(&self.transfers.sent);
         sent.remove(&taker);
         while sent.bytes + last.bytes() > BYTES_MAX
-            && let Some((oldest, _)) = sent.all.iter().min_by_key(|(_, last)| last.at_ms)
+            && let Some((_, oldest)) = sent.by_age.pop_first()
         {
-            let oldest = oldest.clone();
             sent.remove(&oldest);
         }
         sent.bytes += last.bytes();
+        sent.by_age.insert((last.at_ms, taker.clone()));
         sent.all.insert(taker, last);
     }
 

@@ -10,10 +10,10 @@ use gslb_state::secondary_zones::SecondaryZone;
 const NAMED: usize = 5;
 
 pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let mut all: Vec<(&DnsName, &SecondaryZone)> = state.secondary_zones.iter().collect();
+    let mut all: Vec<&(DnsName, SecondaryZone)> = state.secondary_zones.iter().collect();
     all.retain(|(_, of)| of.failure.is_some() || of.zone.is_none());
-    all.sort_by_key(|(_, of)| of.expires_ms());
-    let warning = |(apex, of): &(&DnsName, &SecondaryZone)| {
+    all.sort_by_cached_key(|(_, of)| of.expires_ms());
+    let warning = |(apex, of): &&(DnsName, SecondaryZone)| {
         let what = match of.expires_ms() {
             Some(at_ms) => {
                 let left = span_words(at_ms.saturating_sub(now_ms).div_ceil(1_000));

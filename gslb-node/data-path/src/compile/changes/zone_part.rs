@@ -16,7 +16,7 @@ pub(super) struct ZonePart<'i> {
     number: u32,
     negative: Negative,
     /// As they were before the change.
-    denials: &'i DenialOrder,
+    denials: DenialOrder,
     due: BTreeSet<DnsName>,
     /// These, all that their compilation looks up, and the names above.
     asked: BTreeSet<DnsName>,
@@ -26,11 +26,7 @@ pub(super) struct ZonePart<'i> {
 
 impl<'i> ZonePart<'i> {
     /// With its apex only.
-    pub(super) fn new(
-        zone: ZoneInputs<'i>,
-        ids: &'i SteeredIds,
-        earlier: &'i Names,
-    ) -> Option<Self> {
+    pub(super) fn new(zone: ZoneInputs<'i>, ids: &'i SteeredIds, earlier: &Names) -> Option<Self> {
         let apex = &zone.served.zone.name;
         let (number, negative) = earlier.zone_at(apex.wire())?;
         let (denials, loaded) = (earlier.denials_of(apex.wire())?, BTreeSet::from([apex.clone()]));
@@ -76,7 +72,7 @@ impl<'i> ZonePart<'i> {
 
     /// Loads the names whose denials stand beside those of the asked ones. Those that came or went are asked themselves.
     pub(super) fn load_neighbours(&mut self) {
-        let denials = self.denials;
+        let denials = self.denials.clone();
         for name in self.asked.clone() {
             let beside = denials.following(name.wire()).into_iter();
             for other in beside.chain([denials.previous(name.wire())]).flatten() {

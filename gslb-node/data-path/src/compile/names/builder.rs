@@ -16,6 +16,7 @@ use std::sync::Arc;
 pub struct NamesBuilder {
     /// Where the bodies go: those of a name right before the name.
     pub bodies: BodyArenaBuilder,
+    first_zone: u32,
     zones: Vec<Negative>,
     nodata: Vec<u32>,
     first_redirect: u32,
@@ -28,7 +29,8 @@ pub struct NamesBuilder {
     readers: Vec<(u32, u32)>,
     /// The names of the earlier set that were removed and not added again.
     gone: BTreeSet<Vec<u8>>,
-    soas: Vec<(Arc<[u8]>, Soa)>,
+    /// By apex; `None`: the bodies have the current serial.
+    soas: Vec<(Arc<[u8]>, Option<Soa>)>,
     deepest: usize,
     seed: u64,
 }
@@ -49,8 +51,10 @@ impl NamesBuilder {
             None => BodyArenaBuilder::at(names.base.arena.bytes().len() + 1, &[]),
         };
         let redirects = names.base.redirects.len() + overlay.map_or(0, |of| of.redirects.len());
+        let zones = names.base.zones.len() + overlay.map_or(0, |overlay| overlay.zones.len());
         Self {
             bodies,
+            first_zone: zones as u32,
             nodata: names.nodata.to_vec(),
             first_redirect: redirects as u32,
             denials: Arc::clone(&names.denials),
@@ -62,9 +66,14 @@ impl NamesBuilder {
 
     /// Adds a zone by its negative answers, and if it is signed, its NSEC records.
     pub fn add_zone(&mut self, negative: Negative, denials: DenialOrder) -> u32 {
+        let number = self.first_zone + self.zones.len() as u32;
         self.zones.push(negative);
-        Arc::make_mut(&mut self.denials).push(denials);
-        self.zones.len() as u32 - 1
+        if !denials.is_empty() {
+            let all = Arc::make_mut(&mut self.denials);
+            all.resize(number as usize, DenialOrder::default());
+            all.push(denials);
+        }
+        number
     }
 
     /// The NSEC records of a zone that was added before.
@@ -114,7 +123,12 @@ impl NamesBuilder {
     }
 
     pub(in crate::compile) fn set_soa(&mut self, apex: &[u8], soa: Soa) {
-        self.soas.push((apex.into(), soa));
+        self.soas.push((apex.into(), Some(soa)));
+    }
+
+    /// Removes the serial that was set for a zone whose bodies are all replaced.
+    pub(in crate::compile) fn remove_soa(&mut self, apex: &[u8]) {
+        self.soas.push((apex.into(), None));
     }
 
     pub fn finish(mut self) -> Names {
@@ -131,7 +145,7 @@ impl NamesBuilder {
             seed: self.seed,
             base: Arc::new(base),
             overlay: None,
-            has_signatures: self.denials.iter().any(|denials| !denials.is_empty()),
+            has_signatures: !self.denials.is_empty(),
             denials: self.denials,
             nodata: self.nodata.into(),
             deepest: u8::try_from(self.deepest).unwrap_or(u8::MAX),
@@ -165,13 +179,20 @@ impl NamesBuilder {
         for (id, redirect) in (self.first_redirect..).zip(self.redirects) {
             overlay.redirects.insert(id, redirect);
         }
+        for (number, negative) in (self.first_zone..).zip(self.zones) {
+            overlay.zones.insert(number, negative);
+        }
         for (apex, soa) in self.soas {
-            overlay.soas.insert(apex, Arc::new(soa));
+            match soa {
+                Some(soa) => overlay.soas.insert(apex, Arc::new(soa)),
+                None => overlay.soas.remove(&apex),
+            };
             overlay.compiled += 1;
         }
         let mut names = Names {
             base: Arc::clone(&earlier.base),
             overlay: Some(overlay),
+            has_signatures: !self.denials.is_empty(),
             denials: self.denials,
             nodata: self.nodata.into(),
             deepest: u8::try_from(self.deepest).unwrap_or(u8::MAX),

@@ -24,11 +24,12 @@ impl Names {
     /// The number of the zone with this apex, and its negative answers.
     pub(in crate::compile) fn zone_at(&self, apex: &[u8]) -> Option<(u32, Negative)> {
         let number = self.record(self.place_of(apex)?)?.zone;
-        Some((number, *self.base.zones.get(number as usize)?))
+        Some((number, self.negative(number)?))
     }
 
-    pub(in crate::compile) fn denials_of(&self, apex: &[u8]) -> Option<&DenialOrder> {
-        self.denials.get(self.zone_at(apex)?.0 as usize)
+    /// Returns the NSEC records of a zone, which are empty if it is not signed.
+    pub(in crate::compile) fn denials_of(&self, apex: &[u8]) -> Option<DenialOrder> {
+        Some(self.denials.get(self.zone_at(apex)?.0 as usize).cloned().unwrap_or_default())
     }
 
     /// The names whose answers follow from what this one has, or from its absence; perhaps some others, too.

@@ -16,7 +16,7 @@ pub struct Names {
     pub seed: u64,
     pub(super) base: Arc<Base>,
     pub(super) overlay: Option<Box<Overlay>>,
-    /// The NSEC records of each signed zone, in canonical order.
+    /// The NSEC records of each zone in canonical order, by zone number, up to the last signed zone.
     pub(super) denials: Arc<Vec<DenialOrder>>,
     pub has_signatures: bool,
     /// The NODATA answer of each steered name, by id; [`Names::NOWHERE`] where there is none.
@@ -189,7 +189,19 @@ impl Names {
         if encloser.wildcard != NONE {
             return Some(self.record(encloser.wildcard)?.slot(question.qtype));
         }
-        self.base.zones.get(encloser.zone as usize).map(|zone| Slot::Body(zone.nxdomain))
+        self.negative(encloser.zone).map(|zone| Slot::Body(zone.nxdomain))
+    }
+
+    /// Returns the negative answers of the zone with this number.
+    #[inline]
+    pub(super) fn negative(&self, zone: u32) -> Option<Negative> {
+        self.base.zones.get(zone as usize).copied().or_else(|| self.later_negative(zone))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn later_negative(&self, zone: u32) -> Option<Negative> {
+        self.overlay.as_ref()?.zones.get(&zone).copied()
     }
 
     #[inline(always)]

@@ -1,6 +1,6 @@
 //! The names that were compiled again since all were compiled together: a query looks here first.
 
-use super::lookup::{EMPTY, HashSlot};
+use super::lookup::{EMPTY, HashSlot, Negative};
 use super::record::{NONE, Record};
 use super::slot::Redirect;
 use crate::compile::bodies::BodyArena;
@@ -22,6 +22,8 @@ pub(super) struct Overlay {
     names: usize,
     /// Bodies and records; their places go on where those of the base end.
     pub(super) pieces: Vec<Piece>,
+    /// The zones that were compiled again as a whole; their numbers continue those of the base.
+    pub(super) zones: SharedMap<u32, Negative>,
     pub(super) redirects: SharedMap<u32, Redirect>,
     pub(super) readers: SharedMap<(u32, DnsName), ()>,
     /// By apex, of the zones whose serial is not the one in their bodies.

@@ -1,0 +1,168 @@
+//! Transfers and expiry compile only the affected secondary zone, and give the same answers as a full compilation.
+
+use crate::changes::{Bench, signing};
+use crate::world::name;
+use gslb_model::zone::read::read;
+use gslb_model::{Config, Zone, document};
+use gslb_state::Command;
+use gslb_state::command::PutConfig;
+use gslb_state::records::{Edit, UpdateRecords};
+use gslb_state::secondary_zones::{NoteRefresh, PutTransfer};
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
+use proptest::test_runner::RngSeed;
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+const STEERED: &str = r#"
+regions = [{ id = "fra" }]
+pools = [{ id = "web", endpoints = [{ id = "f1", region = "fra", address = "198.51.100.1" }] }]
+names = [{ name = "www.z", pool = "web" }, { name = "*.w.c.e.z", pool = "web" }]
+"#;
+
+/// Three nested zones.
+const ZONES: [&str; 3] = ["z", "c.e.z", "c.e.c.e.z"];
+
+const LINES: [&str; 8] = [
+    "a A 192.0.2.1",
+    "x.y TXT text",
+    "* TXT wildcard",
+    "to-www CNAME www",
+    "moved DNAME a",
+    "sub NS ns.other.",
+    "c.e NS ns.other.\nc.e DS 1 13 2 0707070707070707070707070707070707070707070707070707070707070707",
+    "to-child CNAME a.c.e",
+];
+
+const LABELS: [&str; 11] =
+    ["", "a.", "y.", "www.", "to-www.", "moved.", "sub.", "e.", "to-child.", "w.", "*."];
+
+#[derive(Clone, Debug)]
+enum Step {
+    Transfer { apex: &'static str, lines: Vec<&'static str>, minimum: u32 },
+    Expire(&'static str),
+    Compile,
+    CompileAllNames,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let lines = subsequence(&LINES, 0..=LINES.len());
+    prop_oneof![
+        6 => (select(&ZONES), lines, 60..62_u32)
+            .prop_map(|(apex, lines, minimum)| Step::Transfer { apex, lines, minimum }),
+        2 => select(&ZONES).prop_map(Step::Expire),
+        6 => Just(Step::Compile),
+        1 => Just(Step::CompileAllNames),
+    ]
+}
+
+fn config(file: &str) -> Config {
+    document::read(file, None, &|_| Err(String::new())).unwrap()
+}
+
+fn apply(bench: &mut Bench, command: Command) {
+    bench.state = bench.state.tried(command).unwrap();
+}
+
+fn secondary_zones(apexes: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut file = STEERED.to_owned();
+    for apex in apexes {
+        writeln!(file, "[[zones]]\nname = \"{}\"\nprimaries = \"192.0.2.53\"", apex.as_ref())
+            .unwrap();
+    }
+    file
+}
+
+fn declare(bench: &mut Bench, file: &str) {
+    apply(bench, Command::PutConfig(PutConfig::new(Arc::new(config(file)))));
+}
+
+fn zone(apex: &str, lines: &str, minimum: u32) -> Zone {
+    let text =
+        format!("$TTL 90\n@ SOA ns.other. host 1 10 5 100 {minimum}\n@ NS ns.other.\n{lines}\n");
+    read(&name(apex), &text).unwrap()
+}
+
+fn transfer(bench: &mut Bench, zone: &Zone) {
+    let (_, put) = PutTransfer::of(bench.state.secondary_zones.get(&zone.name).unwrap(), zone);
+    apply(bench, Command::PutTransfer(put));
+}
+
+fn fail_refresh(bench: &mut Bench, apex: &str) {
+    let failure = Some("no answer".to_owned());
+    apply(bench, Command::NoteRefresh(NoteRefresh { zone: name(apex), confirmed_ms: 0, failure }));
+}
+
+fn take(bench: &mut Bench, step: Step) {
+    match step {
+        Step::Transfer { apex, lines, minimum } => {
+            transfer(bench, &zone(apex, &lines.join("\n"), minimum));
+        }
+        Step::Expire(apex) => {
+            bench.state.time_ms += 100_000;
+            fail_refresh(bench, apex);
+        }
+        Step::Compile => drop(bench.compile()),
+        Step::CompileAllNames => bench.compiler.compile_all_names().unwrap(),
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 32,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn after_any_transfers_the_answers_equal_those_of_a_full_compilation(
+        signed in [signing(), signing(), signing()],
+        rounds in prop::collection::vec(prop::collection::vec(step(), 1..8), 1..4),
+    ) {
+        let mut bench = Bench::new("", &ZONES.into_iter().zip(signed).collect::<Vec<_>>());
+        declare(&mut bench, &secondary_zones(ZONES));
+        bench.compile();
+        let names = ZONES.map(|apex| LABELS.map(|label| format!("{label}{apex}"))).concat();
+        for steps in rounds {
+            steps.into_iter().for_each(|step| take(&mut bench, step));
+            bench.compare(names.iter().map(String::as_str));
+        }
+    }
+}
+
+#[test]
+fn a_first_transfer_and_an_expiry_compile_one_zone_and_a_failed_refresh_compiles_nothing() {
+    let mut bench = Bench::new("", &[]);
+    let others = (0..200).map(|number| format!("z{number}.example"));
+    declare(&mut bench, &secondary_zones(others.chain(ZONES.map(String::from))));
+    bench.compile();
+    // The apex, one host and the serial.
+    const PER_ZONE: usize = 3;
+    for number in 0..10 {
+        transfer(&mut bench, &zone(&format!("z{number}.example"), LINES[0], 60));
+        assert_eq!(bench.compile().names.overlay_size(), (number + 1) * PER_ZONE);
+    }
+    let before = bench.compile().names;
+    fail_refresh(&mut bench, "z0.example");
+    fail_refresh(&mut bench, "z99.example");
+    assert!(Arc::ptr_eq(&before, &bench.compile().names));
+    take(&mut bench, Step::Expire("z0.example"));
+    let names = bench.compare(["a.z0.example", "a.z1.example"].into_iter()).names;
+    assert_eq!(names.overlay_size(), 11 * PER_ZONE);
+}
+
+#[test]
+fn dynamic_records_are_not_served_once_their_zone_is_a_secondary_zone() {
+    let records = "records = \"@ 90 SOA ns.other. host 1 10 5 100 60\\n@ 90 NS ns.other.\"";
+    let file = secondary_zones(ZONES);
+    let mut bench = Bench::new("", &[]);
+    declare(&mut bench, &file.replacen("primaries = \"192.0.2.53\"", records, 1));
+    let edits = vec![Edit::Add { name: name("t.z"), rtype: 16, ttl: 60, data: b"\x01x".into() }];
+    let (conditions, reason) = (Vec::new(), String::new());
+    let update = UpdateRecords { zone: name("z"), conditions, edits, is_dynamic: true, reason };
+    apply(&mut bench, Command::UpdateRecords(update));
+    assert!(bench.has_name("t.z"));
+    declare(&mut bench, &file);
+    assert!(!bench.has_name("t.z"));
+}
