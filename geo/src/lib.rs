@@ -20,6 +20,7 @@
 #![warn(missing_docs)]
 
 pub mod builtin;
+pub mod checkpoint;
 pub mod country;
 pub mod distance;
 pub mod edition;

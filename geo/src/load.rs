@@ -1,5 +1,6 @@
 //! Loads GeoIP files into one table.
 
+use crate::checkpoint;
 use crate::edition::{Edition, EditionId};
 use crate::error::{LoadError, LoadFault};
 use crate::merge::{Interner, fill};
@@ -32,6 +33,7 @@ impl PlaceTable {
         for path in files {
             let path = path.as_ref();
             let file = path.display().to_string();
+            checkpoint::begin("file", &path.file_name().unwrap_or_default().display());
             let added = read_file(path).and_then(|bytes| loader.add(&file, &bytes));
             added.map_err(|fault| LoadError { file, fault })?;
         }
@@ -70,6 +72,7 @@ fn read_file(path: &Path) -> Result<Vec<u8>, LoadFault> {
             .map_err(LoadFault::Read)?;
         mmdb::check_ends(&head, &tail)?;
     }
+    checkpoint::reserve(length);
     let mut bytes = Vec::with_capacity(length as usize);
     file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).map_err(LoadFault::Read)?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
@@ -139,6 +142,7 @@ fn merge<K: Key>(
     joined: &mut HashMap<(u32, u32), u32>,
 ) -> Runs<K, u32> {
     first.zip(later, |a, b| {
+        checkpoint::step();
         *joined.entry((a, b)).or_insert_with(|| {
             let (Some(place), Some(filler)) = (interner.get(a), interner.get(b)) else { return a };
             let filled = fill(place, filler);

@@ -55,6 +55,7 @@ pub(crate) fn read(bytes: &[u8], interner: &mut Interner) -> Result<Layer, LoadF
         WithinOptions::default().include_networks_without_data().include_aliased_networks();
     for found in reader.networks(every_leaf).map_err(format)? {
         steps_left = steps_left.checked_sub(1).ok_or(LoadFault::Tree)?;
+        crate::checkpoint::step();
         walk.take(&found.map_err(format)?)?;
     }
     if walk.numbers.values().all(|number| *number == 0) {

@@ -10,6 +10,7 @@ mod anycast_last_site;
 mod backups;
 mod backups_with_geoip;
 mod balancers;
+mod budgets;
 mod capacity;
 mod certificates;
 mod changes;

@@ -212,8 +212,9 @@ fn the_agreed_state_is_ordered_and_holds_no_floats() {
 
 #[test]
 fn only_the_raft_module_imports_openraft_and_unsafe_stands_where_system_calls_are_made() {
-    // System calls in batches, socket options, and the test that counts allocations.
+    // System calls in batches, socket options, and the allocators that count.
     let allowed = [
+        "gslb-node/budget/src/sys.rs",
         "gslb-node/serve/src/sys/batch.rs",
         "gslb-node/serve/src/sys/options.rs",
         "gslb-node/serve/src/sys/process.rs",

@@ -134,19 +134,32 @@ impl PlaceStore {
         files: &[PlaceFile],
         ask: AskPiece<'_>,
     ) -> Result<Vec<PathBuf>, String> {
-        let mut lines = Vec::new();
+        let paths = self.download(files, ask).await?;
+        let lines = files.iter().map(line_of).collect::<Result<_, _>>()?;
+        let store = self.clone();
+        let kept = spawn_blocking(move || store.keep(lines)).await;
+        kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        Ok(paths)
+    }
+
+    /// Downloads the files that are missing and returns all paths. Unlike [`Self::fetch`], it removes no older files.
+    ///
+    /// # Errors
+    /// A file is incomplete.
+    pub async fn download(
+        &self,
+        files: &[PlaceFile],
+        ask: AskPiece<'_>,
+    ) -> Result<Vec<PathBuf>, String> {
+        let mut paths = Vec::new();
         for file in files {
             let line = line_of(file)?;
             if !self.has(file).await {
                 let why = |error: FollowError| format!("{}: {error}", file.name);
                 self.fetch_one(file, &line, ask).await.map_err(why)?;
             }
-            lines.push(line);
+            paths.push(self.root.join(line));
         }
-        let store = self.clone();
-        let paths = lines.iter().map(|line| self.root.join(line)).collect();
-        let kept = spawn_blocking(move || store.keep(lines)).await;
-        kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         Ok(paths)
     }
 

@@ -102,6 +102,8 @@ impl StateMachine {
         self.view.count_unsaved(proposal.0.len());
         let weight = match &envelope.proposal.command {
             Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_) => usize::MAX,
+            Command::PutMeasured(_) => usize::MAX,
+            Command::PutTransfer(put) if !put.chunks.is_empty() => usize::MAX,
             _ => proposal.0.len(),
         };
         let reply = aside(weight, || self.state.apply(log_id.index, &envelope));

@@ -67,7 +67,7 @@ impl State {
             actor: actor.to_owned(),
             caller: None,
             stamp_ms: self.time_ms,
-            proposal: proposal.into(),
+            proposal: proposal.into().into_logged(),
         };
         match copy.apply(self.index + 1, &envelope) {
             Reply::Done { .. } => Ok(copy),

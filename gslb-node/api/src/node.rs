@@ -97,6 +97,21 @@ pub struct NodeReport {
     /// How many signed zones it answers with SERVFAIL, because it cannot decrypt their keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zones_without_key: Option<usize>,
+    /// Its budget for large changes. Older versions report none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Budget>,
+    /// On the leader: the reasons why latency tables and scheduled key rollovers were refused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused_changes: Vec<String>,
+}
+
+/// The resources that a node allows for building a large change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Budget {
+    /// The memory of the whole node at the peak of the build.
+    pub memory_bytes: u64,
+    /// The CPU time of the build.
+    pub cpu_ms: u64,
 }
 
 /// The unfinished builds that the activation of a latency table or of GeoIP data waits for.

@@ -20,8 +20,8 @@ use std::time::Duration;
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 /// A request that takes longer has failed; longer than the cluster itself tries.
 pub(super) const WITHIN: Duration = Duration::from_secs(15);
-/// The same of one that may take a large configuration.
-const CONFIG_WITHIN: Duration = Duration::from_secs(60);
+/// The timeout of a large change, which includes its trial.
+const LARGE_WITHIN: Duration = Duration::from_secs(180);
 
 /// The same of a file of up to a gigabyte.
 const FILE_WITHIN: Duration = Duration::from_secs(1_800);
@@ -54,6 +54,10 @@ type Payload = Option<(&'static str, Vec<u8>)>;
 fn in_json(body: &impl Serialize) -> Result<Payload> {
     let body = serde_json::to_vec(body).map_err(|error| CtlError::Answer(error.to_string()))?;
     Ok(Some(("application/json", body)))
+}
+
+fn change_timeout(change: &ChangeRequest) -> Duration {
+    if change.overrides_budget().is_some() { LARGE_WITHIN } else { WITHIN }
 }
 
 impl Client {
@@ -151,9 +155,14 @@ impl Client {
         let answer = if method == Method::DELETE {
             self.send(method, &path, &fields, &None, WITHIN).await?
         } else {
-            self.send(method, &path, &(), &in_json(&fields)?, WITHIN).await?
+            self.send(method, &path, &(), &in_json(&fields)?, change_timeout(change)).await?
         };
         json(answer).await
+    }
+
+    pub(crate) async fn plan<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
+        let (body, within) = (in_json(change)?, change_timeout(change));
+        json(self.send(Method::POST, "/v1/plan", &(), &body, within).await?).await
     }
 
     pub async fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
@@ -166,7 +175,7 @@ impl Client {
         path: &str,
         params: &impl Serialize,
     ) -> Result<T> {
-        json(self.send(Method::POST, path, params, &None, CONFIG_WITHIN).await?).await
+        json(self.send(Method::POST, path, params, &None, LARGE_WITHIN).await?).await
     }
 
     pub async fn put<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
@@ -197,7 +206,7 @@ impl Client {
         text: String,
     ) -> Result<T> {
         let payload = Some(("application/toml", text.into_bytes()));
-        json(self.send(Method::PUT, path, params, &payload, CONFIG_WITHIN).await?).await
+        json(self.send(Method::PUT, path, params, &payload, LARGE_WITHIN).await?).await
     }
 
     /// Sends one request to the first node that can take it; while nodes are busy, again and again. All of it is

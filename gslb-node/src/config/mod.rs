@@ -25,7 +25,7 @@ pub use dns_server::DnsServer;
 pub use family::Family;
 pub use front::TlsConfig;
 pub use node_config::{
-    ApiConfig, BackupConfig, DnsConfig, LogConfig, NodeConfig, RaftConfig, WhenStale,
+    ApiConfig, BackupConfig, BudgetConfig, DnsConfig, LogConfig, NodeConfig, RaftConfig, WhenStale,
 };
 pub use query_logs::{DnstapConfig, DnstapTo, LogFiles, QueryLogConfig};
 pub use read::{load, read};

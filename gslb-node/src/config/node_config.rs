@@ -31,6 +31,7 @@ pub struct NodeConfig {
     pub space: SpaceLimits,
     /// Cut off from the quorum for so long, the node marks its answers as stale.
     pub stale_after: Duration,
+    pub budget: BudgetConfig,
     pub backup: Option<BackupConfig>,
     pub dns: DnsConfig,
     pub api: ApiConfig,
@@ -59,6 +60,14 @@ impl NodeConfig {
         let listen = self.dns.listen.iter().map(SocketAddr::ip);
         listen.filter(|ip| !ip.is_unspecified() && !anycast.contains(ip)).collect()
     }
+}
+
+/// The resources that the node allows for building a large change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BudgetConfig {
+    /// `None`: derived from the memory limit of the node.
+    pub memory_bytes: Option<u64>,
+    pub cpu: Duration,
 }
 
 /// Backups that the node makes by itself.

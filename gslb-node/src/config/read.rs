@@ -15,7 +15,7 @@ use super::anycast::read_anycast;
 use super::clashes::clashes;
 use super::front::{read_proxies, read_tls};
 use super::node_config::{
-    ApiConfig, BackupConfig, DnsConfig, LogConfig, NodeConfig, RaftConfig, WhenStale,
+    ApiConfig, BackupConfig, BudgetConfig, DnsConfig, LogConfig, NodeConfig, RaftConfig, WhenStale,
 };
 use super::query_logs::{read_dnstap, read_query_log};
 use super::world::line_of;
@@ -31,6 +31,7 @@ const PEERS_MAX: usize = 64;
 const SPACE_MIB_MAX: i64 = 1_000_000;
 /// Most answers a second of a network; they are counted in 16 bits.
 const RATE_LIMIT_MAX: i64 = 60_000;
+const BUDGET_MIB_MAX: i64 = 100_000_000;
 const BACKUPS_MAX: i64 = 10_000;
 /// What is logged if the file does not say: what of Raft matters, the node says itself.
 const LOG_FILTER: &str = "info,openraft=off";
@@ -72,6 +73,7 @@ pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
         dnstap: root.table("dnstap").map(|fields| read_dnstap(&fields, folder, &data)),
         data,
         space: read_space(&table("space")),
+        budget: read_budget(&table("budget")),
         backup: root.table("backup").map(|fields| read_backup(&fields, folder)),
         stale_after: millis(&root, "stale_after", 1_000, 86_400_000, 60_000),
         dns,
@@ -266,6 +268,16 @@ fn read_space(fields: &Fields<'_, '_>) -> SpaceLimits {
     }
     fields.done();
     limits
+}
+
+fn read_budget(fields: &Fields<'_, '_>) -> BudgetConfig {
+    let memory_bytes = || (count(fields, "memory_mib", 1, BUDGET_MIB_MAX, 1) as u64) << 20;
+    let config = BudgetConfig {
+        memory_bytes: fields.has("memory_mib").then(memory_bytes),
+        cpu: millis(fields, "cpu", 1, 120_000, 60_000),
+    };
+    fields.done();
+    config
 }
 
 fn read_log(fields: &Fields<'_, '_>) -> LogConfig {

@@ -15,6 +15,7 @@ use crate::control::peers::heartbeats::Heartbeats;
 use crate::control::peers::round_trips::RoundTrips;
 use crate::control::reads::clients::LastAnswers;
 use crate::control::transfers::Transfers;
+use crate::control::trials::{LargeChange, Refusals};
 use crate::hosts::HostNames;
 use crate::query_log::QueryLog;
 use crate::telemetry::LoadHistory;
@@ -22,8 +23,8 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use geo::PlaceTable;
 use gslb_api::{
-    AnycastReport, CertificateReport, CutNetworkLine, ParentLine, PendingBuilds, PlaceEdition,
-    ProbeLine, SigningReport,
+    AnycastReport, Budget, CertificateReport, CutNetworkLine, ParentLine, PendingBuilds,
+    PlaceEdition, ProbeLine, SigningReport,
 };
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::Cluster;
@@ -35,7 +36,7 @@ use gslb_identity::Identity;
 use gslb_listener::Queues;
 use gslb_model::document::parts::Sums;
 use gslb_model::{DnsName, EndpointId};
-use gslb_state::{Revision, State};
+use gslb_state::{Reply, Revision, State};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -67,6 +68,10 @@ pub trait LocalStatus: Send + Sync + 'static {
     fn places(&self) -> Arc<PlaceTable>;
     /// What this node would answer by at a state, and sign with. It blocks, and nothing of it is served.
     fn compile_aside(&self, state: &State) -> Result<(Published, Arc<ZoneKeys>), String>;
+    /// Returns the budget of this node for large changes.
+    fn budget(&self) -> Budget;
+    /// Builds a change within the budget of the cluster, and blocks until it has passed or is refused.
+    fn try_change(&self, change: &LargeChange) -> Result<(), Reply>;
     /// Whether that data knows little more than countries, as the built-in one.
     fn places_are_coarse(&self) -> bool;
     /// Which files that data is from, without what operators declare over it.
@@ -140,6 +145,7 @@ pub struct Shared {
     pub(super) round_trips: RoundTrips,
     pub(crate) host_names: Arc<HostNames>,
     pub(crate) transfers: Transfers,
+    pub(crate) refusals: Refusals,
     pub(super) throttle: Throttle,
     /// For what takes a node long: one of each caller at a time.
     pub(super) queues: Queues<String>,
@@ -177,6 +183,7 @@ impl Api {
             round_trips: RoundTrips::default(),
             host_names: Arc::default(),
             transfers: Transfers::default(),
+            refusals: Refusals::default(),
             throttle: Throttle::default(),
             queues: Queues::default(),
             large: Arc::default(),

@@ -17,6 +17,7 @@
 
 pub mod api;
 pub mod routes;
+pub mod trials;
 
 pub(crate) mod capacity;
 mod changes;

@@ -4,6 +4,7 @@ use super::activation::{self, Pending};
 use super::propose;
 use crate::control::Api;
 use crate::control::peers::round_trips::hour;
+use crate::control::trials::Subject;
 use gslb_api::NodeReport;
 use gslb_clock::unix_ms;
 use gslb_model::latency::{Measured, Samples};
@@ -77,7 +78,8 @@ pub(super) async fn follow(api: &Api) {
         let every = Duration::from_millis(EVERY_MS);
         let is_new = unix_ms().saturating_sub(latency.at_ms) < EVERY_MS;
         let is_early = is_new || looked.is_some_and(|at| at.elapsed() < every);
-        if !latency.measured.is_empty() && is_early && !is_due {
+        let is_refused = api.refusals.is_recent(&Subject::Latency);
+        if (is_refused || (!latency.measured.is_empty() && is_early)) && !is_due {
             continue;
         }
         (looked, is_due) = (Some(Instant::now()), false);
@@ -88,9 +90,11 @@ pub(super) async fn follow(api: &Api) {
             let place_of = |network: geo::Prefix| places.place_of(network.address()).0.clone();
             let samples = Samples::new(&config.regions, samples, place_of);
             let measured = samples.estimate(&before, hour());
-            measured.differs(&before).then_some(measured)
+            measured.differs(&before).then(|| Arc::new(measured))
         };
-        if let Ok(Some(measured)) = spawn_blocking(work).await {
+        if let Ok(Some(measured)) = spawn_blocking(work).await
+            && api.try_latency(&measured).await
+        {
             put(api, &measured).await;
         }
     }

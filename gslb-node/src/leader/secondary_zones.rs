@@ -2,6 +2,7 @@
 
 use super::propose;
 use crate::control::Api;
+use crate::control::trials::Subject;
 use crate::probe::TlsSettings;
 use crate::transfers::{Schedule, refresh};
 use futures::StreamExt;
@@ -10,6 +11,7 @@ use gslb_consensus::raft::Origin;
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::zone::Soa;
 use gslb_model::{DnsName, Zone};
+use gslb_state::RefusalCode;
 use gslb_state::command::StageChunk;
 use gslb_state::secondary_zones::{NoteRefresh, PutTransfer, SecondaryZone};
 use gslb_state::{Command, Differing, Reply, State};
@@ -181,7 +183,13 @@ async fn keep_up(
 ) -> (DnsName, Option<u64>) {
     let state = api.parts.cluster.state();
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
-    let failure = match refresh(api, &state, &apex, is_hurried, tls).await {
+    // Without news from the primary or an operator, a zone that was too large would only be refused again.
+    let is_held = !is_hurried && api.refusals.is_recent(&Subject::Transfer(apex.clone()));
+    let refreshed = match known.failure.clone().filter(|_| is_held) {
+        Some(refusal) => Err(refusal),
+        None => refresh(api, &state, &apex, is_hurried, tls).await,
+    };
+    let failure = match refreshed {
         Ok(Some(zone)) => put(api, known.clone(), zone).await.err(),
         Ok(None) => None,
         Err(why) => Some(why),
@@ -226,10 +234,15 @@ async fn put(api: &Api, known: SecondaryZone, zone: Zone) -> Result<(), String> 
     for command in chunks.chain([Command::PutTransfer(put)]) {
         match api.parts.cluster.propose_within(command, Origin::new("leader"), PUT).await {
             Ok(Reply::Done { .. }) => {}
-            Ok(Reply::Refused { message, .. }) => return Err(message),
+            Ok(Reply::Refused { code, message, .. }) => {
+                let too_large = (code == RefusalCode::Limit).then_some(message.as_str());
+                api.refusals.record_transfer(&apex, too_large);
+                return Err(message);
+            }
             Err(error) => return Err(error.to_string()),
         }
     }
+    api.refusals.record_transfer(&apex, None);
     tracing::info!(zone = %apex, serial, records, "secondary zone transferred");
     Ok(())
 }

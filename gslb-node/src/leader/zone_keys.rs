@@ -66,7 +66,9 @@ pub(super) async fn follow(api: &Api) {
         if planned.is_none_or(|at| at.elapsed() >= PLANNED) {
             planned = Some(Instant::now());
             for command in planned_keys(api, &state) {
-                propose(api, command).await;
+                if api.try_scheduled_keys(&command).await {
+                    propose(api, command).await;
+                }
             }
         }
         let (steps, sealed_for_one) = (steps(&state), new_cluster_key(api, &state));

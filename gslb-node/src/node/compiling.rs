@@ -55,6 +55,11 @@ impl Compiling {
         Ok(())
     }
 
+    /// Returns a copy of the compiler, which shares all that is built.
+    pub(super) fn copy(&self) -> Compiler {
+        self.lock().clone()
+    }
+
     /// Compiles all names together while builds go on, and has the next build go on from them.
     pub(super) fn compile_all_names(&self) -> Result<(), String> {
         let mut copy = self.lock().clone();
@@ -116,6 +121,8 @@ fn compile(
 /// Builds maps on all cores: with many regions they are most of what a node does until its first answer.
 fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
     let cores = thread::available_parallelism().map_or(1, NonZero::get).min(missing.len());
+    // A trial measures only its own thread.
+    let cores = if gslb_budget::is_measuring() { 1 } else { cores };
     let (due, built) = (Mutex::new(missing.into_iter()), Mutex::new(Vec::new()));
     let work = || {
         let next = || due.lock().unwrap_or_else(PoisonError::into_inner).next();

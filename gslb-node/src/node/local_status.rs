@@ -15,9 +15,11 @@ use super::parent_watch::ParentRecords;
 use super::pending_builds::BuildProgress;
 use super::place_files::PlaceReport;
 use super::place_tables::PlaceTables;
+use super::trial::Trials;
 use crate::anycast::Announcer;
 use crate::config::Family;
 use crate::control;
+use crate::control::trials::LargeChange;
 use crate::probe::{Board, Heartbeats, Measured, Measures};
 use crate::telemetry::Metrics;
 use gslb_api::{
@@ -32,6 +34,7 @@ use gslb_serve::{CutNetwork, Publication};
 pub(super) struct LocalStatus {
     pub(super) metrics: Metrics,
     pub(super) compiling: Compiling,
+    pub(super) trials: Arc<Trials>,
     pub(super) tables: watch::Receiver<PlaceTables>,
     pub(super) dns: Arc<Dns>,
     pub(super) demand: Demand,
@@ -107,6 +110,14 @@ impl control::LocalStatus for LocalStatus {
     fn compile_aside(&self, state: &State) -> Result<(Published, Arc<ZoneKeys>), String> {
         let table = Arc::clone(self.tables.borrow().of(state));
         self.compiling.aside(state, &table)
+    }
+
+    fn budget(&self) -> gslb_api::Budget {
+        self.trials.own_budget()
+    }
+
+    fn try_change(&self, change: &LargeChange) -> Result<(), gslb_state::Reply> {
+        self.trials.check(change)
     }
 
     fn place_files(&self) -> String {

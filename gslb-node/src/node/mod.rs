@@ -18,7 +18,6 @@ mod dns;
 mod dns_certificate;
 mod fed_signatures;
 mod freshness;
-mod gate;
 mod local_status;
 mod observing;
 mod open_files;
@@ -46,6 +45,7 @@ mod signatures;
 mod signatures_end;
 mod sockets;
 mod start_error;
+mod trial;
 mod watched_files;
 mod zone_keys;
 

@@ -1,10 +1,7 @@
 //! Place data that is rolled out to all nodes: fetched from a member that has it, and loaded before it counts.
 
-use bytes::Bytes;
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use geo::PlaceTable;
-use gslb_consensus::follow::{FollowError, PlaceStore};
+use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::Cluster;
 use gslb_state::State;
 use gslb_state::feed::PlaceFile;
@@ -20,7 +17,7 @@ use super::pending_builds::BuildProgress;
 use super::place_files::{PlaceFiles, PlaceReport, report_of};
 use super::place_tables::{PlaceTables, RolledOut};
 use super::rebuild::aside;
-use crate::control::PLACE_DATA_PEER_PATH;
+use crate::control::cluster::place_data::piece_from_members;
 
 /// When it is tried again to fetch or load what could not be.
 const AGAIN: Duration = Duration::from_secs(2);
@@ -119,8 +116,13 @@ impl PlaceRollout {
         if self.tables.borrow().has(files) {
             return Ok(());
         }
-        let ask = |hash, from| self.ask(hash, from);
+        let ask = |hash, from| piece_from_members(&self.cluster, hash, from);
         let paths = self.store.fetch(files, &ask).await?;
+        let tried = self.tables.borrow().tried.clone().filter(|tried| tried.files == files);
+        if let Some(tried) = tried {
+            self.tables.send_modify(|tables| tables.add(tried));
+            return Ok(());
+        }
         let to_load = paths.clone();
         let table = spawn_blocking(move || PlaceTable::load(&to_load)).await;
         let table = table.map_err(|error| error.to_string())?;
@@ -128,22 +130,6 @@ impl PlaceRollout {
         let loaded = RolledOut { files: files.to_vec(), paths, table };
         self.tables.send_modify(|tables| tables.add(loaded));
         Ok(())
-    }
-
-    /// A piece of a file, from the first member that has it.
-    fn ask(&self, hash: String, from: u64) -> BoxFuture<'static, Result<Bytes, FollowError>> {
-        let cluster = self.cluster.clone();
-        async move {
-            let path = format!("{PLACE_DATA_PEER_PATH}{hash}?from={from}");
-            let state = cluster.state();
-            for id in state.nodes.keys().filter(|id| **id != cluster.status().node_id) {
-                if let Ok((200, piece)) = cluster.peer(*id).get(&path).await {
-                    return Ok(piece);
-                }
-            }
-            Err(FollowError::Lost("no node that can be reached has it".to_owned()))
-        }
-        .boxed()
     }
 
     fn report(&self, state: &State, refused: Option<&String>) {

@@ -11,6 +11,8 @@ use std::sync::Arc;
 pub(super) struct PlaceTables {
     pub(super) own: Arc<PlaceTable>,
     rolled_out: Vec<RolledOut>,
+    /// Loaded by the trial of a rollout, and not in use yet.
+    pub(super) tried: Option<RolledOut>,
 }
 
 #[derive(Clone, Debug)]
@@ -22,7 +24,7 @@ pub(super) struct RolledOut {
 
 impl PlaceTables {
     pub(super) fn new(own: PlaceTable) -> Self {
-        Self { own: Arc::new(own), rolled_out: Vec::new() }
+        Self { own: Arc::new(own), rolled_out: Vec::new(), tried: None }
     }
 
     /// What a state is answered by. As long as its data is not loaded, that is what was used before.
@@ -44,6 +46,7 @@ impl PlaceTables {
     }
 
     pub(super) fn add(&mut self, loaded: RolledOut) {
+        self.tried.take_if(|tried| tried.files == loaded.files);
         self.rolled_out.push(loaded);
     }
 

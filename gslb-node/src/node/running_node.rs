@@ -22,7 +22,6 @@ use super::demand::Demand;
 use super::dns::Dns;
 use super::dns_certificate::DnsCertificate;
 use super::freshness;
-use super::gate;
 use super::local_status::LocalStatus;
 use super::observing;
 use super::opening::{cluster_config, open_all, place_files, prepare, seed};
@@ -39,6 +38,7 @@ use super::scrape::Live;
 use super::signals::{Signals, input_ends};
 use super::signatures::Signatures;
 use super::start_error::StartError;
+use super::trial::Trials;
 use super::zone_keys::Keyring;
 use crate::anycast::{Announcer, Parts, forget_routes};
 use crate::config::{NodeConfig, WhenStale};
@@ -88,8 +88,9 @@ impl RunningNode {
         let tables = places.tables.subscribe();
         let signatures = Signatures::load(&config.data);
         let compiling = Compiling::new(seed()?, Keyring::new(&identity, &signatures.store));
-        let gate = gate::trial(tables.clone(), compiling.clone());
-        let gate = (gate, &signatures.store, compiling.keys.clock());
+        let trials =
+            Trials::new(config.budget, &compiling, &places.tables, &signatures.store, &slot);
+        let gate = (trials.gate(), &signatures.store, compiling.keys.clock());
         let cluster = cluster_config(&config, &identity, &slot, gate);
         let feed = cluster.feed.clone();
         let (cluster, places, trail) = open_all(cluster, sockets.raft, places).await?;
@@ -106,6 +107,7 @@ impl RunningNode {
         let local = Arc::new(LocalStatus {
             metrics,
             compiling,
+            trials,
             tables: places.tables.subscribe(),
             dns,
             demand: Demand::default(),

@@ -24,6 +24,7 @@ pub(super) const NOT_CANONICAL: PackError =
 impl RecordsBuilder {
     /// Adds a record, or nothing after an error; its owner is a whole lower-cased name.
     pub fn push(&mut self, record: RecordRef<'_>) -> Result<(), PackError> {
+        geo::checkpoint::step();
         let rdata_length = u16::try_from(record.rdata.len()).map_err(|_| LONG_RDATA)?;
         let start = u32::try_from(self.bytes.len()).map_err(|_| LARGE_ZONE)?;
         let owner_length = u8::try_from(record.owner.len()).map_err(|_| LARGE_ZONE)?;

@@ -25,6 +25,9 @@ use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
 /// How long one attempt at the leader may take before it is made again; a trial comes on top.
 const ATTEMPT: Duration = Duration::from_secs(5);
 
+/// How long a node waits for the leader's trial of a configuration. The loss of the leader ends the wait sooner.
+const TRIAL: Duration = Duration::from_secs(170);
+
 /// Who proposes a command; a retry under the same client and seq takes effect once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
@@ -228,6 +231,7 @@ impl Core {
         if let Some(refusal) = self.refuse_unread(&envelope.proposal).await {
             return self.refused((client, seq), refusal);
         }
+        let before_gate = Instant::now();
         envelope = match self.pass_gate(envelope).await {
             Ok(envelope) => envelope,
             Err(attempt) => match *attempt {
@@ -235,9 +239,9 @@ impl Core {
                 other => return other,
             },
         };
-        // Counted from here: the trial of a large configuration takes seconds, and a second one
-        // beside it would take longer.
-        let deadline = deadline.min(Instant::now() + ATTEMPT);
+        // A trial has its own budget: a change that passed a long one must still have time to commit.
+        let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT);
+        envelope.proposal = envelope.proposal.into_logged();
         envelope.stamp_ms = self.stamp().await;
         let write = raft.client_write(LogData(envelope.encode().into()));
         match timeout_at(deadline, write).await {
@@ -313,7 +317,8 @@ impl Core {
             envelope.proposal.command,
             Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_)
         );
-        let ttl = if is_tried { rest } else { rest.min(ATTEMPT) };
+        let trial = if self.gate.is_some() { TRIAL } else { Duration::ZERO };
+        let ttl = if is_tried { rest.max(trial) } else { rest.min(ATTEMPT) };
         let call = self.messenger.call(Lane::Log, route, leader, envelope.encode(), ttl);
         let answer = tokio::select! {
             answer = call => answer,

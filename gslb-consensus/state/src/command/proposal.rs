@@ -95,6 +95,33 @@ impl Proposal {
             }
     }
 
+    /// Marks a command as overriding the budget for large changes, which only an admin may do. Commands that no budget
+    /// applies to stay as they are.
+    ///
+    /// # Errors
+    /// The command has no reason.
+    pub fn overriding_budget(mut self) -> Result<Self, Reply> {
+        match self.command.budgeted_reason() {
+            Some(reason) if reason.trim().is_empty() => {
+                refuse!(Invalid, "--override-safety needs a reason: --reason \"...\"")
+            }
+            Some(reason) => self.override_safety = Some(reason.clone()),
+            None => {}
+        }
+        Ok(self)
+    }
+
+    /// Returns the proposal as it is logged. The budget is checked before that, and released versions refuse the
+    /// override on these commands, so it moves into the reason for the audit trail.
+    pub fn into_logged(mut self) -> Self {
+        if let Some(reason) = self.command.budgeted_reason()
+            && self.override_safety.take().is_some()
+        {
+            reason.push_str(" (with --override-safety)");
+        }
+        self
+    }
+
     pub(crate) fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check_override(state.generation)?;
         self.compare(state)?;
@@ -195,6 +222,22 @@ impl Proposal {
             expect = Some(seen);
         }
         Ok(Self { command: Command::read(kind, body)?, expect, override_safety })
+    }
+}
+
+impl Command {
+    /// Returns the reason of a command that is subject to the budget but to no safety rule.
+    fn budgeted_reason(&mut self) -> Option<&mut String> {
+        match self {
+            Self::RollOutPlaces(roll_out) => Some(&mut roll_out.reason),
+            Self::SignZone(sign) => Some(&mut sign.reason),
+            Self::StartRollover(start) => Some(&mut start.reason),
+            Self::ChangeAlgorithm(change) => Some(&mut change.0.reason),
+            Self::SetZoneSigning(set) => Some(&mut set.reason),
+            Self::HideNames(hide) => Some(&mut hide.reason),
+            Self::Retransfer(again) => Some(&mut again.reason),
+            _ => None,
+        }
     }
 }
 

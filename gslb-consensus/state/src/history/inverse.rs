@@ -86,7 +86,7 @@ impl State {
     }
 
     /// Whether a command undoes a change that was not an apply.
-    pub(crate) fn undoes_one_change(&self, command: &Command) -> bool {
+    pub fn undoes_one_change(&self, command: &Command) -> bool {
         let Command::Revert(Revert { to: Past::Undo(revision), .. }) = command else {
             return false;
         };

@@ -233,6 +233,21 @@ changes! {
     }
 }
 
+impl ChangeRequest {
+    /// Returns whether the request overrides the budget for large changes, or `None` if it needs no trial.
+    pub fn overrides_budget(&self) -> Option<bool> {
+        match self {
+            Self::PlaceData(request) => Some(request.override_safety),
+            Self::SignZone(request) => Some(request.override_safety),
+            Self::Rollover(request) => Some(request.override_safety),
+            Self::ZoneSigning(request) => Some(request.override_safety),
+            Self::HideNames(request) => Some(request.override_safety),
+            Self::Retransfer(request) => Some(request.override_safety),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
     /// Its name in [`ChangeRequest`].

@@ -28,6 +28,9 @@ pub struct RolloverRequest {
     /// Why.
     #[serde(default)]
     pub reason: String,
+    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_safety: bool,
 }
 
 /// A step of a rollover.

@@ -21,6 +21,9 @@ pub struct SignZoneRequest {
     /// Why.
     #[serde(default)]
     pub reason: String,
+    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_safety: bool,
 }
 
 /// A key that another signer made.

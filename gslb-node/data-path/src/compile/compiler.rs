@@ -209,7 +209,10 @@ impl Compiler {
             let known = self.signed.remove(&by);
             let built = match known.filter(|known| known.are_of(key, &of.bodies)) {
                 Some(known) => known,
-                None => BuiltSignatures::new((apex, name.wire()), key, &of.bodies)?,
+                None => {
+                    geo::checkpoint::begin("steered name", name);
+                    BuiltSignatures::new((apex, name.wire()), key, &of.bodies)?
+                }
             };
             of.signed = Some(Arc::clone(&built.signed));
             signed.insert(by, built);
@@ -427,6 +430,7 @@ impl<'a> Build<'a> {
 
     /// The number of the map by which clients of a name are told apart, its classes, and what the name is answered from.
     fn source(&mut self, name: &SteeredName) -> Result<Source, CompileFault> {
+        super::cost::begin_answers(&name.pool, name.policy.as_ref());
         let empty = || CompileFault::Table(name.name.clone(), TableFault::EmptyRow);
         let pool = self.state.config.pools.get(&name.pool).ok_or_else(empty)?;
         let policy =

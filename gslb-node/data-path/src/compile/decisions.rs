@@ -74,6 +74,7 @@ pub(super) fn table(
     let mut sticky: HashMap<Vec<WeightedAnswer>, StickyRow> = HashMap::new();
     let mut seen: HashMap<&Ranks, usize> = HashMap::new();
     for (number, class) in classes.iter().enumerate() {
+        geo::checkpoint::step();
         if let Some(same) = seen.get(class) {
             rows.answers.rows.repeat(*same);
             continue;

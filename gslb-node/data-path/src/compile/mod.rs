@@ -26,6 +26,7 @@ pub mod built_names;
 mod chain;
 mod changes;
 mod compiler;
+mod cost;
 mod decisions;
 mod denials;
 pub mod explain;

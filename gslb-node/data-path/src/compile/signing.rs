@@ -163,6 +163,7 @@ impl<'a> Signer<'a> {
         set: (u16, u32),
         rdatas: &[D],
     ) -> Result<Vec<Vec<u8>>, ZoneFault> {
+        geo::checkpoint::step();
         let tells_of_keys = KEYS.contains(&set.0);
         let of_zone = (&*self.key.dnskey, &*self.key.signer);
         let by = |key: &'a OtherKey| (&*key.dnskey, &*key.signer);

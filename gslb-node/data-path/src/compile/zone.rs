@@ -7,6 +7,7 @@ use super::signing::{Signer, Signing};
 use super::tree::Tree;
 use super::zone_compiler::{ZoneCompiler, add_failing};
 use crate::wire::name;
+use geo::checkpoint;
 use gslb_model::pool::Families;
 use gslb_model::{DnsName, RecordRef};
 use std::collections::{BTreeMap, BTreeSet};
@@ -125,6 +126,7 @@ impl Names {
 pub(super) fn compile(jobs: &[Job<'_>], builder: &mut NamesBuilder) -> Result<(), ZoneFault> {
     let mut trees = BTreeMap::new();
     for Job { source, children, part } in jobs {
+        checkpoint::begin("zone", &Apex(source.apex));
         let tree = Tree::new(source, children)?;
         let signer = source.signing.key().map(|key| Signer { apex: source.apex, key });
         let ((_, ttl), asked) = (tree.soa()?, part.as_ref().map(|part| &part.asked));
@@ -133,13 +135,25 @@ pub(super) fn compile(jobs: &[Job<'_>], builder: &mut NamesBuilder) -> Result<()
     }
     let mut compilers = BTreeMap::new();
     for (apex, (tree, signer, denials, part)) in &trees {
+        checkpoint::begin("zone", &Apex(apex));
         let signing = signer.zip(denials.as_ref());
         compilers.insert(*apex, ZoneCompiler::new(tree, signing, part.as_ref(), builder)?);
     }
     for (apex, compiler) in &compilers {
+        checkpoint::begin("zone", &Apex(apex));
         compiler.compile(name::ancestry(apex).skip(1).find_map(|n| compilers.get(n)), builder)?;
     }
+    checkpoint::begin_all(&[]);
     Ok(())
+}
+
+/// Formats a name in wire form only when it is displayed.
+struct Apex<'a>(&'a [u8]);
+
+impl fmt::Display for Apex<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&text(self.0))
+    }
 }
 
 /// A name in wire form as it is told in faults.

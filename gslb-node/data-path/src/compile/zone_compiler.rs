@@ -151,6 +151,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     ) -> Result<(), ZoneFault> {
         let mut denials = self.denials.iter().peekable();
         for node in self.due() {
+            geo::checkpoint::step();
             self.take_read();
             let mut draft = self.answers(node, builder)?;
             let mut read = self.take_read();

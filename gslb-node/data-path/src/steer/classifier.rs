@@ -116,6 +116,7 @@ impl Classifier {
     }
 
     pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
+        geo::checkpoint::step();
         let client = Client { measured: self.key.measured.as_deref(), ..client.into() };
         let regions: Vec<&Region> = self.key.regions.iter().map(AsRef::as_ref).collect();
         // Whom a client may not get uses up no ranks of other filters, wherever the fence stands.

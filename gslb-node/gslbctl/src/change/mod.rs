@@ -116,7 +116,7 @@ impl Session {
     }
 
     pub(crate) async fn plan(&self, change: &ChangeRequest) -> Result<()> {
-        let reply: PlanReply = self.client()?.post("/v1/plan", change).await?;
+        let reply: PlanReply = self.client()?.plan(change).await?;
         self.output.show(&reply, |o| tell_plan(&reply, o))?;
         if reply.refused.is_some() { Err(CtlError::Told) } else { Ok(()) }
     }

@@ -50,7 +50,7 @@ pub(super) struct Sending {
     /// Confirm that exactly this many names are removed, as the preview says; satisfies `max-removal`.
     #[arg(long, value_name = "NAMES", default_value_t = 0, hide_default_value = true)]
     confirm_removal: usize,
-    /// Ignore safety rules and capacity limits (admins only; needs --reason).
+    /// Ignore safety rules, capacity limits and the budget (admins only; needs --reason).
     #[arg(long, requires = "reason")]
     override_safety: bool,
     /// Reason, for the audit trail.

@@ -31,17 +31,20 @@ pub struct Enable {
     /// Reason, for the audit trail.
     #[arg(long)]
     reason: String,
+    /// Ignore the budget for large changes (admins only; needs --reason).
+    #[arg(long, requires = "reason")]
+    override_safety: bool,
     #[command(flatten)]
     how: PlanOrWait,
 }
 
 impl Enable {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { zone, algorithm, import, reason, how } = self;
+        let Self { zone, algorithm, import, reason, override_safety, how } = self;
         let imported = import.map(|path| key_files::read(&path, &zone)).transpose()?;
         let (algorithm, key) =
             imported.map_or((algorithm, None), |(of, key)| (Some(of), Some(key)));
-        let sign = SignZoneRequest { zone, algorithm, key, reason };
+        let sign = SignZoneRequest { zone, algorithm, key, reason, override_safety };
         session.change(&ChangeRequest::SignZone(sign), &how).await
     }
 }

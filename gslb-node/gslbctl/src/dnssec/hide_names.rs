@@ -24,14 +24,17 @@ pub struct HideNames {
     /// Reason, for the audit trail.
     #[arg(long)]
     reason: String,
+    /// Ignore the budget for large changes (admins only; needs --reason).
+    #[arg(long, requires = "reason")]
+    override_safety: bool,
     #[command(flatten)]
     how: PlanOrWait,
 }
 
 impl HideNames {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { zone, off, reason, how } = self;
-        let set = HideNamesRequest { zone, hide: !off, reason };
+        let Self { zone, off, reason, override_safety, how } = self;
+        let set = HideNamesRequest { zone, hide: !off, reason, override_safety };
         session.change(&ChangeRequest::HideNames(set), &how).await
     }
 }

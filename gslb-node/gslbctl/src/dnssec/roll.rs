@@ -41,6 +41,9 @@ pub struct Roll {
     /// Reason, for the audit trail.
     #[arg(long)]
     reason: String,
+    /// Ignore the budget for large changes (admins only; needs --reason).
+    #[arg(long, requires = "reason")]
+    override_safety: bool,
     #[command(flatten)]
     wait: Wait,
 }
@@ -112,7 +115,15 @@ impl Roll {
 
     fn request(&self, step: RolloverStep) -> RolloverRequest {
         let (zone, reason) = (self.zone.clone(), self.reason.clone());
-        RolloverRequest { zone, step, ds_ttl_s: None, algorithm: None, every: None, reason }
+        RolloverRequest {
+            zone,
+            step,
+            ds_ttl_s: None,
+            algorithm: None,
+            every: None,
+            reason,
+            override_safety: self.override_safety,
+        }
     }
 
     async fn send(&self, session: &Session, roll: RolloverRequest) -> Result<()> {

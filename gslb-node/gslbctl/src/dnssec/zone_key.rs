@@ -27,14 +27,17 @@ pub struct ZoneKey {
     /// Reason, for the audit trail.
     #[arg(long)]
     reason: String,
+    /// Ignore the budget for large changes (admins only; needs --reason).
+    #[arg(long, requires = "reason")]
+    override_safety: bool,
     #[command(flatten)]
     how: PlanOrWait,
 }
 
 impl ZoneKey {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { zone, every, off, reason, how } = self;
-        let set = ZoneSigningRequest { zone, on: !off, every, reason };
+        let Self { zone, every, off, reason, override_safety, how } = self;
+        let set = ZoneSigningRequest { zone, on: !off, every, reason, override_safety };
         session.change(&ChangeRequest::ZoneSigning(set), &how).await
     }
 }

@@ -32,6 +32,7 @@ impl Rollback {
                 return Err(CtlError::Usage(what.to_owned()));
             }
         };
-        self.wait.roll_out(session, &client, PlaceDataRequest { files, reason: self.reason }).await
+        let request = PlaceDataRequest { files, reason: self.reason, override_safety: false };
+        self.wait.roll_out(session, &client, request).await
     }
 }

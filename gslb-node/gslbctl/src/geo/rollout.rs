@@ -42,6 +42,9 @@ pub struct Rollout {
     /// Reason, for `geo status` and the audit trail.
     #[arg(long, default_value = "", hide_default_value = true)]
     reason: String,
+    /// Ignore the budget for large changes (admins only; needs --reason).
+    #[arg(long, requires = "reason")]
+    override_safety: bool,
     #[command(flatten)]
     wait: WaitForNodes,
 }
@@ -62,7 +65,8 @@ impl Rollout {
                     .show(&now, |o| o.line("the nodes use this place data already"));
             }
         }
-        self.wait.roll_out(session, &client, PlaceDataRequest { files, reason: self.reason }).await
+        let Self { reason, override_safety, wait, .. } = self;
+        wait.roll_out(session, &client, PlaceDataRequest { files, reason, override_safety }).await
     }
 }
 

@@ -15,14 +15,17 @@ Examples:
 pub struct Retransfer {
     /// The zone.
     zone: String,
+    /// Ignore the budget for large changes (admins only; needs --reason).
+    #[arg(long, requires = "reason")]
+    override_safety: bool,
     #[command(flatten)]
     setting: SettingArgs,
 }
 
 impl Retransfer {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { zone, setting: SettingArgs { reason, preview } } = self;
-        let change = ChangeRequest::Retransfer(RetransferRequest { zone, reason });
+        let Self { zone, override_safety, setting: SettingArgs { reason, preview } } = self;
+        let change = ChangeRequest::Retransfer(RetransferRequest { zone, reason, override_safety });
         session.set(&change, preview, "gslbctl zone list shows when the transfer is done.").await
     }
 }

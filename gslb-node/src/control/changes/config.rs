@@ -73,7 +73,7 @@ pub(crate) async fn apply(
         notes.extend(unknown_places(&config, &places));
         Ok((Arc::new(config), notes))
     };
-    let read = off_requests("cannot read the file; nothing was changed", read).await?;
+    let read = api.within_memory("reading this file", read).await?;
     let (config, notes) = read.map_err(|faults| {
         ApiError::invalid(format!("{} faults; nothing was changed", faults.0.len()), faults)
     })?;
@@ -82,7 +82,7 @@ pub(crate) async fn apply(
     let expect = expected(params.expect.as_deref(), &before)?.or(kept_of);
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
     let command = Command::PutConfig(PutConfig { config, expect, reason, overrules, past: None });
-    replace(&api, operator, (before, command.into(), notes), &params, turn).await
+    replace(&api, operator, (before, command.into(), notes), &params, Some(turn)).await
 }
 
 /// The parts that were sent; none: the document is whole.
@@ -121,7 +121,7 @@ pub(crate) async fn replace(
     operator: Operator,
     (before, proposal, mut notes): (Arc<Agreed>, Proposal, Vec<String>),
     params: &ConfigParams,
-    turn: Turn,
+    turn: Option<Turn>,
 ) -> Result<Json<ConfigApplied>> {
     let (state, asked) = (Arc::clone(&before), proposal.clone());
     // To go far back takes a while: off the threads that answer requests.
@@ -157,7 +157,7 @@ pub(crate) async fn replace(
         if before.config.places != put.config.places {
             reply.notes.push("the preview uses the current [[places]], not the new ones".into());
         }
-        reply.plan = Some(plan::forecast(api, proposal).await?);
+        reply.plan = Some(plan::forecast(api, proposal.clone()).await?);
     } else if !reply.changes.is_empty() {
         foresee_refusal(api, &before, &proposal, &mut reply).await;
     }
@@ -170,7 +170,25 @@ pub(crate) async fn replace(
         reply.refused.get_or_insert(why);
     }
     reply.removal = removal;
-    Ok(Json(reply))
+    drop(turn);
+    Ok(Json(with_trial(api, &before, &proposal, reply).await))
+}
+
+/// Adds the result of the trial to a preview.
+async fn with_trial(
+    api: &Api,
+    before: &Agreed,
+    proposal: &Proposal,
+    mut reply: ConfigApplied,
+) -> ConfigApplied {
+    if reply.refused.is_none()
+        && !reply.changes.is_empty()
+        && let Err(error) = api.preview_config(before, proposal).await
+    {
+        reply.notes.push(format!("this would be refused: {}", error.message()));
+        reply.refused = Some(error.body.message);
+    }
+    reply
 }
 
 /// A configuration that is about to be committed.

@@ -109,7 +109,11 @@ async fn revert(
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
     let command = Command::Revert(Revert { to, expect, reason, overrules });
     let notes = notes(&state, to);
-    let turn = api.turn(&operator.who).await;
+    // Undoing a drain or a weight must not wait for a large file that is being read.
+    let turn = match state.undoes_one_change(&command) {
+        true => None,
+        false => Some(api.turn(&operator.who).await),
+    };
     replace(api, operator, (state, command.into(), notes), &params, turn).await
 }
 

@@ -14,6 +14,7 @@ use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
 use crate::control::cluster::dnssec_disable::disable_notes;
 use crate::control::cluster::place_data::repaired_rollout;
+use crate::control::trials::Purpose;
 use crate::control::{Api, ApiError, Body, Operator, Result};
 use axum::Json;
 use gslb_api::{Applied, Asked, ChangeRequest, Consistency, StayingNames};
@@ -81,7 +82,10 @@ pub(super) struct Steps {
 pub(super) fn steps(api: &Api, ask: &ChangeRequest) -> Result<Steps> {
     let (state, parents) = (api.parts.cluster.state(), api.parts.local.parents());
     let context = Asked { state: &state, parents: &parents, keys: api };
-    let proposal = ask.proposal(&context)?;
+    let mut proposal = ask.proposal(&context)?;
+    if ask.overrides_budget() == Some(true) {
+        proposal = proposal.overriding_budget()?;
+    }
     Ok(Steps { prerequisite: context.prerequisite(&proposal.command), proposal })
 }
 
@@ -104,6 +108,7 @@ pub(crate) async fn propose(
     let proposal = proposal.into();
     api.parts.cluster.state().may(&who.name, &who.grant, &proposal)?;
     api.refuse_overload(&proposal).await?;
+    api.try_command(&proposal, Purpose::Commit).await?;
     api.agree(proposal, origin).await
 }
 

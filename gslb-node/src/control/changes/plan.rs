@@ -8,6 +8,7 @@ use super::staying::staying_after;
 use crate::control::capacity::loads::moves_clients;
 use crate::control::capacity::projection::after;
 use crate::control::http::off_requests::off_requests;
+use crate::control::trials::Purpose;
 use crate::control::warnings::quorum::is_lost;
 use crate::control::{Api, Body, Result, Who, now_ms};
 use axum::{Extension, Json};
@@ -50,7 +51,11 @@ async fn preview(api: &Api, who: &Who, ask: &ChangeRequest) -> Result<Json<PlanR
         notes.extend(clients);
         notes.extend(freeze_warnings(&state, now_ms(&state)));
         let plan = settings(&state.without_freezes(), &who.name, &steps)?;
-        return Ok(Json(PlanReply { notes, refused: without_quorum(api), ..plan }));
+        let over_budget = api.try_command(&steps.proposal, Purpose::Preview).await.err();
+        let over_budget = over_budget.map(|error| error.message().to_owned());
+        notes.extend(over_budget.iter().map(|reason| format!("this would be refused: {reason}")));
+        let refused = without_quorum(api).or(over_budget);
+        return Ok(Json(PlanReply { notes, refused, ..plan }));
     }
     forecast(api, steps.proposal).await.map(Json)
 }

@@ -12,17 +12,21 @@ use crate::control::{Api, ApiError, Operator, Params, Result};
 use axum::Json;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::Path;
-use futures::StreamExt;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
 use geo::PlaceTable;
 use gslb_api::{
     Applied, ChangeRequest, NodePlaces, PlaceDataReply, PlaceFileLine, ReadParams, RolloutLine,
 };
-use gslb_consensus::follow::PLACE_FILE_BYTES_MAX;
+use gslb_consensus::follow::{FollowError, PLACE_FILE_BYTES_MAX};
+use gslb_consensus::raft::Cluster;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::Command;
 use gslb_state::feed::PlaceFile;
 use gslb_state::places::{RollOutPlaces, Rollout, names};
 use serde::Deserialize;
+use std::path::PathBuf;
 use std::slice::from_ref;
 use std::sync::atomic::Ordering;
 use tempfile::NamedTempFile;
@@ -61,11 +65,14 @@ pub(crate) async fn upload(
     }
     file.flush().await.map_err(disk)?;
     let is_repair = api.parts.local.lacks_rollout(&api.parts.cluster.state());
+    let limits = api.budget().exploring_limits();
     let take = move || {
         let path = written.path().to_owned();
         let no_place =
             |error: geo::LoadError| ApiError::bad_request(format!("{name} {}", error.fault));
-        PlaceTable::load(from_ref(&path)).map_err(no_place)?;
+        // A file that is too large to check here is refused by the trial of its rollout, with its cost.
+        let loaded = gslb_budget::run(limits, || PlaceTable::load(from_ref(&path)).map(drop));
+        loaded.result.unwrap_or(Ok(())).map_err(no_place)?;
         store.take(&path, &name).map_err(ApiError::bad_request)
     };
     let taken = spawn_blocking(take).await.map_err(ApiError::internal)??;
@@ -152,4 +159,33 @@ pub(crate) async fn piece(
 ) -> Result<Vec<u8>> {
     let sha256 = unhex_hash(&sha256).ok_or_else(|| ApiError::bad_request("expected a SHA-256"))?;
     api.parts.places.read(sha256, ask.from).await.map_err(ApiError::not_found)
+}
+
+/// Fetches a piece of a file from the first member that has it.
+pub(crate) fn piece_from_members(
+    cluster: &Cluster,
+    hash: String,
+    from: u64,
+) -> BoxFuture<'static, Result<Bytes, FollowError>> {
+    let cluster = cluster.clone();
+    async move {
+        let path = format!("{PEER_PATH}{hash}?from={from}");
+        let state = cluster.state();
+        for id in state.nodes.keys().filter(|id| **id != cluster.status().node_id) {
+            if let Ok((200, piece)) = cluster.peer(*id).get(&path).await {
+                return Ok(piece);
+            }
+        }
+        Err(FollowError::Lost("no node that can be reached has it".to_owned()))
+    }
+    .boxed()
+}
+
+impl Api {
+    /// Returns the paths of uploaded GeoIP files, after fetching those that were sent to another member.
+    pub(crate) async fn geoip_paths(&self, files: &[PlaceFile]) -> Result<Vec<PathBuf>> {
+        let ask = |hash, from| piece_from_members(&self.parts.cluster, hash, from);
+        let missing = |error| ApiError::not_found(format!("{error}; upload the file again"));
+        self.parts.places.download(files, &ask).await.map_err(missing)
+    }
 }

@@ -57,6 +57,8 @@ impl Api {
             anycast: self.parts.local.anycast(),
             signing: self.parts.local.signing(),
             zones_without_key: self.zones_without_key(&state),
+            budget: Some(self.parts.local.budget()),
+            refused_changes: self.refused_changes(),
         }
     }
 

@@ -58,6 +58,7 @@ pub(crate) async fn diff(
     let turn = api.queues.turn("place data diff".to_owned()).await;
     let bytes = to_bytes(body, total as usize).await.ok().filter(|of| of.len() as u64 == total);
     let bytes = bytes.ok_or_else(wrong_length)?;
+    let node = api.clone();
     let compare = move || {
         let (_turn, mut rest) = (turn, &*bytes);
         let files =
@@ -68,5 +69,5 @@ pub(crate) async fn diff(
         let new = Compiler::new(0).places(&state, &new).map_err(ApiError::internal)?;
         Ok(Json(place_diff(&state, &local.demand(), &local.places(), &new)))
     };
-    off_requests(FAILED, compare).await?
+    node.within_memory("comparing these files", compare).await?
 }

@@ -138,6 +138,14 @@ impl LocalStatus for Fixed {
         Ok((published.map_err(|fault| fault.to_string())?, Arc::default()))
     }
 
+    fn budget(&self) -> gslb_api::Budget {
+        gslb_api::Budget { memory_bytes: u64::MAX, cpu_ms: 60_000 }
+    }
+
+    fn try_change(&self, _: &crate::control::trials::LargeChange) -> Result<(), gslb_state::Reply> {
+        Ok(())
+    }
+
     fn place_files(&self) -> String {
         self.places().edition().id.to_string()
     }

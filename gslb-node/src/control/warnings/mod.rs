@@ -83,6 +83,7 @@ impl Seen<'_> {
             ("places_refused", places::refused_warnings(nodes)),
             ("places_differ", places::differing_warnings(nodes)),
             ("late_build", late_builds::late_warnings(state, self.members, now_ms)),
+            ("over_budget", super::trials::refusal_warnings(nodes)),
             ("observer", observers::warnings(self.observers, at)),
             ("secondary", transfers::secondary_warnings(api, state)),
             ("zone_keys", dnssec_waits::key_warnings(api, state, nodes)),

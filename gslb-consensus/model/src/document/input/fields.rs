@@ -30,6 +30,7 @@ impl<'a, 't> Fields<'a, 't> {
         at: Option<usize>,
         path: String,
     ) -> Self {
+        geo::checkpoint::step();
         let (seen, broken) = Default::default();
         Self { reading, table, at, path, seen, broken }
     }

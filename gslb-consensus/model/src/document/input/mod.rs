@@ -11,6 +11,7 @@ mod encoding;
 mod fields;
 mod json;
 mod lines;
+mod parse_memory;
 mod reading;
 mod suggest;
 mod values;

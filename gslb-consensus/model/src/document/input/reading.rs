@@ -41,6 +41,7 @@ impl<'t> Reading<'t> {
 
     /// The root table, of TOML or JSON; syntax faults are recorded, and the rest is still read.
     pub fn parse(&self) -> Spanned<DeTable<'t>> {
+        geo::checkpoint::reserve(super::parse_memory::estimate(self.text));
         let nothing = || Spanned::new(0..0, DeTable::new());
         let table = if self.text.trim_start().starts_with('{') {
             json::table(self.text).unwrap_or_else(|(at, what)| {

@@ -1,0 +1,52 @@
+//! The memory and time that a piece of work used.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+/// With this many objects recorded, further ones are recorded only if they are large or slow.
+const OBJECTS_MAX: usize = 10_000;
+const LARGE_BYTES: i64 = 64 << 10;
+const SLOW: Duration = Duration::from_millis(10);
+
+#[derive(Clone, Debug, Default)]
+pub struct Cost {
+    /// The most memory that the work held at one time, or announced.
+    pub peak_bytes: u64,
+    /// The memory that the result of the work holds.
+    pub retained_bytes: u64,
+    pub cpu: Duration,
+    /// By kind and name, such as `zone shop.example.`. Work for several objects counts for each of them.
+    pub objects: HashMap<String, Share>,
+}
+
+/// The part of a cost that one object causes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Share {
+    /// Allocated minus freed.
+    pub bytes: i64,
+    /// Wall time: reading the CPU time for each object would take a system call.
+    pub time: Duration,
+}
+
+impl Cost {
+    pub(crate) fn attribute(&mut self, object: &str, share: Share) {
+        if let Some(sum) = self.objects.get_mut(object) {
+            sum.bytes += share.bytes;
+            sum.time += share.time;
+        } else if self.objects.len() < OBJECTS_MAX
+            || share.bytes >= LARGE_BYTES
+            || share.time >= SLOW
+        {
+            self.objects.insert(object.to_owned(), share);
+        }
+    }
+
+    /// Returns the cost of this work followed by `later`, while the result of this work is kept.
+    pub fn then(mut self, later: Self) -> Self {
+        self.peak_bytes = self.peak_bytes.max(self.retained_bytes + later.peak_bytes);
+        self.retained_bytes += later.retained_bytes;
+        self.cpu += later.cpu;
+        later.objects.into_iter().for_each(|(object, share)| self.attribute(&object, share));
+        self
+    }
+}

@@ -1,0 +1,22 @@
+//! Runs work within limits of memory and CPU time, and abandons it at a limit.
+//!
+//! ```text
+//! sys     the global allocator counts the bytes of each thread
+//! meter   run(limits, work): own thread -> geo::checkpoint -> over a limit? -> unwind, which frees everything
+//! cost    what the work used, in total and by object
+//! memory  the limits of this process (RAM, cgroups, rlimits) and its distance from them
+//! ```
+//!
+//! The work runs in this process, so it shares the active state and its results can be kept. Linking this crate installs
+//! the allocator.
+
+#![cfg(target_os = "linux")]
+
+mod cost;
+mod memory;
+mod meter;
+mod sys;
+
+pub use cost::{Cost, Share};
+pub use memory::memory_limit;
+pub use meter::{Limits, Measured, Stop, is_measuring, memory_in_use, run};

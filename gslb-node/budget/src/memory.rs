@@ -1,0 +1,158 @@
+//! The memory limits of this process, and its distance from them.
+
+use rustix::process::{Resource, getrlimit};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// This part of each limit is left to the rest of the process while measured work runs.
+const RESERVED_PERCENT: u64 = 10;
+
+/// Returns the contents of a file, or an empty string if it cannot be read.
+type Read<'r> = &'r dyn Fn(&Path) -> String;
+
+fn read_file(path: &Path) -> String {
+    fs::read_to_string(path).unwrap_or_default()
+}
+
+/// Returns the smallest of the physical memory, the cgroup limits and the rlimits of this process, in bytes.
+pub fn memory_limit() -> Option<u64> {
+    let physical = meminfo(&read_file("/proc/meminfo".as_ref()), "MemTotal:");
+    let cgroup = tightest_cgroup(&read_file).map(|cgroup| cgroup.limit);
+    let rlimits = [Resource::Data, Resource::As].map(|resource| getrlimit(resource).current);
+    [physical, cgroup].into_iter().chain(rlimits).flatten().min()
+}
+
+/// The memory of this process, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Usage {
+    address_space: u64,
+    /// Private writable mappings, as `RLIMIT_DATA` counts them.
+    data: u64,
+    /// Resident and not backed by a file.
+    pub(crate) anonymous: u64,
+}
+
+impl Usage {
+    pub(crate) fn now() -> Self {
+        let status = read_file("/proc/self/status".as_ref());
+        let bytes = |key| meminfo(&status, key);
+        Self {
+            address_space: bytes("VmSize:").unwrap_or(0),
+            data: bytes("VmData:").unwrap_or(0),
+            anonymous: bytes("RssAnon:").or_else(|| bytes("VmRSS:")).unwrap_or(0),
+        }
+    }
+}
+
+/// Returns how many more bytes this process can allocate without coming close to any limit.
+pub(crate) fn headroom() -> u64 {
+    let usage = Usage::now();
+    let below =
+        |limit: u64, used: u64| (limit - limit / 100 * RESERVED_PERCENT).saturating_sub(used);
+    let rlimit = |resource, used| Some(below(getrlimit(resource).current?, used));
+    let available = meminfo(&read_file("/proc/meminfo".as_ref()), "MemAvailable:");
+    let headrooms = [
+        available.map(|free| below(free + usage.anonymous, usage.anonymous)),
+        tightest_cgroup(&read_file)
+            .map(|cgroup| below(cgroup.limit, cgroup.used(&read_file).max(usage.anonymous))),
+        rlimit(Resource::Data, usage.data),
+        rlimit(Resource::As, usage.address_space),
+    ];
+    headrooms.into_iter().flatten().min().unwrap_or(u64::MAX)
+}
+
+/// Returns the number that follows `key` at the start of a line.
+fn field(text: &str, key: &str) -> Option<u64> {
+    let mut lines = text.lines().map(str::split_whitespace);
+    lines.find_map(|mut words| (words.next() == Some(key)).then(|| words.next()?.parse().ok()))?
+}
+
+/// Returns a field in the format of `/proc/meminfo`, in bytes.
+fn meminfo(text: &str, key: &str) -> Option<u64> {
+    field(text, key).map(|kib| kib << 10)
+}
+
+struct Cgroup {
+    directory: PathBuf,
+    limit: u64,
+}
+
+impl Cgroup {
+    /// Returns the memory of all its processes that the kernel cannot reclaim.
+    fn used(&self, read: Read<'_>) -> u64 {
+        let stat = read(&self.directory.join("memory.stat"));
+        let sum = |[anonymous, shared]: [&str; 2]| {
+            Some(field(&stat, anonymous)? + field(&stat, shared).unwrap_or(0))
+        };
+        sum(["anon", "shmem"]).or_else(|| sum(["total_rss", "total_shmem"])).unwrap_or(0)
+    }
+}
+
+/// Returns the cgroup with the smallest memory limit among that of this process and its ancestors.
+///
+/// In a container the mount point is often the container's own cgroup. It is found as the last ancestor.
+fn tightest_cgroup(read: Read<'_>) -> Option<Cgroup> {
+    let mut cgroups = Vec::new();
+    for line in read("/proc/self/cgroup".as_ref()).lines() {
+        let mut parts = line.splitn(3, ':').skip(1);
+        let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else { continue };
+        let (mount, files): (&str, &[&str]) = match controllers {
+            "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"]),
+            _ if controllers.split(',').any(|name| name == "memory") => {
+                ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"])
+            }
+            _ => continue,
+        };
+        for ancestor in Path::new(path.trim_start_matches('/')).ancestors() {
+            let directory = Path::new(mount).join(ancestor);
+            let limits =
+                files.iter().filter_map(|file| read(&directory.join(file)).trim().parse().ok());
+            cgroups.extend(limits.min().map(|limit| Cgroup { directory, limit }));
+        }
+    }
+    cgroups.into_iter().min_by_key(|cgroup| cgroup.limit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn limit_and_use(files: &[(&str, &str)]) -> Option<(u64, u64)> {
+        let read = |path: &Path| {
+            let file = files.iter().find(|(name, _)| Path::new(name) == path);
+            file.map(|(_, text)| (*text).to_owned()).unwrap_or_default()
+        };
+        tightest_cgroup(&read).map(|cgroup| (cgroup.limit, cgroup.used(&read)))
+    }
+
+    #[test]
+    fn the_limit_of_a_parent_cgroup_counts_in_version_2() {
+        let files = [
+            ("/proc/self/cgroup", "0::/system.slice/gslb-node.service\n"),
+            ("/sys/fs/cgroup/system.slice/gslb-node.service/memory.max", "max\n"),
+            ("/sys/fs/cgroup/system.slice/gslb-node.service/memory.high", "9000\n"),
+            ("/sys/fs/cgroup/system.slice/memory.max", "5000\n"),
+            ("/sys/fs/cgroup/system.slice/memory.stat", "anon 700\nfile 4000\nshmem 30\n"),
+        ];
+        assert_eq!(limit_and_use(&files), Some((5_000, 730)));
+        assert_eq!(limit_and_use(&files[..3]), Some((9_000, 0)));
+        assert_eq!(limit_and_use(&files[..2]), None);
+    }
+
+    #[test]
+    fn a_container_finds_its_version_1_limit_at_the_mount_point() {
+        let files = [
+            ("/proc/self/cgroup", "5:cpu,cpuacct:/docker/ab\n4:memory:/docker/ab\n0::/\n"),
+            ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "4096\n"),
+            ("/sys/fs/cgroup/memory/memory.stat", "rss 1\ntotal_rss 100\n"),
+        ];
+        assert_eq!(limit_and_use(&files), Some((4_096, 100)));
+    }
+
+    #[test]
+    fn this_process_has_a_limit_and_is_below_it() {
+        let limit = memory_limit().unwrap();
+        assert!((1..limit).contains(&Usage::now().anonymous));
+        assert!((1..limit).contains(&headroom()));
+    }
+}

@@ -1,0 +1,13 @@
+//! Names the objects that compilation works on, so that a trial can report which of them cause its cost.
+
+use geo::checkpoint::{self, Object};
+use gslb_model::{PolicyId, PoolId};
+
+/// Attributes the following work to a pool and its policy.
+pub(super) fn begin_answers(pool: &PoolId, policy: Option<&PolicyId>) {
+    let pool = Object { kind: "pool", name: pool };
+    match policy {
+        Some(policy) => checkpoint::begin_all(&[pool, Object { kind: "policy", name: policy }]),
+        None => checkpoint::begin_all(&[pool]),
+    }
+}

@@ -1,0 +1,168 @@
+//! The gate with budgets that no growth fits into, and the estimates against measured memory.
+
+use gslb_model::document;
+use gslb_state::command::{PutConfig, SetOverride};
+use gslb_state::history::Past;
+use gslb_state::{Command, Generation, NodeRecord, Proposal, Revert};
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use super::*;
+use crate::node::zone_keys::Keyring;
+use crate::probe::declared;
+
+const AMPLE: BudgetConfig =
+    BudgetConfig { memory_bytes: Some(u64::MAX), cpu: Duration::from_secs(120) };
+const NO_MEMORY: BudgetConfig = BudgetConfig { memory_bytes: Some(1), ..AMPLE };
+
+fn pass(budget: BudgetConfig, state: &State, proposal: impl Into<Proposal>) -> Result<(), Reply> {
+    let tables = watch::Sender::new(PlaceTables::new(PlaceTable::empty()));
+    let compiling = Compiling::new(0, Keyring::default());
+    let trials = Trials::new(budget, &compiling, &tables, &Arc::default(), &ApiSlot::default());
+    trials.gate()(state, &proposal.into())
+}
+
+#[track_caller]
+fn refusal(result: Result<(), Reply>, expected: RefusalCode) -> String {
+    match result {
+        Err(Reply::Refused { code, message, .. }) if code == expected => message,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn zone(name: &str, records: usize) -> String {
+    let mut text = format!(
+        "[[zones]]\nname = \"{name}\"\nrecords = '''\n@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\n"
+    );
+    (0..records).for_each(|number| writeln!(text, "host-{number} 60 A 192.0.2.1").unwrap());
+    text + "'''\n"
+}
+
+fn pools(count: usize) -> String {
+    let mut text = "[[regions]]\nid = \"fra\"\n".to_owned();
+    for number in 0..count {
+        let endpoint =
+            format!("{{ id = \"e{number}\", region = \"fra\", address = \"192.0.2.1\" }}");
+        let name = format!("[[names]]\nname = \"n{number}.g.example\"\npool = \"p{number}\"");
+        writeln!(text, "[[pools]]\nid = \"p{number}\"\nendpoints = [{endpoint}]\n{name}").unwrap();
+    }
+    text
+}
+
+fn put(text: &str) -> Command {
+    Command::PutConfig(PutConfig::new(declared(text)))
+}
+
+/// Returns the state after these files were applied, a second apart.
+fn applied(texts: &[&str]) -> State {
+    let empty = State { generation: Generation::NEWEST, ..State::default() };
+    texts.iter().fold(empty, |state, text| {
+        State { time_ms: state.time_ms + 1_000, ..state }.tried(put(text)).unwrap()
+    })
+}
+
+fn revert(to: Past) -> Command {
+    Command::Revert(Revert { to, expect: None, reason: String::new(), overrules: false })
+}
+
+#[test]
+fn no_node_is_added_before_the_founder_has_its_number() {
+    let node = NodeRecord { name: "n".into(), raft: "r:1".into(), api: "a:1".into() };
+    let (mut state, command) = (State::default(), Command::AddNode(node.clone()));
+    refusal(pass(AMPLE, &state, &command), RefusalCode::Conflict);
+    Arc::make_mut(&mut state.nodes).insert(1, node);
+    assert_eq!(pass(AMPLE, &state, &command), Ok(()));
+}
+
+#[test]
+fn a_configuration_that_the_state_refuses_is_not_logged() {
+    let state = State::default();
+    assert_eq!(pass(AMPLE, &state, put("[[regions]]\nid = \"eu\"\n")), Ok(()));
+    let outdated = PutConfig { expect: Some(7), ..PutConfig::new(declared("")) };
+    refusal(pass(AMPLE, &state, Command::PutConfig(outdated)), RefusalCode::Conflict);
+}
+
+#[test]
+fn a_drain_that_moves_nothing_is_not_logged() {
+    let state = State::default().tried(put(&(zone("g.example", 0) + &pools(1)))).unwrap();
+    let drain = Command::SetOverride(SetOverride {
+        target: state.override_target("fra").unwrap(),
+        kind: gslb_state::OverrideKind::Drain,
+        reason: "test".to_owned(),
+        for_ms: Some(60_000),
+    });
+    assert!(state.tried(&drain).is_ok());
+    refusal(pass(AMPLE, &state, drain), RefusalCode::SafetyRule);
+}
+
+#[test]
+fn a_refusal_names_the_object_that_grows_and_not_the_largest() {
+    let large = zone("large.example", 3_000);
+    let state = applied(&[&large]);
+    let grown = put(&(large + &zone("new.example", 1_000)));
+    assert_eq!(pass(AMPLE, &state, &grown), Ok(()));
+    let message = refusal(pass(NO_MEMORY, &state, grown), RefusalCode::Limit);
+    assert!(message.contains("Largest costs: zone new.example. ("), "{message}");
+    assert!(message.contains("Its serving data would take"), "{message}");
+}
+
+#[test]
+fn a_change_that_costs_no_more_than_the_active_state_passes_beyond_the_budget() {
+    let text = zone("g.example", 1_000) + &pools(20);
+    let state = applied(&[&text]);
+    let readdressed = text.replace("192.0.2.1", "192.0.2.2");
+    for next in [readdressed, zone("other.example", 500), String::new()] {
+        assert_eq!(pass(NO_MEMORY, &state, put(&next)), Ok(()));
+    }
+    // The file is shorter than the active one.
+    let costlier = zone("g.example", 0) + &pools(140);
+    assert!(costlier.len() < text.len());
+    refusal(pass(NO_MEMORY, &state, put(&costlier)), RefusalCode::Limit);
+}
+
+#[test]
+fn the_time_budget_stops_a_build() {
+    let no_time = BudgetConfig { cpu: Duration::from_millis(1), ..AMPLE };
+    let result = pass(no_time, &applied(&[]), put(&zone("slow.example", 20_000)));
+    let message = refusal(result, RefusalCode::Limit);
+    assert!(message.contains("of CPU time") && message.contains("[budget] cpu"), "{message}");
+}
+
+#[test]
+fn only_a_return_to_a_state_that_was_served_is_a_rollback() {
+    let (large, other) = (zone("large.example", 1_000), zone("other.example", 0));
+    let mut state = applied(&[&large, "", &other]);
+    let revisions: Vec<_> = state.applied.iter().map(|applied| applied.revision).collect();
+    let restore = revert(Past::At(revisions[0]));
+    assert_eq!(pass(NO_MEMORY, &state, &restore), Ok(()));
+    // Both zones were never served together.
+    refusal(pass(NO_MEMORY, &state, revert(Past::Undo(revisions[1]))), RefusalCode::Limit);
+    // Nor was the large one with this GeoIP data.
+    Arc::make_mut(&mut state.places).active.at_ms = state.time_ms;
+    refusal(pass(NO_MEMORY, &state, restore), RefusalCode::Limit);
+}
+
+#[test]
+fn the_estimate_for_transfers_is_close_to_the_measured_peak() {
+    for records in [3_000, 4_500] {
+        let state = applied(&[&zone("g.example", records)]);
+        let table = Arc::new(PlaceTable::empty());
+        let build = || compare::build_from_scratch(&state, &table, Arc::default()).unwrap();
+        let measured = run(Limits::NONE, build).cost.peak_bytes;
+        let estimate: u64 =
+            state.config.zones.values().map(|zone| transfers::zone_bytes(zone)).sum();
+        assert!((measured..2 * measured).contains(&estimate), "{estimate} for {measured}");
+    }
+}
+
+#[test]
+fn parsing_a_file_announces_its_memory_before_it_takes_it() {
+    let numbers = format!("a = [{}]", "1,".repeat(20_000));
+    for text in [pools(500), zone("g.example", 5_000), numbers, "\n".repeat(50_000)] {
+        let parse = || drop(document::input::Reading::new(&text, None).parse());
+        let announced = run(Limits { memory_bytes: 1_000, ..Limits::NONE }, parse).cost.peak_bytes;
+        let parse = || drop(toml::de::DeTable::parse_recoverable(&text));
+        let measured = run(Limits::NONE, parse).cost.peak_bytes;
+        assert!((measured..3 * measured).contains(&announced), "{announced} for {measured}");
+    }
+}
