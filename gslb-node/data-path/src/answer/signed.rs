@@ -93,8 +93,15 @@ pub(super) fn sign<'a>(
     let steered = parsed_query.steered(published);
     let (own, proof) = match (steered.and_then(|of| of.signed.as_ref()), chosen) {
         (Some(signed), Some(answer)) => {
-            let Some(own) = signed.of(answer) else {
-                return (Reply::error(rcode::SERVFAIL), Signatures::none(published));
+            let own = match signed.of(answer) {
+                Some(own) => own,
+                None => {
+                    let Some((body, own)) = signed.stand_in(answer) else {
+                        return (Reply::error(rcode::SERVFAIL), Signatures::none(published));
+                    };
+                    reply.content = Content::Body(body);
+                    own
+                }
             };
             (own, if signed.is_wildcard { Proof::Wildcard } else { Proof::Whole })
         }
@@ -140,7 +147,10 @@ fn sign_alias<'a>(
         _ => None,
     };
     let signed = steered.and_then(|steered| steered.signed.as_ref());
-    let Some(own) = signed.zip(chosen).and_then(|(signed, answer)| signed.of(answer)) else {
+    let found = signed.zip(chosen).and_then(|(signed, answer)| {
+        signed.of(answer).map(|own| (then, own)).or_else(|| signed.stand_in(answer))
+    });
+    let Some((then, own)) = found else {
         return (Reply::error(rcode::SERVFAIL), Signatures::none(published));
     };
     reply.content = Content::Alias(aliases, then);

@@ -29,9 +29,14 @@ impl AnswerBodies {
         self.0.get(body)
     }
 
+    /// Lists the answers in ascending order.
+    pub(super) fn ids(&self) -> impl Iterator<Item = AnswerId> {
+        self.0.ids().map(AnswerId)
+    }
+
     /// Every answer with its type, TTL and RDATA.
     pub(super) fn rrsets(&self) -> impl Iterator<Item = Rrset<'_>> {
-        self.0.ids().filter_map(|id| self.rrset(AnswerId(id)))
+        self.ids().filter_map(|id| self.rrset(id))
     }
 
     pub(super) fn rrset(&self, id: AnswerId) -> Option<Rrset<'_>> {

@@ -9,7 +9,8 @@ use super::maps::{Map, Maps, MissingMap};
 use super::pool_view::PoolView;
 use super::published::{Published, Revision, Steered};
 use super::region_records::RecordsOf;
-use super::signed_answers::{BuiltSignatures, sign_ahead};
+use super::signed_answers::sign_ahead;
+use super::signed_names::{SignedNames, SigningBacklog, SigningLimit};
 use super::signing::{ZoneKey, ZoneKeys};
 use super::steered_ids::SteeredIds;
 use super::table::TableFault;
@@ -19,7 +20,7 @@ use geo::{OverlayError, PlacePatch, PlaceTable};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{DnsName, PolicyId, PoolId, RegionId, SteeredName};
 use gslb_state::State;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -62,8 +63,7 @@ pub struct Compiler {
     tried_names: Option<BuiltNames>,
     /// What the signed zones are signed with.
     keys: Arc<ZoneKeys>,
-    /// By name, and by type where these are not addresses.
-    signed: BTreeMap<(DnsName, Option<u16>), BuiltSignatures>,
+    signed: SignedNames,
 }
 
 #[derive(Clone, Debug)]
@@ -146,6 +146,23 @@ impl Compiler {
         state: &State,
         places: &Arc<PlaceTable>,
     ) -> Result<Published, CompileFault> {
+        let mut published = self.update(state, places)?;
+        self.sign(&mut published, SigningLimit::All).map_err(CompileFault::Zone)?;
+        Ok(published)
+    }
+
+    /// Like [`Self::compile`], but leaves the changed answers of signed names in the backlog for [`Self::sign`].
+    ///
+    /// Outdated names refer to the previous maps. If the structure of the state has changed, they must be signed
+    /// before the result is served.
+    ///
+    /// # Errors
+    /// As for [`Self::compile`].
+    pub fn update(
+        &mut self,
+        state: &State,
+        places: &Arc<PlaceTable>,
+    ) -> Result<Published, CompileFault> {
         let laid = self.places(state, places)?;
         for id in state.config.regions.keys() {
             if !self.regions.contains(id) {
@@ -178,7 +195,7 @@ impl Compiler {
         }
         (self.tables, self.records) = (build.tables, build.records);
         add_copies(&ids, &mut steered);
-        self.sign(state, &ids, &mut steered).map_err(CompileFault::Zone)?;
+        self.signed.update(state, &self.keys, &ids, &mut steered).map_err(CompileFault::Zone)?;
         let regions: Vec<Box<str>> = self.regions.iter().map(|r| r.as_str().into()).collect();
         Ok(Published {
             revision: Revision { history: state.history, index: state.index },
@@ -190,35 +207,25 @@ impl Compiler {
         })
     }
 
-    /// Signs the answers of steered names in signed zones, as far as they are others than before.
-    fn sign(
+    /// Signs names of the backlog, and updates `published`, which must be the result of the last [`Self::update`].
+    ///
+    /// # Errors
+    /// A signature is not available. `published` can still be served.
+    pub fn sign(
         &mut self,
-        state: &State,
-        ids: &SteeredIds,
-        steered: &mut [Steered],
+        published: &mut Published,
+        limit: SigningLimit,
     ) -> Result<(), ZoneFault> {
-        let mut signed = BTreeMap::new();
-        let names = state.config.names.keys().map(|name| (name, None));
-        let records = state.config.region_records().map(|(of, rtype, _)| (&of.name, Some(rtype)));
-        let copies = ids.copies().map(|copy| ((copy.name, copy.rtype), copy.id.0 as usize));
-        let all = names.chain(records).zip(0..).chain(copies).take_while(|_| !self.keys.is_empty());
-        for ((name, rtype), at) in all {
-            let signing = signing_key(state, &self.keys, name);
-            let (Some((apex, key)), Some(of)) = (signing, steered.get_mut(at)) else { continue };
-            let by = (name.clone(), rtype);
-            let known = self.signed.remove(&by);
-            let built = match known.filter(|known| known.are_of(key, &of.bodies)) {
-                Some(known) => known,
-                None => {
-                    geo::checkpoint::begin("steered name", name);
-                    BuiltSignatures::new((apex, name.wire()), key, &of.bodies)?
-                }
-            };
-            of.signed = Some(Arc::clone(&built.signed));
-            signed.insert(by, built);
-        }
-        self.signed = signed;
-        Ok(())
+        self.signed.sign(&mut published.steered, limit)
+    }
+
+    pub fn signing_backlog(&self) -> SigningBacklog {
+        self.signed.backlog()
+    }
+
+    /// Orders the signing backlog by the number of `queries` for each [`Steered::key`], highest first.
+    pub fn sign_busiest_first(&mut self, queries: &HashMap<u64, u64>) {
+        self.signed.prioritize(queries);
     }
 
     /// Signs what would be answered if other regions of a pool were chosen, so that it is there when one fails. To be

@@ -1,76 +1,120 @@
-//! The signatures of what a steered name answers. Names share their answers, but not these: they are over the name.
+//! The signatures of the answers of one steered name. Names share answers, but a signature covers the name too.
 
 use super::answer_bodies::{AnswerBodies, AnswerId};
+use super::bodies::StoredBody;
 use super::decisions;
 use super::names::RecordBytes;
 use super::pool_view::PoolView;
 use super::signing::{Signer, ZoneKey, put_record};
+use super::stand_ins::{StandIn, StandIns};
 use super::zone::ZoneFault;
 use crate::wire::code::rtype;
 use std::sync::Arc;
 
-/// The signatures of what a steered name answers, each as the records that follow the answer.
+/// The RRSIG records that follow each answer of a steered name.
 #[derive(Debug)]
 pub struct SignedAnswers {
+    /// Sorted by answer. Empty while there are stand-ins.
     signatures: Box<[AnswerSignatures]>,
-    /// Whether the name stands for others, so that an answer has to prove that these do not exist.
+    interim: Option<Box<Interim>>,
+    /// Whether the name is a wildcard, so that an answer has to prove that the queried name does not exist.
     pub is_wildcard: bool,
 }
 
-#[derive(Debug)]
-struct AnswerSignatures {
+/// The RRSIG records of one answer.
+#[derive(Clone, Debug)]
+pub(super) struct AnswerSignatures {
     answer: AnswerId,
     count: u16,
-    records: Box<[u8]>,
+    records: Arc<[u8]>,
+}
+
+/// The signed answers that a name serves until all of its current answers are signed.
+#[derive(Debug)]
+pub(super) struct Interim {
+    pub(super) stand_ins: Arc<StandIns>,
+    /// The signatures of [`StandIns::previous`].
+    pub(super) previous: Arc<SignedAnswers>,
+    /// One signed answer for each group in [`StandIns::unsigned`].
+    pub(super) signed_first: Box<[AnswerSignatures]>,
 }
 
 impl SignedAnswers {
-    /// The signatures of an answer; none: it is none of the name's.
+    pub(super) fn complete(owner: &[u8], signatures: Vec<AnswerSignatures>) -> Self {
+        let is_wildcard = owner.starts_with(b"\x01*");
+        Self { signatures: signatures.into(), interim: None, is_wildcard }
+    }
+
+    pub(super) fn interim(interim: Interim) -> Self {
+        let is_wildcard = interim.previous.is_wildcard;
+        Self { signatures: Box::default(), interim: Some(Box::new(interim)), is_wildcard }
+    }
+
+    /// Returns the signatures of an answer, or `None` if a [stand-in](Self::stand_in) has to be served.
     #[inline]
     pub fn of(&self, answer: AnswerId) -> Option<RecordBytes<'_>> {
-        let at = self.signatures.binary_search_by_key(&answer, |of| of.answer).ok()?;
-        self.signatures.get(at).map(|of| RecordBytes { bytes: &of.records, count: of.count })
+        self.find(answer).map(AnswerSignatures::bytes)
+    }
+
+    /// Returns the body and the signatures to serve in place of an answer that is not signed yet.
+    #[cold]
+    #[inline(never)]
+    pub fn stand_in(&self, answer: AnswerId) -> Option<(StoredBody<'_>, RecordBytes<'_>)> {
+        let Interim { stand_ins, previous, signed_first } = self.interim.as_deref()?;
+        match stand_ins.get(answer)? {
+            StandIn::Identical(id) | StandIn::Similar(id) => {
+                Some((stand_ins.previous.get(id)?, previous.of(id)?))
+            }
+            StandIn::Unsigned(group) => {
+                let signatures = signed_first.get(group)?;
+                Some((stand_ins.current.get(signatures.answer)?, signatures.bytes()))
+            }
+        }
+    }
+
+    /// Returns the existing signatures of exactly this answer from an interim set.
+    pub(super) fn reusable(&self, answer: AnswerId) -> Option<AnswerSignatures> {
+        let Interim { stand_ins, previous, signed_first } = self.interim.as_deref()?;
+        let found = match stand_ins.get(answer)? {
+            StandIn::Identical(id) => previous.find(id),
+            StandIn::Similar(_) => None,
+            StandIn::Unsigned(group) => signed_first.get(group).filter(|set| set.answer == answer),
+        };
+        found.map(|signatures| AnswerSignatures { answer, ..signatures.clone() })
+    }
+
+    #[inline]
+    fn find(&self, answer: AnswerId) -> Option<&AnswerSignatures> {
+        let position = self.signatures.binary_search_by_key(&answer, |set| set.answer).ok()?;
+        self.signatures.get(position)
     }
 }
 
-/// Signed names of one compilation, to be taken over by the next.
-#[derive(Clone, Debug)]
-pub(super) struct BuiltSignatures {
-    bodies: Arc<AnswerBodies>,
-    key: ZoneKey,
-    pub(super) signed: Arc<SignedAnswers>,
-}
-
-impl BuiltSignatures {
-    /// Signs all that a name may answer.
+impl AnswerSignatures {
+    /// Signs one answer of `bodies` for the name `owner`.
     pub(super) fn new(
-        (apex, owner): (&[u8], &[u8]),
-        key: &ZoneKey,
-        bodies: &Arc<AnswerBodies>,
+        signer: Signer<'_>,
+        owner: &[u8],
+        bodies: &AnswerBodies,
+        answer: AnswerId,
     ) -> Result<Self, ZoneFault> {
-        let signer = Signer { apex, key };
-        let mut signatures = Vec::new();
-        for (answer, (rtype, ttl), rdatas) in bodies.rrsets() {
-            let (mut records, mut count) = (Vec::new(), 0);
+        let (mut records, mut count) = (Vec::new(), 0);
+        if let Some((_, (rtype, ttl), rdatas)) = bodies.rrset(answer) {
             for rdata in signer.sign(owner, (rtype, ttl), &rdatas)? {
                 put_record(&mut records, &[0xc0, 0x0c], (rtype::RRSIG, ttl), &rdata);
                 count += 1;
             }
-            signatures.push(AnswerSignatures { answer, count, records: records.into() });
         }
-        let is_wildcard = owner.starts_with(b"\x01*");
-        let signed = Arc::new(SignedAnswers { signatures: signatures.into(), is_wildcard });
-        Ok(Self { bodies: Arc::clone(bodies), key: key.clone(), signed })
+        Ok(Self { answer, count, records: records.into() })
     }
 
-    /// Whether these are the signatures of the same answers by the same key.
-    pub(super) fn are_of(&self, key: &ZoneKey, bodies: &Arc<AnswerBodies>) -> bool {
-        Arc::ptr_eq(&self.bodies, bodies) && self.key == *key
+    #[inline]
+    fn bytes(&self) -> RecordBytes<'_> {
+        RecordBytes { bytes: &self.records, count: self.count }
     }
 }
 
-/// Signs what a name would answer if its clients were led to any of its regions: so the failure of one needs no new
-/// signature.
+/// Signs the answers of every region of a pool, so that the failure of a region needs no new signature.
 pub(super) fn sign_ahead(
     (apex, owner): (&[u8], &[u8]),
     key: &ZoneKey,
@@ -79,7 +123,7 @@ pub(super) fn sign_ahead(
     ttl: u32,
 ) {
     let signer = Signer { apex, key };
-    // What cannot be encoded or signed is told when it is needed.
+    // Errors are reported when the answer is needed.
     let Ok(bodies) = decisions::every_region(view, most, ttl) else { return };
     for (_, set, rdatas) in bodies.rrsets() {
         let _ = signer.sign(owner, set, &rdatas);

@@ -84,6 +84,10 @@ impl SteeredIds {
         self.declared(name).or_else(copy).map(Entry::source)
     }
 
+    pub(super) fn declared_name(&self, id: SteeredId) -> Option<&DnsName> {
+        self.declared.get(id.0 as usize).map(|entry| &entry.name)
+    }
+
     fn declared(&self, name: &DnsName) -> Option<&Entry> {
         self.declared.get(self.declared.binary_search_by(|of| of.name.cmp(name)).ok()?)
     }

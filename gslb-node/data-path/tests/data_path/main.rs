@@ -18,6 +18,7 @@ mod rfc6672;
 mod rfc8482;
 mod robustness;
 mod signed;
+mod signed_failover;
 mod signed_world;
 mod steering;
 mod transfers;

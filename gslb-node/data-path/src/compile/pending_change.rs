@@ -1,0 +1,284 @@
+//! Combines the serving structure of one state with the traffic state of a later one.
+//!
+//! The *structure* takes long to compile: the configuration, records, keys, latency table and GeoIP data. The *traffic
+//! state* only changes decision tables: health, overrides, weights, drills and load shedding. While a new structure is
+//! being built, a node serves the previous structure with the latest traffic state.
+
+use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, RegionId};
+use gslb_state::{OverrideKind, OverrideTarget, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Returns whether two states share their structure. Equal parts at different addresses count as different.
+pub fn has_same_structure(one: &State, other: &State) -> bool {
+    one.history == other.history
+        && Arc::ptr_eq(&one.config, &other.config)
+        && Arc::ptr_eq(&one.serials, &other.serials)
+        && Arc::ptr_eq(&one.single_records, &other.single_records)
+        && Arc::ptr_eq(&one.secondary_zones, &other.secondary_zones)
+        && Arc::ptr_eq(&one.hosts, &other.hosts)
+        && Arc::ptr_eq(&one.dnssec, &other.dnssec)
+        && Arc::ptr_eq(&one.latency.measured, &other.latency.measured)
+        && one.places.active.files == other.places.active.files
+}
+
+pub fn has_same_traffic(one: &State, other: &State) -> bool {
+    (Arc::ptr_eq(&one.health, &other.health) || one.health.agreed == other.health.agreed)
+        && one.overrides == other.overrides
+        && one.weights == other.weights
+        && (Arc::ptr_eq(&one.drills, &other.drills) || one.drills.running == other.drills.running)
+        && one.brakes == other.brakes
+        && one.load_shedding == other.load_shedding
+        && one.awaiting_failback == other.awaiting_failback
+        && one.slow_starts == other.slow_starts
+        && one.disputed == other.disputed
+        && one.server_shares == other.server_shares
+}
+
+/// The result of combining two states.
+#[derive(Debug)]
+pub struct Combined {
+    pub state: State,
+    /// Whether an override was left out for a pool, because only the pending configuration gives it another region.
+    pub defers_override: bool,
+}
+
+/// Returns `latest` with the whole structure of `active`.
+pub fn with_structure_of(latest: &State, active: &State) -> Combined {
+    let mut combined = with_zones_of(latest, active);
+    combined.state.dnssec = Arc::clone(&active.dnssec);
+    combined.state.latency = Arc::clone(&active.latency);
+    combined.state.places = Arc::clone(&active.places);
+    combined
+}
+
+/// Returns `latest` with the configuration and records of `active`.
+///
+/// A new configuration drops the traffic state of the objects that it removes, and probes the new addresses of the
+/// endpoints that it changes. Those objects keep their state from `active`.
+pub fn with_zones_of(latest: &State, active: &State) -> Combined {
+    let mut state = State {
+        config: Arc::clone(&active.config),
+        config_index: active.config_index,
+        serials: Arc::clone(&active.serials),
+        single_records: Arc::clone(&active.single_records),
+        secondary_zones: Arc::clone(&active.secondary_zones),
+        hosts: Arc::clone(&active.hosts),
+        ..latest.clone()
+    };
+    if Arc::ptr_eq(&latest.config, &active.config) {
+        return Combined { state, defers_override: false };
+    }
+    let pending = &*latest.config;
+    keep_endpoint_states(&mut state, active, pending);
+    keep_weights(&mut state, active, pending);
+    let is_gone = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
+    keep(&mut state.slow_starts, &active.slow_starts, is_gone);
+    keep(&mut state.awaiting_failback, &active.awaiting_failback, is_gone);
+    keep(&mut state.load_shedding, &active.load_shedding, |id| !pending.regions.contains_key(id));
+    keep(&mut state.overrides, &active.overrides, |target| !target.exists(pending));
+    let defers_override = defer_overrides(&mut state, active, latest);
+    Combined { state, defers_override }
+}
+
+/// Copies the entries of `active` that are missing from `map` because the pending configuration dropped them.
+fn keep<K: Ord + Clone, V: Clone>(
+    map: &mut Arc<BTreeMap<K, V>>,
+    active: &BTreeMap<K, V>,
+    is_dropped: impl Fn(&K) -> bool,
+) {
+    for (key, value) in active {
+        if !map.contains_key(key) && is_dropped(key) {
+            Arc::make_mut(map).insert(key.clone(), value.clone());
+        }
+    }
+}
+
+/// Lists the pools of `active` that `pending` changes or removes.
+fn changed_pools<'c>(active: &'c Config, pending: &Config) -> impl Iterator<Item = &'c Arc<Pool>> {
+    active.pools.values().filter(|pool| pending.pools.get(&pool.id) != Some(pool))
+}
+
+fn keep_endpoint_states(state: &mut State, active: &State, pending: &Config) {
+    let is_still_probed = |endpoint: &Endpoint| {
+        pending.endpoint(&endpoint.id).is_some_and(|(pool, new)| {
+            pool.monitor.is_some() && new.target == endpoint.target && new.probe == endpoint.probe
+        })
+    };
+    let endpoints = changed_pools(&active.config, pending).flat_map(|pool| &pool.endpoints);
+    for Endpoint { id, .. } in endpoints.filter(|endpoint| !is_still_probed(endpoint)) {
+        if state.health.agreed.get(id) != active.health.agreed.get(id) {
+            copy_entry(&mut Arc::make_mut(&mut state.health).agreed, &active.health.agreed, id);
+        }
+        if state.server_shares.get(id) != active.server_shares.get(id) {
+            copy_entry(Arc::make_mut(&mut state.server_shares), &active.server_shares, id);
+        }
+    }
+}
+
+fn copy_entry<V: Clone>(
+    map: &mut BTreeMap<EndpointId, V>,
+    source: &BTreeMap<EndpointId, V>,
+    id: &EndpointId,
+) {
+    match source.get(id) {
+        Some(value) => map.insert(id.clone(), value.clone()),
+        None => map.remove(id),
+    };
+}
+
+/// Keeps the runtime weights that end with the pending configuration: they must last until it is served.
+fn keep_weights(state: &mut State, active: &State, pending: &Config) {
+    let of_regions = active.weights.regions.iter().map(|(region, set)| (None, region, set));
+    let of_pools =
+        active.weights.pools.iter().map(|((pool, region), set)| (Some(pool), region, set));
+    for (pool, region, set) in of_regions.chain(of_pools) {
+        let stays = pending.regions.get(region).is_some_and(|new| new.weight == set.declared)
+            && pool.is_none_or(|pool| pending.pool_reaches(pool, region));
+        let target = (pool.cloned(), region.clone());
+        if stays || state.weights.get(&target).is_some() {
+            continue;
+        }
+        let weights = Arc::make_mut(&mut state.weights);
+        match pool {
+            None => weights.regions.insert(region.clone(), set.clone()),
+            Some(pool) => weights.pools.insert((pool.clone(), region.clone()), set.clone()),
+        };
+        if active.weights.dials.contains(&target) {
+            weights.dials.insert(target);
+        }
+    }
+}
+
+/// Leaves out new overrides for the pools that would lose their last region to them, although the pending
+/// configuration has a replacement. Returns whether it left any out.
+fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
+    let is_up = |state: &State, pool: &Pool| state.regions_in(pool).values().any(|r| r.is_up());
+    let is_stranded = |pool: &&Arc<Pool>| {
+        latest.config.pools.get(&pool.id).is_some_and(|new| is_up(latest, new))
+            && !is_up(state, pool)
+            && is_up(active, pool)
+    };
+    let config = &active.config;
+    let stranded = changed_pools(config, &latest.config).filter(is_stranded);
+    let stranded: BTreeSet<&PoolId> = stranded.map(|pool| &pool.id).collect();
+    let mut is_deferred = false;
+    for (target, set) in latest.overrides.iter() {
+        let was_out =
+            active.overrides.get(target).is_some_and(|old| old.kind != OverrideKind::ForceUp);
+        let strands = match target {
+            OverrideTarget::Region(region) => {
+                stranded.iter().any(|pool| config.pool_reaches(pool, region))
+            }
+            OverrideTarget::Pool(pool, _) => stranded.contains(pool),
+            OverrideTarget::Endpoint(id) => {
+                config.endpoint(id).is_some_and(|(pool, _)| stranded.contains(&pool.id))
+            }
+        };
+        if !strands || was_out || set.kind == OverrideKind::ForceUp {
+            continue;
+        }
+        is_deferred = true;
+        let overrides = Arc::make_mut(&mut state.overrides);
+        overrides.remove(target);
+        // The region's other pools do not wait.
+        if let OverrideTarget::Region(region) = target {
+            let pools = config.pools.keys().filter(|pool| !stranded.contains(pool));
+            for pool in pools.filter(|pool| config.pool_reaches(pool, region)) {
+                overrides.insert(OverrideTarget::Pool(pool.clone(), region.clone()), set.clone());
+            }
+        }
+    }
+    is_deferred
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{TWO_REGIONS, agree, state, with_override};
+    use gslb_state::command::{PutConfig, SetWeight};
+    use gslb_state::{Command, EndpointState};
+
+    fn applied(before: &State, configuration: &str) -> State {
+        before.tried(Command::PutConfig(PutConfig::new(state(configuration).config))).unwrap()
+    }
+
+    fn endpoint_state(state: &State, id: &str) -> EndpointState {
+        let (pool, endpoint) = state.config.endpoint(&id.parse().unwrap()).unwrap();
+        state.endpoint_state(pool, endpoint).0
+    }
+
+    const F2: &str = r#"{ id = "f2", region = "fra", address = "192.0.2.2" },"#;
+
+    #[test]
+    fn new_health_applies_to_the_active_configuration() {
+        let active = state(TWO_REGIONS);
+        let mut latest = applied(&active, &TWO_REGIONS.replace(F2, ""));
+        agree(&mut latest, &["i1"], false);
+        assert!(!has_same_structure(&latest, &active) && !has_same_traffic(&latest, &active));
+        let combined = with_structure_of(&latest, &active).state;
+        assert!(has_same_structure(&combined, &active));
+        assert_eq!(endpoint_state(&combined, "i1"), EndpointState::Sick);
+    }
+
+    #[test]
+    fn removed_endpoint_stays_down_or_drained() {
+        let mut down = state(TWO_REGIONS);
+        agree(&mut down, &["f2"], false);
+        let drained = with_override(&state(TWO_REGIONS), "f2", OverrideKind::Drain);
+        for (active, expected) in [(down, EndpointState::Sick), (drained, EndpointState::Drained)] {
+            let latest = applied(&active, &TWO_REGIONS.replace(F2, ""));
+            assert_eq!(endpoint_state(&with_structure_of(&latest, &active).state, "f2"), expected);
+        }
+    }
+
+    #[test]
+    fn probes_of_a_new_address_do_not_apply_to_the_old_one() {
+        for (was_up, expected) in [(true, EndpointState::Up), (false, EndpointState::Sick)] {
+            let mut active = state(TWO_REGIONS);
+            agree(&mut active, &["f2"], was_up);
+            let mut latest = applied(&active, &TWO_REGIONS.replace("192.0.2.2", "192.0.2.9"));
+            agree(&mut latest, &["f2"], !was_up);
+            assert_eq!(endpoint_state(&with_structure_of(&latest, &active).state, "f2"), expected);
+            let latest = with_override(&latest, "f2", OverrideKind::Drain);
+            let combined = with_structure_of(&latest, &active).state;
+            assert_eq!(endpoint_state(&combined, "f2"), EndpointState::Drained);
+        }
+    }
+
+    #[test]
+    fn runtime_weight_lasts_until_the_new_declared_weight_is_served() {
+        let fra: RegionId = "fra".parse().unwrap();
+        let set = SetWeight {
+            region: fra.clone(),
+            pool: None,
+            weight: Some(0),
+            reason: "t".into(),
+            dial: false,
+        };
+        let active = state(TWO_REGIONS).tried(Command::SetWeight(set)).unwrap();
+        let latest =
+            applied(&active, &TWO_REGIONS.replace(r#"id = "fra","#, r#"id = "fra", weight = 7,"#));
+        assert_eq!(latest.region_weight(&fra), 7);
+        assert_eq!(with_structure_of(&latest, &active).state.region_weight(&fra), 0);
+    }
+
+    #[test]
+    fn drain_waits_only_in_pools_whose_replacement_region_is_pending() {
+        let small = |more: &str| {
+            let only = r#"{ id = "s1", region = "fra", address = "192.0.2.7" }"#;
+            format!("{TWO_REGIONS}[[pools]]\nid = \"small\"\nendpoints = [{only}{more}]\n")
+        };
+        let active = state(&small(""));
+        let latest =
+            applied(&active, &small(r#", { id = "s2", region = "iad", address = "192.0.2.8" }"#));
+        let latest = with_override(&latest, "fra", OverrideKind::Drain);
+        let mut combined = with_structure_of(&latest, &active);
+        for _ in 0..2 {
+            assert!(combined.defers_override);
+            assert_eq!(endpoint_state(&combined.state, "s1"), EndpointState::Up);
+            assert_eq!(endpoint_state(&combined.state, "f1"), EndpointState::Drained);
+            combined = with_structure_of(&latest, &combined.state);
+        }
+    }
+}

@@ -1,0 +1,363 @@
+//! Signs the steered names of signed zones in small portions, so that failover does not wait for all signatures.
+//!
+//! ```text
+//!                     stand-ins exist                 all answers signed
+//! answers change --+-------------------> interim ------------------------> complete
+//!                  |                        ^
+//!                  +--> outdated -----------+  one answer per region and type signed
+//! ```
+//!
+//! An *outdated* name still serves its previous answers. An *interim* name serves its current answers to queries
+//! without the DO bit, and [stand-ins](super::stand_ins) from the same regions to the others.
+
+use super::answer_bodies::AnswerBodies;
+use super::answer_source::AnswerSource;
+use super::published::Steered;
+use super::signed_answers::{AnswerSignatures, Interim, SignedAnswers};
+use super::signing::{Signer, ZoneKeys};
+use super::stand_ins::StandIns;
+use super::steered_ids::SteeredIds;
+use super::zone::{ZoneFault, text};
+use gslb_model::DnsName;
+use gslb_state::State;
+use std::cell::LazyCell;
+use std::cmp::Reverse;
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+/// Reusing this many signatures costs about as much as making one.
+const REUSED_PER_SIGNATURE: usize = 256;
+
+/// How much one call signs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SigningLimit {
+    /// Every answer of every name.
+    All,
+    /// Just enough that no name is outdated.
+    Outdated,
+    /// About this many signatures, for outdated names first.
+    Signatures(usize),
+}
+
+/// The number of names that wait for signatures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SigningBacklog {
+    /// Names that still serve their previous answers.
+    pub outdated: usize,
+    /// Names that serve stand-ins.
+    pub interim: usize,
+}
+
+/// The signatures of all steered names in signed zones. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SignedNames {
+    keys: Arc<ZoneKeys>,
+    entries: Arc<Vec<Entry>>,
+    /// Indexes into `entries`, in signing order.
+    outdated: VecDeque<usize>,
+    interim: VecDeque<usize>,
+}
+
+/// A steered name, with the record type unless it is the name's addresses.
+type Owner = (DnsName, Option<u16>);
+
+#[derive(Clone, Debug)]
+struct Entry {
+    owner: Owner,
+    apex: DnsName,
+    /// The index into [`Published::steered`](super::Published::steered).
+    id: usize,
+    served: Steered,
+    /// The latest answers that were signed completely.
+    bodies: Arc<AnswerBodies>,
+    signatures: Arc<SignedAnswers>,
+    work: Option<Box<Work>>,
+}
+
+/// The progress of signing the current answers of a name.
+#[derive(Clone, Debug)]
+struct Work {
+    current: Steered,
+    stand_ins: Arc<StandIns>,
+    /// `None` while the name is outdated.
+    interim: Option<Arc<SignedAnswers>>,
+    /// The signatures of the first answers in [`StandIns::choices`].
+    done: Vec<AnswerSignatures>,
+}
+
+impl SignedNames {
+    /// Adds signatures to newly compiled names, and queues the names whose answers have changed.
+    ///
+    /// # Errors
+    /// A name that is new, or has a new key, is signed at once, which can fail.
+    pub(super) fn update(
+        &mut self,
+        state: &State,
+        keys: &Arc<ZoneKeys>,
+        ids: &SteeredIds,
+        steered: &mut [Steered],
+    ) -> Result<(), ZoneFault> {
+        let known = self.entries.iter().map(|entry| (&entry.owner, entry));
+        let known = LazyCell::new(|| known.collect::<HashMap<_, _>>());
+        let has_same_key =
+            |apex| Arc::ptr_eq(keys, &self.keys) || keys.get(apex) == self.keys.get(apex);
+        let mut planned: HashMap<_, Arc<StandIns>> = HashMap::new();
+        let mut entries: Vec<Entry> = Vec::new();
+        for (owner, id, original) in owners(state, ids).take_while(|_| !keys.is_empty()) {
+            let Some(apex) = state.config.zone_of(&owner.0).map(|zone| &zone.name) else {
+                continue;
+            };
+            let (Some(signer), Some(slot)) = (signer(keys, apex), steered.get_mut(id)) else {
+                continue;
+            };
+            // The order rarely changes, so the map is rarely built.
+            let old = self.entries.get(entries.len()).filter(|old| old.owner == owner);
+            let old = old.or_else(|| known.get(&owner).copied());
+            let entry = match old.filter(|old| old.apex == *apex && has_same_key(apex)) {
+                None => Entry::new(signer, owner, apex, id, slot)?,
+                Some(old) => old.updated(id, slot, || {
+                    let pair = (Arc::as_ptr(&old.bodies), Arc::as_ptr(&slot.bodies));
+                    let stand_ins = planned.entry(pair).or_insert_with(|| {
+                        let name = original.and_then(|name| state.config.names.get(name));
+                        let source = name.and_then(|name| AnswerSource::of_name(state, name));
+                        Arc::new(StandIns::new(&old.bodies, &slot.bodies, source.as_ref()))
+                    });
+                    Arc::clone(stand_ins)
+                }),
+            };
+            *slot = entry.served.clone();
+            entries.push(entry);
+        }
+        drop(known);
+        let queue = |is_interim: bool| {
+            let waits = |work: &Work| work.interim.is_some() == is_interim;
+            let all = entries.iter().enumerate();
+            all.filter(|(_, entry)| entry.work.as_deref().is_some_and(waits))
+                .map(|(index, _)| index)
+                .collect()
+        };
+        let (outdated, interim) = (queue(false), queue(true));
+        *self = Self { keys: Arc::clone(keys), entries: Arc::new(entries), outdated, interim };
+        Ok(())
+    }
+
+    pub(super) fn backlog(&self) -> SigningBacklog {
+        SigningBacklog { outdated: self.outdated.len(), interim: self.interim.len() }
+    }
+
+    /// Orders the backlog by the number of `queries` for each [`Steered::key`], highest first.
+    pub(super) fn prioritize(&mut self, queries: &HashMap<u64, u64>) {
+        let key = |index: &usize| {
+            Reverse(self.entries.get(*index).and_then(|entry| queries.get(&entry.served.key)))
+        };
+        self.outdated.make_contiguous().sort_by_cached_key(key);
+        self.interim.make_contiguous().sort_by_cached_key(key);
+    }
+
+    /// Works through the backlog, and writes the results to `steered`.
+    ///
+    /// # Errors
+    /// A signature was not available. The name moves to the end of its queue, and the others are still signed.
+    pub(super) fn sign(
+        &mut self,
+        steered: &mut [Steered],
+        limit: SigningLimit,
+    ) -> Result<(), ZoneFault> {
+        let mut budget = match limit {
+            SigningLimit::Signatures(count) => count,
+            SigningLimit::All | SigningLimit::Outdated => usize::MAX,
+        };
+        let (mut result, mut promoted) = (Ok(()), Vec::new());
+        for _ in 0..self.outdated.len() {
+            let Some(index) = self.outdated.pop_front_if(|_| budget > 0) else { break };
+            match self.advance(index, steered, &mut budget) {
+                Ok(_) => promoted.push(index),
+                Err(error) => {
+                    self.outdated.push_back(index);
+                    result = Err(error);
+                }
+            }
+        }
+        self.interim.extend(promoted);
+        let count = if limit == SigningLimit::Outdated { 0 } else { self.interim.len() };
+        for _ in 0..count {
+            let Some(index) = self.interim.pop_front_if(|_| budget > 0) else { break };
+            match self.advance(index, steered, &mut budget) {
+                Ok(true) => {}
+                Ok(false) => self.interim.push_front(index),
+                Err(error) => {
+                    self.interim.push_back(index);
+                    result = Err(error);
+                }
+            }
+        }
+        result
+    }
+
+    /// Moves a name towards its next stage, and returns whether it is complete.
+    fn advance(
+        &mut self,
+        index: usize,
+        steered: &mut [Steered],
+        budget: &mut usize,
+    ) -> Result<bool, ZoneFault> {
+        let Some(entry) = Arc::make_mut(&mut self.entries).get_mut(index) else { return Ok(true) };
+        let apex = entry.apex.clone();
+        let no_key = || ZoneFault::Unsigned(text(apex.wire()));
+        entry.advance(signer(&self.keys, &apex).ok_or_else(no_key)?, budget)?;
+        if let Some(slot) = steered.get_mut(entry.id) {
+            *slot = entry.served.clone();
+        }
+        Ok(entry.work.is_none())
+    }
+}
+
+impl Entry {
+    fn new(
+        signer: Signer<'_>,
+        owner: Owner,
+        apex: &DnsName,
+        id: usize,
+        current: &Steered,
+    ) -> Result<Self, ZoneFault> {
+        geo::checkpoint::begin("steered name", &owner.0);
+        let (name, bodies) = (owner.0.wire(), Arc::clone(&current.bodies));
+        let all = bodies.ids().map(|answer| AnswerSignatures::new(signer, name, &bodies, answer));
+        let signatures = Arc::new(SignedAnswers::complete(name, all.collect::<Result<_, _>>()?));
+        let served = with_signatures(current, &signatures);
+        Ok(Self { owner, apex: apex.clone(), id, served, bodies, signatures, work: None })
+    }
+
+    /// Returns this entry for the `current` answers, without making any signature.
+    fn updated(&self, id: usize, current: &Steered, plan: impl FnOnce() -> Arc<StandIns>) -> Self {
+        let mut entry = Self { id, ..self.clone() };
+        if Arc::ptr_eq(&self.bodies, &current.bodies) {
+            return Self {
+                served: with_signatures(current, &self.signatures),
+                work: None,
+                ..entry
+            };
+        }
+        let work = match entry.work.take() {
+            Some(work) if Arc::ptr_eq(&work.current.bodies, &current.bodies) => {
+                Work { current: current.clone(), ..*work }
+            }
+            _ => {
+                let stand_ins = plan();
+                let is_covered = stand_ins.unsigned.is_empty();
+                let interim = is_covered.then(|| self.interim(&stand_ins, Vec::new()));
+                Work { current: current.clone(), stand_ins, interim, done: Vec::new() }
+            }
+        };
+        if let Some(interim) = &work.interim {
+            entry.served = with_signatures(current, interim);
+        }
+        Self { work: Some(Box::new(work)), ..entry }
+    }
+
+    fn interim(
+        &self,
+        stand_ins: &Arc<StandIns>,
+        signed_first: Vec<AnswerSignatures>,
+    ) -> Arc<SignedAnswers> {
+        Arc::new(SignedAnswers::interim(Interim {
+            stand_ins: Arc::clone(stand_ins),
+            previous: Arc::clone(&self.signatures),
+            signed_first: signed_first.into(),
+        }))
+    }
+
+    fn advance(&mut self, signer: Signer<'_>, budget: &mut usize) -> Result<(), ZoneFault> {
+        let Some(mut work) = self.work.take() else { return Ok(()) };
+        let owner = self.owner.0.clone();
+        geo::checkpoint::begin("steered name", &owner);
+        let name = owner.wire();
+        let result = if work.interim.is_none() {
+            work.sign_first(signer, name, budget).map(|signed_first| {
+                let interim = self.interim(&work.stand_ins, signed_first);
+                self.served = with_signatures(&work.current, &interim);
+                work.interim = Some(interim);
+            })
+        } else {
+            work.sign_rest(signer, name, budget)
+        };
+        if work.done.len() < work.stand_ins.choices.len() {
+            self.work = Some(work);
+            return result;
+        }
+        self.signatures = Arc::new(SignedAnswers::complete(name, work.done));
+        self.served = with_signatures(&work.current, &self.signatures);
+        self.bodies = work.current.bodies;
+        result
+    }
+}
+
+// Both methods go on after an error: an observer records each signature that it lacks, and fetches them together.
+impl Work {
+    /// Signs one answer of each group that has no stand-in. Names choose different ones, to spread their traffic.
+    fn sign_first(
+        &self,
+        signer: Signer<'_>,
+        name: &[u8],
+        budget: &mut usize,
+    ) -> Result<Vec<AnswerSignatures>, ZoneFault> {
+        let groups = &self.stand_ins.unsigned;
+        *budget = budget.saturating_sub(groups.len());
+        let spread = self.current.key as usize;
+        let chosen = groups.iter().filter_map(|group| group.get(spread % group.len()));
+        let sign = |answer: &_| AnswerSignatures::new(signer, name, &self.current.bodies, *answer);
+        let results: Vec<_> = chosen.map(sign).collect();
+        results.into_iter().collect()
+    }
+
+    fn sign_rest(
+        &mut self,
+        signer: Signer<'_>,
+        name: &[u8],
+        budget: &mut usize,
+    ) -> Result<(), ZoneFault> {
+        let remaining = self.stand_ins.choices.get(self.done.len()..).unwrap_or_default();
+        let mut result = Ok(());
+        for (answer, _) in remaining {
+            let signed = match self.interim.as_ref().and_then(|set| set.reusable(*answer)) {
+                Some(signatures) => Ok(signatures),
+                None if *budget == 0 => break,
+                None => {
+                    *budget -= 1;
+                    AnswerSignatures::new(signer, name, &self.current.bodies, *answer)
+                }
+            };
+            match signed {
+                Ok(signatures) if result.is_ok() => self.done.push(signatures),
+                Ok(_) => {}
+                Err(error) => result = Err(error),
+            }
+        }
+        *budget = budget.saturating_sub(remaining.len() / REUSED_PER_SIGNATURE);
+        result
+    }
+}
+
+fn with_signatures(steered: &Steered, signatures: &Arc<SignedAnswers>) -> Steered {
+    Steered { signed: Some(Arc::clone(signatures)), ..steered.clone() }
+}
+
+fn signer<'k>(keys: &'k ZoneKeys, apex: &'k DnsName) -> Option<Signer<'k>> {
+    Some(Signer { apex: apex.wire(), key: keys.get(apex)?.as_ref()? })
+}
+
+/// Lists every steered entry with its index and, for addresses, the declared name that has its pool and policy.
+fn owners<'s>(
+    state: &'s State,
+    ids: &'s SteeredIds,
+) -> impl Iterator<Item = (Owner, usize, Option<&'s DnsName>)> {
+    let config = &state.config;
+    let names = config.names.keys().map(|name| ((name.clone(), None), Some(name)));
+    let records = config.region_records();
+    let records = records.map(|(name, rtype, _)| ((name.name.clone(), Some(rtype)), None));
+    let declared = names.chain(records).zip(0..).map(|((owner, name), id)| (owner, id, name));
+    declared.chain(ids.copies().map(|copy| {
+        let wildcard = ids.declared_name(copy.of).filter(|_| copy.rtype.is_none());
+        ((copy.name.clone(), copy.rtype), copy.id.0 as usize, wildcard)
+    }))
+}

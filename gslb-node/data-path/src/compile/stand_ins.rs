@@ -1,0 +1,128 @@
+//! Chooses signed answers to serve in place of answers that are not signed yet.
+//!
+//! When a region has more endpoints than fit into an answer, the loss of one endpoint changes all of its subsets. Most
+//! of the previous subsets still hold only healthy endpoints of that region, and every name has signatures for them.
+//! The choice depends only on the answers, so all names of one pool and policy share it.
+
+use super::answer_bodies::{AnswerBodies, AnswerId};
+use super::answer_source::AnswerSource;
+use gslb_model::{Policy, RegionId, Target};
+use gslb_state::EndpointState;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// Maps each current answer to the answer that can be served for it with a signature.
+#[derive(Debug)]
+pub(super) struct StandIns {
+    pub(super) previous: Arc<AnswerBodies>,
+    pub(super) current: Arc<AnswerBodies>,
+    /// Sorted by the ID of the current answer.
+    pub(super) choices: Box<[(AnswerId, StandIn)]>,
+    /// Groups of interchangeable current answers that no previous answer can replace.
+    pub(super) unsigned: Vec<Vec<AnswerId>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StandIn {
+    /// A previous answer with the same records and TTL. Its signatures remain valid.
+    Identical(AnswerId),
+    /// A previous answer with other endpoints of the same regions, or with another TTL.
+    Similar(AnswerId),
+    /// An index into [`StandIns::unsigned`]. One answer of that group must be signed first.
+    Unsigned(usize),
+}
+
+/// The properties of an endpoint that its replacement must share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Role<'s> {
+    region: &'s RegionId,
+    state: EndpointState,
+    /// Endpoints of weight 0 are answered only if there are no others.
+    is_weighted: bool,
+}
+
+/// The roles of the endpoints behind each RDATA. Several endpoints may share an address.
+type Roles<'s> = HashMap<Vec<u8>, Vec<Role<'s>>>;
+
+/// Answers are interchangeable if they have the same record type and endpoint roles.
+type Kind<'s> = (u16, BTreeSet<Role<'s>>);
+
+impl StandIns {
+    /// Compares two sets of answers. Without a `source`, only answers with the same records replace each other.
+    pub(super) fn new(
+        previous: &Arc<AnswerBodies>,
+        current: &Arc<AnswerBodies>,
+        source: Option<&AnswerSource>,
+    ) -> Self {
+        // A sticky client must keep its endpoint.
+        let source =
+            source.filter(|source| !source.policy.as_deref().is_some_and(Policy::is_sticky));
+        let roles = source.map(roles).unwrap_or_default();
+        let mut by_records = HashMap::new();
+        let mut by_kind: BTreeMap<Kind<'_>, Vec<AnswerId>> = BTreeMap::new();
+        for (id, (rtype, ttl), mut rdatas) in previous.rrsets() {
+            if let Some(kind) = kind(&roles, rtype, &rdatas) {
+                by_kind.entry(kind).or_default().push(id);
+            }
+            rdatas.sort_unstable();
+            by_records.insert((rtype, rdatas), (id, ttl));
+        }
+        let (mut choices, mut unsigned) = (Vec::new(), Vec::<Vec<AnswerId>>::new());
+        let mut groups: BTreeMap<Kind<'_>, usize> = BTreeMap::new();
+        for (id, (rtype, ttl), mut rdatas) in current.rrsets() {
+            let kind = kind(&roles, rtype, &rdatas);
+            // Rotating through the candidates spreads the traffic over all of them.
+            let candidates = kind.as_ref().and_then(|kind| by_kind.get(kind));
+            let similar = candidates.and_then(|ids| ids.get(choices.len() % ids.len()));
+            rdatas.sort_unstable();
+            let choice = match (by_records.get(&(rtype, rdatas)), similar) {
+                (Some((same, same_ttl)), _) if *same_ttl == ttl => StandIn::Identical(*same),
+                (Some((other, _)), _) | (None, Some(other)) => StandIn::Similar(*other),
+                (None, None) => {
+                    let next = unsigned.len();
+                    let group = kind.map_or(next, |kind| *groups.entry(kind).or_insert(next));
+                    match unsigned.get_mut(group) {
+                        Some(answers) => answers.push(id),
+                        None => unsigned.push(vec![id]),
+                    }
+                    StandIn::Unsigned(group)
+                }
+            };
+            choices.push((id, choice));
+        }
+        let (previous, current) = (Arc::clone(previous), Arc::clone(current));
+        Self { previous, current, choices: choices.into(), unsigned }
+    }
+
+    pub(super) fn get(&self, answer: AnswerId) -> Option<StandIn> {
+        let position = self.choices.binary_search_by_key(&answer, |(id, _)| *id).ok()?;
+        self.choices.get(position).map(|(_, choice)| *choice)
+    }
+}
+
+fn roles(source: &AnswerSource) -> Roles<'_> {
+    let mut roles = Roles::new();
+    for view in [&source.view].into_iter().chain(&source.fallback) {
+        for (endpoint, state) in view.pool.endpoints.iter().zip(&view.states) {
+            let rdata = match &endpoint.target {
+                Target::Address(IpAddr::V4(address)) => address.octets().to_vec(),
+                Target::Address(IpAddr::V6(address)) => address.octets().to_vec(),
+                Target::Alias(name) => name.wire().to_vec(),
+            };
+            let role =
+                Role { region: &endpoint.region, state: *state, is_weighted: endpoint.weight > 0 };
+            roles.entry(rdata).or_default().push(role);
+        }
+    }
+    roles
+}
+
+/// Returns `None` if a record does not belong to an endpoint of the pool.
+fn kind<'s>(roles: &Roles<'s>, rtype: u16, rdatas: &[&[u8]]) -> Option<Kind<'s>> {
+    let mut all = BTreeSet::new();
+    for rdata in rdatas {
+        all.extend(roles.get(*rdata)?);
+    }
+    Some((rtype, all))
+}
