@@ -2,7 +2,7 @@
 
 use gslb_identity::AdminIdentity;
 use gslb_tests::node::Node;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
 
@@ -32,16 +32,19 @@ impl Api {
 
     /// Sets the weight of the region `iad`; gives the revision.
     pub(crate) async fn set_weight(&self, weight: u64) -> Result<String, String> {
-        let body = format!("{{\"region\":\"iad\",\"weight\":{},\"reason\":\"\"}}", weight % 1_000);
-        let request = self.client.post(format!("{}/v1/weights", self.base));
-        let request = request.header("content-type", "application/json").body(body);
+        let body = json!({ "region": "iad", "weight": weight % 1_000, "reason": "" });
+        let reply = self.post("/v1/weights", &body).await?;
+        reply["revision"].as_str().map(str::to_owned).ok_or_else(|| reply.to_string())
+    }
+
+    pub(crate) async fn post(&self, path: &str, body: &Value) -> Result<Value, String> {
+        let request = self.client.post(format!("{}{path}", self.base)).json(body);
         let answer = request.send().await.map_err(|error| error.to_string())?;
         let (status, text) = (answer.status(), answer.text().await.unwrap_or_default());
-        let reply: Value = serde_json::from_str(&text).unwrap_or_default();
-        match reply["revision"].as_str() {
-            Some(revision) if status == 200 => Ok(revision.to_owned()),
-            _ => Err(format!("{status}: {text}")),
+        if !status.is_success() {
+            return Err(format!("{status}: {text}"));
         }
+        Ok(serde_json::from_str(&text).unwrap_or_default())
     }
 
     /// Waits until the node serves a revision, for three seconds at most.

@@ -11,6 +11,7 @@
 //! idle       what nodes cost that do nothing                 time_used  time on a core
 //! crowd      observers: what they cost the node that feeds them, and a change until all serve it
 //! detection  an endpoint dies: until no node gives it out
+//! busy       the same during large changes                   busy_work  those changes
 //! figures    a table for people, JSON for programs
 //! ```
 
@@ -23,6 +24,8 @@
 
 mod api;
 mod behind;
+mod busy;
+mod busy_work;
 mod crowd;
 mod detection;
 mod failover;
@@ -31,6 +34,9 @@ mod idle;
 mod joining;
 mod lab;
 mod options;
+#[allow(dead_code, reason = "shared with the benchmark of the limits")]
+#[path = "../limits/primary.rs"]
+mod primary;
 mod time_used;
 mod updater;
 mod updates;
@@ -65,6 +71,7 @@ fn main() -> ExitCode {
             Part::Behind => behind::run(&runtime, &options, &mut figures),
             Part::Idle => idle::run(&options, &mut figures),
             Part::Detection => detection::run(&options, &mut figures),
+            Part::Busy => busy::run(&runtime, &options, &mut figures),
             Part::Crowd => crowd::run(&runtime, &options, &mut figures),
         }
     }

@@ -1,5 +1,6 @@
 //! What can be typed.
 
+use crate::busy_work::Work;
 use clap::{Parser, ValueEnum};
 
 /// Measures a cluster of real nodes on this machine: changes, DNS updates, failover, joining, snapshots,
@@ -36,6 +37,12 @@ pub(crate) struct Options {
     /// Observers that follow one node in the end, 5 to 400.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(5..=400))]
     pub(crate) followers: u64,
+    /// The large change of the part `busy`; may be given more than once [default: all].
+    #[arg(long, value_enum)]
+    work: Vec<Work>,
+    /// A GeoIP file for that part to roll out; may be given more than once [default: a small sample].
+    #[arg(long, value_name = "FILE")]
+    pub(crate) geoip: Vec<String>,
     /// JSON instead of a table.
     #[arg(long)]
     pub(crate) json: bool,
@@ -63,11 +70,18 @@ pub(crate) enum Part {
     Idle,
     /// Endpoints die.
     Detection,
+    /// Endpoints die or are drained during large changes.
+    Busy,
     /// Many observers follow one node.
     Crowd,
 }
 
 impl Options {
+    pub(crate) fn works(&self) -> impl Iterator<Item = Work> {
+        let all = Work::value_variants().iter().copied();
+        all.filter(|work| self.work.is_empty() || self.work.contains(work))
+    }
+
     pub(crate) fn parts(&self) -> Vec<Part> {
         let all = Part::value_variants().iter().copied();
         all.filter(|part| self.only.is_empty() || self.only.contains(part)).collect()

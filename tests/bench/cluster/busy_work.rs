@@ -1,0 +1,216 @@
+//! The large changes during which [failover is measured](crate::busy). Each is repeated for as long as that takes.
+
+use crate::lab;
+use crate::options::Options;
+use crate::primary::{Content, Primary};
+use clap::ValueEnum;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::Cluster;
+use gslb_tests::{tree, wait};
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use std::time::Duration;
+use tokio::runtime::Runtime;
+
+const TIMEOUT: Duration = Duration::from_secs(300);
+const REGIONS: usize = 20;
+const ZONES_PER_ROUND: usize = 1_000;
+/// The limit is 10,000 zones.
+const ZONE_ROUNDS_MAX: usize = 9;
+const POLICIES: usize = 8_000;
+const COUNTRIES: [&str; 16] = [
+    "DE", "FR", "GB", "US", "CA", "BR", "JP", "CN", "IN", "AU", "ZA", "IT", "ES", "NL", "SE", "PL",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Work {
+    /// No other work, for comparison.
+    Nothing,
+    /// The zone is signed for the first time.
+    FirstSigning,
+    /// The zone is signed already, so that each failure starts signing it again.
+    Signing,
+    /// New latency tables for 60 pools, from 10,800 client networks.
+    Latency,
+    /// GeoIP files are rolled out and back, under 60 pools.
+    Geoip,
+    /// Secondary zones are transferred for the first time, 1,000 in each round.
+    Transfers,
+    /// Traffic files with 8,000 policies are applied.
+    Policies,
+}
+
+pub(crate) struct Worker<'b> {
+    work: Work,
+    runtime: &'b Runtime,
+    options: &'b Options,
+    cluster: &'b Cluster,
+    file: String,
+    round: usize,
+}
+
+impl Work {
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Self::Nothing => "no other work",
+            Self::FirstSigning => "dnssec enable",
+            Self::Signing => "signing after failures",
+            Self::Latency => "new latency tables",
+            Self::Geoip => "GeoIP rollouts",
+            Self::Transfers => "1,000 zone transfers",
+            Self::Policies => "applies of 8,000 policies",
+        }
+    }
+}
+
+impl<'b> Worker<'b> {
+    /// Applies `file` with the additions that the work needs.
+    pub(crate) fn prepare(
+        work: Work,
+        runtime: &'b Runtime,
+        options: &'b Options,
+        cluster: &'b Cluster,
+        mut file: String,
+    ) -> Self {
+        file.push_str(&regions());
+        match work {
+            Work::Latency => file.push_str(&pools("latency")),
+            Work::Geoip => file.push_str(&pools("proximity")),
+            _ => {}
+        }
+        cluster.apply_within(&file, TIMEOUT);
+        let worker = Self { work, runtime, options, cluster, file, round: 0 };
+        match work {
+            Work::Signing => worker.change("dnssec enable shop.example", &[]),
+            Work::Latency => worker.report_latency(1),
+            _ => {}
+        }
+        worker
+    }
+
+    /// Makes one large change and waits until it is served. Returns whether there is another one.
+    pub(crate) fn round(&mut self) -> bool {
+        self.round += 1;
+        match self.work {
+            Work::Nothing | Work::Signing => return false,
+            Work::FirstSigning => {
+                self.change("dnssec enable shop.example", &[]);
+                return false;
+            }
+            Work::Latency => {
+                self.cluster.operator.run("latency rollback --reason benchmark", &[]);
+                self.report_latency(12);
+            }
+            Work::Geoip => {
+                let mut files: Vec<&str> = self.options.geoip.iter().map(String::as_str).collect();
+                let sample = tree::data("place/lab/lab-city.mmdb").display().to_string();
+                if files.is_empty() {
+                    files.push(&sample);
+                }
+                self.change("geo rollout", &files);
+                self.change("geo rollback", &[]);
+            }
+            Work::Transfers => {
+                self.transfer_zones();
+                return self.round < ZONE_ROUNDS_MAX;
+            }
+            Work::Policies => drop(self.cluster.apply_within(&(self.file.clone() + &policies(self.round)), TIMEOUT)),
+        }
+        true
+    }
+
+    fn change(&self, command: &str, files: &[&str]) {
+        let timeout = TIMEOUT.as_secs();
+        let line = format!("{command} --reason benchmark --wait --timeout {timeout}s");
+        self.cluster.operator.run(&line, files);
+    }
+
+    /// Reports `groups` times 900 networks from four regions each, and waits for the table.
+    fn report_latency(&self, groups: usize) {
+        let api = lab::clients(self.cluster).remove(0);
+        for report in 0..4 * groups {
+            let network = |n: usize| {
+                let clients = format!("11.{}.{}.0/24", n >> 8, n & 255);
+                json!({ "clients": clients, "ms": 150 + scatter(n + report + self.round) % 250, "connections": 400 })
+            };
+            let first = report / 4 * 900;
+            let networks: Vec<Value> = (first..first + 900).map(network).collect();
+            let body = json!({ "region": format!("r{}", report % REGIONS), "networks": networks });
+            self.runtime.block_on(api.post("/v1/latency/reports", &body)).expect("a report");
+        }
+        // This makes a new table at once, instead of after ten minutes.
+        self.cluster.operator.attempt("latency resume", &[]);
+        self.cluster.operator.until("the new table", "latency status", |status| {
+            status["measured"]["networks"].as_u64() > Some(450 * groups as u64)
+        });
+    }
+
+    fn transfer_zones(&mut self) {
+        let primary = Primary::start(Content::Zones { records: 12, text_bytes: 10 }).address;
+        let zones = (self.round - 1) * ZONES_PER_ROUND..self.round * ZONES_PER_ROUND;
+        for zone in zones.clone() {
+            let _ = writeln!(self.file, "[[zones]]\nname = \"z{zone}.example\"\nprimaries = [\"{primary}\"]");
+        }
+        self.cluster.apply_within(&self.file, TIMEOUT);
+        for zone in zones {
+            let query = Query::new(&format!("z{zone}.example."), "SOA");
+            wait::until_within(TIMEOUT, "a transferred zone", || {
+                let answer = query.ask(self.cluster.nodes[0].dns());
+                if answer.rcode == "NOERROR" { Ok(()) } else { Err(answer) }
+            });
+        }
+    }
+}
+
+/// Returns a number that looks random, and is the same in each run.
+fn scatter(seed: usize) -> usize {
+    (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40
+}
+
+fn regions() -> String {
+    let mut text = String::new();
+    for region in 0..REGIONS {
+        let (lat, lon) = (scatter(region) % 60, scatter(region + REGIONS) % 340);
+        let location = format!("{{ lat = {lat}.0, lon = {:.1} }}", lon as f64 - 170.0);
+        let _ = writeln!(text, "[[regions]]\nid = \"r{region}\"\nlocation = {location}");
+    }
+    text
+}
+
+/// Declares a pool with one endpoint in each of the regions, and a name for it.
+fn pool(text: &mut String, number: usize, regions: impl Iterator<Item = usize>, policy: &str) {
+    let _ = writeln!(text, "[[pools]]\nid = \"p{number}\"\nendpoints = [");
+    for region in regions {
+        let address = format!("192.0.2.{}", region + 1);
+        let _ = writeln!(text, "{{ id = \"p{number}-{region}\", region = \"r{region}\", address = \"{address}\" }},");
+    }
+    let name = format!("p{number}.shop.example.");
+    let _ = writeln!(text, "]\n[[names]]\nname = \"{name}\"\npool = \"p{number}\"\npolicy = \"{policy}\"");
+}
+
+/// Declares 60 pools, each in its own 16 of the regions.
+fn pools(filter: &str) -> String {
+    let mut text = format!("[[policies]]\nid = \"best\"\nfilters = [{{ kind = \"{filter}\" }}]\n");
+    for number in 0..60 {
+        let mut regions: Vec<usize> = (0..REGIONS).collect();
+        regions.sort_by_key(|region| scatter(scatter(number * REGIONS + region)));
+        pool(&mut text, number, regions.into_iter().take(16), "best");
+    }
+    text
+}
+
+/// Declares names with their own rules for four countries, which differ in each round.
+fn policies(round: usize) -> String {
+    let mut text = String::new();
+    for number in 0..POLICIES {
+        let _ = writeln!(text, "[[policies]]\nid = \"g{number}\"\nfilters = [{{ kind = \"geo\", rules = [");
+        for rule in 0..4 {
+            let draw = scatter(scatter((round * POLICIES + number) * 4 + rule));
+            let (country, region) = (COUNTRIES[4 * rule + draw % 4], draw / 4 % 5);
+            let _ = writeln!(text, "{{ country = \"{country}\", regions = [\"r{region}\"] }},");
+        }
+        text.push_str("{ anywhere = true, regions = [\"r0\"] }] }]\n");
+        pool(&mut text, number, 0..5, &format!("g{number}"));
+    }
+    text
+}
