@@ -36,6 +36,7 @@ mod host_names;
 mod import;
 mod joining;
 mod key_rollovers;
+mod lanes;
 mod latency;
 mod listeners;
 mod many_updates;

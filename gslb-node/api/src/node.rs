@@ -1,6 +1,8 @@
 //! The report of a node, and the list of nodes.
 
-use super::{AnycastReport, CertificateReport, DiskPace, FeedLine, ReadLabel, Space, revision};
+use super::{
+    AnycastReport, CertificateReport, DiskPace, FeedLine, PendingChange, ReadLabel, Space, revision,
+};
 use gslb_model::DnsName;
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
@@ -68,6 +70,9 @@ pub struct NodeReport {
     /// The revision that it answers DNS by.
     #[serde(with = "revision")]
     pub served: Revision,
+    /// Present while it builds a large change, or has given up building one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending: Option<PendingChange>,
     /// Which place data it uses.
     pub places: PlaceEdition,
     /// The builds that it has not finished. Absent in the reports of older releases.

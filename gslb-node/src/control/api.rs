@@ -24,7 +24,7 @@ use axum::http::request::Parts;
 use geo::PlaceTable;
 use gslb_api::{
     AnycastReport, Budget, CertificateReport, CutNetworkLine, ParentLine, PendingBuilds,
-    PlaceEdition, ProbeLine, SigningReport,
+    PendingChange, PlaceEdition, ProbeLine, SigningReport,
 };
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::Cluster;
@@ -108,6 +108,8 @@ pub struct ApiParts {
     pub identity: Arc<Identity>,
     /// The revision that this node answers DNS by.
     pub served: watch::Receiver<Revision>,
+    /// The progress of the node while a later revision is not served in full.
+    pub pending: watch::Receiver<PendingChange>,
     pub local: Arc<dyn LocalStatus>,
     pub dns: Vec<SocketAddr>,
     pub when_stale: WhenStale,

@@ -1,4 +1,4 @@
-//! The compiler of a node: what is served is built with it, and what may come next is tried with a copy.
+//! The compiler of a node. The fast lane uses it directly; builds and trials use a copy.
 
 use geo::PlaceTable;
 use gslb_state::State;
@@ -6,52 +6,47 @@ use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
+use tokio::sync::oneshot;
 
 use super::zone_keys::Keyring;
-use gslb_data_path::compile::subtract::{Subtracted, subtracted, without};
+use gslb_data_path::compile::subtract::{subtracted, without};
 use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
+use gslb_serve::stand_back;
 
 /// The compiler of a node; copies are the same one.
 #[derive(Clone)]
 pub(super) struct Compiling {
+    /// The compiler of the active serving set.
     compiler: Arc<Mutex<Compiler>>,
+    /// The compiler of the last trial, whose results the next build takes over.
+    tried: Arc<Mutex<Option<Compiler>>>,
     pub(super) keys: Keyring,
 }
-
-/// What one build gives: the set with its place data and what was left out, or why there is none.
-pub(super) type Built = Result<(Published, Arc<PlaceTable>, Subtracted), String>;
 
 impl Compiling {
     /// With nothing built yet; `seed` guards the hash of names.
     pub(super) fn new(seed: u64, keys: Keyring) -> Self {
-        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), keys }
+        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), tried: Arc::default(), keys }
     }
 
-    /// Builds what is served by a state and by the node's own probes; an observer was `fed` the keys of signed zones.
-    pub(super) fn build(
-        &self,
-        state: &Arc<State>,
-        (own, table): (&OwnVerdicts, &Arc<PlaceTable>),
-        fed: Option<ZoneKeys>,
-    ) -> Built {
-        let keys = self.keys.of(state, fed);
-        let mut compiler = self.lock();
-        compiler.set_keys(keys);
-        let built = catch_unwind(AssertUnwindSafe(|| {
-            let subtracted = subtracted(state, own);
-            let state = without(state, &subtracted);
-            let published = compile(&mut compiler, &state, table)?;
-            let laid = compiler.places(&state, table).map_err(|fault| fault.to_string())?;
-            Ok((published, laid, subtracted))
-        }));
-        built.unwrap_or_else(|_| Err("the compiler panicked".to_owned()))
+    /// Runs `work` on the compiler of the active serving set. Only the fast lane may call it, and only briefly.
+    pub(super) fn with_active<T>(&self, work: impl FnOnce(&mut Compiler) -> T) -> T {
+        work(&mut self.lock())
+    }
+
+    /// Returns a copy of the compiler, with the results of the last trial.
+    pub(super) fn for_next_build(&self) -> Compiler {
+        let mut copy = self.lock().clone();
+        let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner).take();
+        tried.into_iter().for_each(|tried| copy.take_over(tried));
+        copy
     }
 
     /// Whether a state that may come next can be served. What is built for that is there when it comes.
     pub(super) fn try_next(&self, state: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
         let mut copy = self.lock().clone();
         compile(&mut copy, state, table)?;
-        self.lock().take_over(copy);
+        let _previous = self.tried.lock().unwrap_or_else(PoisonError::into_inner).replace(copy);
         Ok(())
     }
 
@@ -60,14 +55,13 @@ impl Compiling {
         self.lock().clone()
     }
 
-    /// Compiles all names together while builds go on, and has the next build go on from them.
-    pub(super) fn compile_all_names(&self) -> Result<(), String> {
+    /// Compiles all names together while builds go on. Returns the compiler whose names a build can take over.
+    pub(super) fn compile_all_names(&self) -> Result<Compiler, String> {
         let mut copy = self.lock().clone();
         copy.compile_all_names().map_err(|fault| fault.to_string())?;
         let later = self.lock().clone();
         copy.catch_up(&later);
-        self.lock().take_over_names(copy);
-        Ok(())
+        Ok(copy)
     }
 
     /// Builds what a state would be answered by, and gives the keys of that; nothing is kept of it.
@@ -113,9 +107,19 @@ fn compile(
     state: &State,
     table: &Arc<PlaceTable>,
 ) -> Result<Published, String> {
+    build_maps(compiler, state, table)?;
+    compiler.compile(state, table).map_err(|fault| fault.to_string())
+}
+
+/// Builds the maps that the compiler lacks for `state`.
+pub(super) fn build_maps(
+    compiler: &mut Compiler,
+    state: &State,
+    table: &Arc<PlaceTable>,
+) -> Result<(), String> {
     let missing = compiler.missing_maps(state, table).map_err(|fault| fault.to_string())?;
     compiler.add_maps(side_by_side(missing));
-    compiler.compile(state, table).map_err(|fault| fault.to_string())
+    Ok(())
 }
 
 /// Builds maps on all cores: with many regions they are most of what a node does until its first answer.
@@ -137,4 +141,36 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
         work();
     });
     built.into_inner().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The scheduling priority of a compiler thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Priority {
+    Normal,
+    /// Below the threads that answer queries and run Raft.
+    Low,
+}
+
+/// Runs `work` on a thread of its own, with low priority.
+pub(super) async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, String> {
+    on_thread(Priority::Low, work).await
+}
+
+/// Runs `work` on a thread of its own. Fails if no thread can be started, or if `work` panics.
+pub(super) async fn on_thread<T: Send + 'static>(
+    priority: Priority,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, String> {
+    let (done, result) = oneshot::channel();
+    let run = move || {
+        if priority == Priority::Low {
+            stand_back();
+        }
+        // The receiver is gone if the node is stopping.
+        let _ = done.send(work());
+    };
+    thread::Builder::new().name("compile".to_owned()).spawn(run).map_err(|e| e.to_string())?;
+    result.await.map_err(|_| "the compiler thread panicked".to_owned())
 }

@@ -1,5 +1,6 @@
 //! Counts demand: collects the workers' samples each second, and sets their sampling rate.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -25,6 +26,15 @@ pub(super) struct Demand {
 impl Demand {
     pub(super) fn sample(&self) -> Sample {
         self.steered.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the recent queries per hour for each [key](gslb_data_path::compile::Steered::key) of a steered name.
+    pub(super) fn queries_by_name(&self) -> HashMap<u64, u64> {
+        let mut rates: HashMap<u64, f64> = HashMap::new();
+        for (query, rate) in self.sample().rates() {
+            *rates.entry(query.name).or_default() += rate;
+        }
+        rates.into_iter().map(|(name, rate)| (name, (rate * 3_600.0) as u64)).collect()
     }
 
     /// The same of names that are not steered.

@@ -19,16 +19,17 @@ use std::mem::take;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::compiling::Compiling;
+use super::compiling::{Compiling, aside};
 use super::signature_validity::GOOD_FOR_S;
 
 /// How often an observer asks which zones are signed.
 const LOOK: Duration = Duration::from_secs(5);
 /// How often signatures are asked for that the followed node has not made yet, and how many times.
 const AGAIN: (Duration, usize) = (Duration::from_millis(100), 30);
+/// More signatures than this in one fetch show that the followed node is signing a large change, not DNS updates.
+const ARRIVING: u64 = 200;
 
 /// What a state is compiled with: own verdicts and place data.
 type Parts<'a> = (&'a OwnVerdicts, &'a Arc<PlaceTable>);
@@ -109,29 +110,28 @@ fn keys(
     zones.map(|zone| (zone.clone(), fed.remove(zone).flatten().map(|of| key(zone, of)))).collect()
 }
 
-/// Has the signatures that were fetched.
+/// Returns the signatures that were fetched, and records the missing ones.
 #[derive(Debug)]
 pub(super) struct FedSigner {
     store: Arc<SignatureStore>,
-    /// What was not there, if that is to be collected: what is compiled with it is not fit to be answered.
-    missing: Option<Mutex<BTreeSet<Signed>>>,
+    missing: Mutex<BTreeSet<Signed>>,
+    /// Returned for a missing signature, so that compiling goes on. Such a result must not be served.
+    placeholder: Option<Arc<[u8]>>,
 }
 
 impl FedSigner {
-    /// One that has no signature for what was not fetched.
+    /// Returns a signer that fails for a missing signature.
     pub(super) fn strict(store: &Arc<SignatureStore>) -> Arc<Self> {
-        Arc::new(Self { store: Arc::clone(store), missing: None })
+        Arc::new(Self { store: Arc::clone(store), missing: Mutex::default(), placeholder: None })
     }
 
     fn collecting(store: &Arc<SignatureStore>) -> Arc<Self> {
-        Arc::new(Self { store: Arc::clone(store), missing: Some(Mutex::default()) })
+        let placeholder = Some([0; SIGNATURE_BYTES].as_slice().into());
+        Arc::new(Self { store: Arc::clone(store), missing: Mutex::default(), placeholder })
     }
 
     fn missing(&self) -> BTreeSet<Signed> {
-        let missing = self.missing.as_ref();
-        missing.map_or_else(BTreeSet::new, |missing| {
-            take(&mut *missing.lock().unwrap_or_else(PoisonError::into_inner))
-        })
+        take(&mut *self.missing.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -141,9 +141,8 @@ impl Sign for FedSigner {
         if let Some(signature) = self.store.get(&name) {
             return Some(signature);
         }
-        let missing = self.missing.as_ref()?;
-        missing.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
-        Some([0; SIGNATURE_BYTES].as_slice().into())
+        self.missing.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
+        self.placeholder.clone()
     }
 }
 
@@ -152,13 +151,16 @@ impl Sign for FedSigner {
 pub(super) struct SignatureFeed {
     cluster: Cluster,
     store: Arc<SignatureStore>,
+    /// The signer of everything that is served.
+    strict: Arc<FedSigner>,
     /// When the followed node told of the signed zones last, s since 1970 by this node's clock.
     heard_s: Arc<AtomicU64>,
 }
 
 impl SignatureFeed {
     pub(super) fn new(cluster: &Cluster, store: &Arc<SignatureStore>) -> Self {
-        Self { cluster: cluster.clone(), store: Arc::clone(store), heard_s: Arc::default() }
+        let strict = FedSigner::strict(store);
+        Self { cluster: cluster.clone(), store: Arc::clone(store), strict, heard_s: Arc::default() }
     }
 
     /// Until when signatures hold at least by what the followed node told, s since 1970 by this node's clock: that may be
@@ -192,33 +194,41 @@ impl SignatureFeed {
     /// and neither had those that are `served` without: nobody waits for them.
     ///
     /// The followed node builds changes together that come close to each other, so it may never sign the serial of this
-    /// state: while signatures are missing, the newest of the `states` takes its place.
+    /// state: while signatures are missing, the `newest` state takes its place.
     pub(super) async fn prepare(
         &self,
         compiling: &Compiling,
         state: &mut Arc<State>,
-        states: &watch::Receiver<Arc<State>>,
+        newest: &(impl Fn() -> Arc<State> + Sync),
         parts: Parts<'_>,
         served: &ZoneKeys,
     ) -> ZoneKeys {
         let is_new = |zone: &DnsName| !matches!(served.get(zone), Some(None));
         // A node that is cut off has nobody to wait for.
         let tries = if parts.0.is_empty() { AGAIN.1 } else { 1 };
-        let mut missing = BTreeMap::new();
-        for _ in 0..tries {
-            let newest = Arc::clone(&states.borrow());
-            // The place data is that of the state.
+        let (mut missing, mut tries_left) = (BTreeMap::new(), tries);
+        while tries_left > 0 {
+            let newest = newest();
+            // The GeoIP data belongs to the state.
             if newest.places == state.places {
                 *state = newest;
             }
+            if state.dnssec.is_empty() {
+                return ZoneKeys::new();
+            }
+            let (revision, fetched) = (state.revision(), self.store.changes());
             missing = self.fetch_missing(compiling, state, parts).await;
             if !missing.keys().any(is_new) {
                 break;
             }
+            // The followed node may need minutes for a large zone: wait for as long as it delivers.
+            let is_arriving = self.store.changes() - fetched > ARRIVING;
+            tracing::debug!(%revision, is_arriving, "waiting for signatures");
+            tries_left = if is_arriving && tries > 1 { tries } else { tries_left - 1 };
             sleep(AGAIN.0).await;
         }
-        let strict = FedSigner::strict(&self.store);
-        let mut keys = keys(state, fed(&self.store), |_| Arc::clone(&strict) as Arc<dyn Sign>);
+        let strict = |_: &DnsName| Arc::clone(&self.strict) as Arc<dyn Sign>;
+        let mut keys = keys(state, fed(&self.store), strict);
         for (zone, why) in missing {
             if is_new(&zone) {
                 tracing::warn!(%zone, why, "cannot fetch the signatures of a zone");
@@ -251,7 +261,7 @@ impl SignatureFeed {
         });
         let (compiling, state) = (compiling.clone(), Arc::clone(state));
         let (own, table) = (own.clone(), Arc::clone(table));
-        let tried = super::rebuild::aside(move || {
+        let tried = aside(move || {
             compiling.try_keys(Arc::new(keys), &state, (&own, &table));
         });
         let tried = tried.await;
@@ -276,13 +286,22 @@ impl SignatureFeed {
     pub(super) async fn fetch_ahead(&self, compiling: Compiling, state: Arc<State>) {
         let signer = FedSigner::collecting(&self.store);
         let keys = keys(&state, fed(&self.store), |_| Arc::clone(&signer) as Arc<dyn Sign>);
-        let signed = super::rebuild::aside(move || compiling.sign_ahead(Arc::new(keys), &state));
+        let signed = aside(move || compiling.sign_ahead(Arc::new(keys), &state));
         if let Err(error) = signed.await {
             tracing::warn!(error, "cannot find out which signatures may be needed");
         }
         if let Err(error) = self.fetch(&signer.missing()).await {
             tracing::debug!(error, "cannot fetch signatures ahead");
         }
+    }
+
+    /// Fetches the signatures that the active serving set has lacked, and returns how many of them are there now.
+    pub(super) async fn fetch_wanted(&self) -> usize {
+        let wanted = self.strict.missing();
+        if let Err(error) = self.fetch(&wanted).await {
+            tracing::debug!(error, "cannot fetch the signatures of changed answers");
+        }
+        wanted.iter().filter(|signed| self.store.get(signed).is_some()).count()
     }
 
     /// Fetches signatures; how many there were.

@@ -11,6 +11,7 @@ use super::backups::BackupReport;
 use super::compiling::Compiling;
 use super::demand::Demand;
 use super::dns::Dns;
+use super::fallback::Fallback;
 use super::parent_watch::ParentRecords;
 use super::pending_builds::BuildProgress;
 use super::place_files::PlaceReport;
@@ -38,6 +39,7 @@ pub(super) struct LocalStatus {
     pub(super) tables: watch::Receiver<PlaceTables>,
     pub(super) dns: Arc<Dns>,
     pub(super) demand: Demand,
+    pub(super) fallback: Fallback,
     pub(super) publication: Arc<Publication>,
     /// The place data with the operators' prefixes over it.
     pub(super) laid: watch::Receiver<Arc<PlaceTable>>,

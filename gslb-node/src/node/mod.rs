@@ -1,7 +1,7 @@
 //! One running node: which parts it has, in which order they start, and how they end.
 //!
 //! ```text
-//! identity -> sockets -> place data -> cluster -> rebuild -> DNS (once there is state)
+//! identity -> sockets -> place data -> cluster -> serving -> DNS (once there is state)
 //!                                        |  `-> probes -> reports
 //!                                        `----> API
 //! ```
@@ -16,6 +16,7 @@ mod cookies;
 mod demand;
 mod dns;
 mod dns_certificate;
+mod fallback;
 mod fed_signatures;
 mod freshness;
 mod local_status;
@@ -30,13 +31,13 @@ mod place_files;
 mod place_rollout;
 mod place_tables;
 mod place_wait;
-mod rebuild;
 mod removal;
 mod renewal;
 mod reports;
 mod running_node;
 mod scrape;
 mod served_keys;
+mod serving;
 mod shortages;
 mod signals;
 mod signature_file;

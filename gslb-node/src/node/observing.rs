@@ -17,9 +17,11 @@ const GATHER: Duration = Duration::from_millis(20);
 pub(super) async fn report(api: Api, mut anycast: Option<watch::Receiver<OwnHealth>>) {
     let cluster = &api.parts.cluster;
     let (mut served, mut behind) = (api.parts.served.clone(), cluster.observer_report_changes());
+    let mut progress = api.parts.pending.clone();
     loop {
         cluster.is_fed().await;
         served.mark_unchanged();
+        progress.mark_unchanged();
         anycast.iter_mut().for_each(watch::Receiver::mark_unchanged);
         behind.mark_unchanged();
         if let Err(error) = cluster.report(api.own_report().into()).await {
@@ -28,6 +30,7 @@ pub(super) async fn report(api: Api, mut anycast: Option<watch::Receiver<OwnHeal
         sleep(GATHER).await;
         tokio::select! {
             changed = served.changed() => if changed.is_err() { return },
+            Ok(()) = progress.changed() => {}
             changed = behind.changed() => if changed.is_err() { return },
             () = changed(&mut anycast) => {}
             () = sleep(OBSERVER_REPORTS_EVERY) => {}

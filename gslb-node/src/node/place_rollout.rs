@@ -12,11 +12,10 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::compiling::Compiling;
+use super::compiling::{Compiling, aside};
 use super::pending_builds::BuildProgress;
 use super::place_files::{PlaceFiles, PlaceReport, report_of};
 use super::place_tables::{PlaceTables, RolledOut};
-use super::rebuild::aside;
 use crate::control::cluster::place_data::piece_from_members;
 
 /// When it is tried again to fetch or load what could not be.

@@ -21,6 +21,7 @@ use super::cookies;
 use super::demand::Demand;
 use super::dns::Dns;
 use super::dns_certificate::DnsCertificate;
+use super::fallback::Fallback;
 use super::freshness;
 use super::local_status::LocalStatus;
 use super::observing;
@@ -30,11 +31,11 @@ use super::parent_watch::{self, ParentRecords};
 use super::place_feed;
 use super::place_files::PlaceFiles;
 use super::place_rollout::PlaceRollout;
-use super::rebuild::Rebuild;
 use super::removal;
 use super::renewal;
 use super::reports;
 use super::scrape::Live;
+use super::serving::{Lanes, Sources};
 use super::signals::{Signals, input_ends};
 use super::signatures::Signatures;
 use super::start_error::StartError;
@@ -97,12 +98,13 @@ impl RunningNode {
         let alone = Alone::default();
         let (own, states) = (alone.counting.subscribe(), cluster.watch());
         let signatures = signatures.fed_by(identity.observer.then_some(&cluster));
+        let (fallback, demand) = (Fallback::open(&config.data), Demand::default());
         let rollout = PlaceRollout::new(&places, &cluster, &compiling, &config.data);
-        let rebuild =
-            Rebuild::new(&compiling, states, tables, own, feed.probes, &metrics, signatures)?;
+        let sources = Sources { states, tables, own, fallback: fallback.clone() };
+        let lanes = Lanes::new(sources, &compiling, signatures, feed.probes, &demand, &metrics)?;
         let (backups, parents) = (watch::Sender::default(), watch::Sender::default());
         let requests = Arc::new(DnsRequests::new(Arc::clone(&slot)));
-        let (publication, tls) = (Arc::clone(&rebuild.publication), certificates.tls());
+        let (publication, tls) = (Arc::clone(&lanes.outputs.publication), certificates.tls());
         let dns = Arc::new(Dns::new(&config, &identity.name, &publication, requests, tls)?);
         let local = Arc::new(LocalStatus {
             metrics,
@@ -110,10 +112,11 @@ impl RunningNode {
             trials,
             tables: places.tables.subscribe(),
             dns,
-            demand: Demand::default(),
+            demand,
+            fallback,
             publication,
-            laid: rebuild.laid.subscribe(),
-            subtracted: rebuild.subtracted.subscribe(),
+            laid: lanes.outputs.locations.subscribe(),
+            subtracted: lanes.outputs.subtracted.subscribe(),
             places: rollout.reports.subscribe(),
             builds: rollout.progress.clone(),
             backups: backups.subscribe(),
@@ -128,7 +131,8 @@ impl RunningNode {
         let api = Api::new(ApiParts {
             cluster,
             identity,
-            served: rebuild.served.subscribe(),
+            served: lanes.outputs.served.subscribe(),
+            pending: lanes.outputs.pending.subscribe(),
             local: Arc::clone(&local) as _,
             dns: config.dns.listen.clone(),
             when_stale: config.dns.when_stale,
@@ -146,7 +150,7 @@ impl RunningNode {
         node.start_demand();
         node.start_anycast();
         node.start_feeding(feed.shelf, fetched);
-        node.tasks.spawn(rebuild.run(node.cluster().timers().clocks_read()));
+        node.tasks.spawn(lanes.run(node.cluster().timers().clocks_read()));
         node.start_backups(backups);
         node.start_probes(alone);
         node.start_api(sockets.api, sockets.plain)?;
@@ -283,6 +287,7 @@ impl RunningNode {
     /// Has clients go elsewhere, then ends DNS, so that no query is taken that will not be answered, and the cluster
     /// last.
     async fn end(mut self) {
+        self.local.fallback.close();
         if let Some(anycast) = self.local.anycast.get() {
             anycast.leave().await;
         }

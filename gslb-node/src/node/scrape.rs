@@ -152,7 +152,7 @@ impl Live {
 
     fn state(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let state = self.api.parts.cluster.state();
-        let served = self.local.publication.current().revision;
+        let served = self.api.served();
         let help = "Log index of the agreed state of this node";
         out.gauge("revision_applied", help, state.index as f64)?;
         out.gauge("revision_served", "Log index of the state that is served", served.index as f64)?;

@@ -11,9 +11,8 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::compiling::Compiling;
+use super::compiling::{Compiling, aside};
 use super::fed_signatures::SignatureFeed;
-use super::rebuild::aside;
 use super::signature_file;
 
 /// The rest after the file was written, for each signature in it: each update of a zone brings new ones.

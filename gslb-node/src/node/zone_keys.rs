@@ -88,11 +88,17 @@ impl Keyring {
         Arc::clone(&last)
     }
 
-    /// Notes that the keys that were asked for last are answered by, and gives them.
-    pub(super) fn note_served(&self) -> Arc<ZoneKeys> {
-        let last = Arc::clone(&lock(&self.0.last));
-        lock(&self.0.served).note(&last, clock::now());
-        last
+    /// Records that the node answers with these keys.
+    pub(super) fn note_served(&self, keys: &Arc<ZoneKeys>) {
+        lock(&self.0.served).note(keys, clock::now());
+    }
+
+    /// Returns whether a zone lacks its key, or would be signed for another period now.
+    pub(super) fn need_renewal(&self, state: &State, keys: &ZoneKeys) -> bool {
+        let time = self.signing_time(state);
+        keys.iter().any(|(zone, key)| {
+            key.as_ref().is_none_or(|key| (key.inception, key.expiration) != time.validity(zone))
+        })
     }
 
     /// What the node says of the signatures that it answers with; none: it signs nothing.

@@ -85,6 +85,15 @@ impl State {
         }
     }
 
+    /// Returns whether a recent change set or cleared a weight or an override, and did nothing else.
+    pub fn is_traffic_change(&self, revision: Revision) -> bool {
+        let undo = self.inverses.at(revision).and_then(|inverse| inverse.command().ok());
+        matches!(
+            undo,
+            Some(Command::SetWeight(_) | Command::SetOverride(_) | Command::ClearOverride(_))
+        )
+    }
+
     /// Whether a command undoes a change that was not an apply.
     pub fn undoes_one_change(&self, command: &Command) -> bool {
         let Command::Revert(Revert { to: Past::Undo(revision), .. }) = command else {

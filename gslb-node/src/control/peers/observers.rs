@@ -3,6 +3,7 @@
 
 use crate::control::Api;
 use crate::control::cluster::nodes::observer_line;
+use crate::control::warnings::failed_builds::has_failed_build;
 use gslb_api::{NodeLine, NodeReport, NodeStatus, ObserverLine, SpaceLevel};
 use gslb_state::{Generation, Revision, State};
 use std::collections::BTreeMap;
@@ -93,7 +94,7 @@ pub(crate) fn warnings(observers: &[NodeStatus], at: Revision) -> Vec<String> {
                  it, up to an hour after it was last reachable"
             ));
         }
-        if report.served < at {
+        if report.served < at && !has_failed_build(report) {
             let served = report.served;
             warnings.push(format!(
                 "observer {name} is behind: it serves revision {served}, the cluster is at {at}"

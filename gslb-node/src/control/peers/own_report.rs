@@ -4,7 +4,7 @@ use crate::control::Api;
 use crate::control::cluster::tsig_keys;
 use crate::control::peers::answer_rates::{MINUTE, NOW};
 use crate::control::peers::observers::EVERY;
-use gslb_api::{Answers, FeedLine, NodeReport};
+use gslb_api::{Answers, FeedLine, NodeReport, PendingChange};
 use gslb_consensus::raft::Role;
 use gslb_identity::ZoneKey;
 use gslb_state::{Generation, State};
@@ -46,6 +46,7 @@ impl Api {
             reads_generation: Generation::NEWEST,
             revision: state.revision(),
             served: self.served(),
+            pending: self.pending_change(),
             places: self.place_edition(),
             building: Some(self.parts.local.pending_builds(&state)),
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
@@ -60,6 +61,11 @@ impl Api {
             budget: Some(self.parts.local.budget()),
             refused_changes: self.refused_changes(),
         }
+    }
+
+    fn pending_change(&self) -> Option<PendingChange> {
+        let pending = self.parts.pending.borrow().clone();
+        (pending.traffic_served > self.served() || !pending.failed.is_empty()).then_some(pending)
     }
 
     /// Why this node cannot open what is sealed in the agreed state, if something is and it cannot.

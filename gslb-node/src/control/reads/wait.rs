@@ -3,10 +3,12 @@
 use crate::control::peers::heartbeats::ASK_WITHIN;
 use crate::control::{Api, ApiError, Params, Result};
 use axum::Json;
-use gslb_api::{NodeBehind, NodeParams, NodeReport, NodeStatus, WaitParams, WaitReply, duration};
+use gslb_api::{
+    NodeBehind, NodeParams, NodeReport, NodeStatus, PendingChange, WaitParams, WaitReply, duration,
+};
 use gslb_state::Revision;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// Longest that one node holds a request back, ms.
 const HOLD_MS_MAX: u64 = 3_000;
@@ -22,9 +24,8 @@ pub(crate) async fn node(api: Api, Params(params): Params<NodeParams>) -> Result
     if let Some(text) = &params.at_least {
         let revision: Revision =
             text.parse().map_err(|e| ApiError::bad_request(format!("`at_least`: {e}")))?;
-        let mut served = api.parts.served.clone();
         let hold = Duration::from_millis(params.wait_ms.min(HOLD_MS_MAX));
-        let _ = timeout(hold, served.wait_for(|served| *served >= revision)).await;
+        let _ = timeout(hold, until_served(&api, revision)).await;
     }
     Ok(Json(api.report()))
 }
@@ -65,7 +66,7 @@ async fn follow_observers(api: &Api, revision: Revision, until: Instant) -> Vec<
     loop {
         let observers = api.observers(&api.parts.cluster.state()).await;
         let end = |status: &NodeStatus| match &status.report {
-            Some(report) if report.served >= revision => End::Serves,
+            Some(report) if serves(api, report, revision) => End::Serves,
             Some(report) if status.heard => End::Behind(Some(report.served)),
             _ => End::Silent,
         };
@@ -75,6 +76,31 @@ async fn follow_observers(api: &Api, revision: Revision, until: Instant) -> Vec<
             return observers.into_iter().map(|status| status.node.name).zip(ends).collect();
         }
         sleep(LOOK).await;
+    }
+}
+
+/// Returns whether a node serves the change at `revision`.
+///
+/// A drain or a weight counts as served while an earlier large change is still being built.
+fn serves(api: &Api, report: &NodeReport, revision: Revision) -> bool {
+    report.served >= revision
+        || report.pending.as_ref().is_some_and(|pending| serves_early(api, pending, revision))
+}
+
+fn serves_early(api: &Api, pending: &PendingChange, revision: Revision) -> bool {
+    pending.traffic_served >= revision && api.parts.cluster.state().is_traffic_change(revision)
+}
+
+/// Waits until this node [serves] the change at `revision`.
+async fn until_served(api: &Api, revision: Revision) {
+    let (mut served, mut pending) = (api.parts.served.clone(), api.parts.pending.clone());
+    let whole = async { served.wait_for(|served| *served >= revision).await.is_ok() };
+    let early =
+        async { pending.wait_for(|pending| serves_early(api, pending, revision)).await.is_ok() };
+    tokio::select! {
+        true = whole => {}
+        true = early => {}
+        else => std::future::pending().await,
     }
 }
 
@@ -89,17 +115,17 @@ enum End {
 /// Waits for one node until it serves the revision, is silent, or the time is up.
 async fn follow(api: &Api, id: u64, revision: Revision, until: Instant) -> End {
     if id == api.node_id() {
-        let mut served = api.parts.served.clone();
-        let _ = tokio::time::timeout_at(until, served.wait_for(|s| *s >= revision)).await;
-        let now = api.served();
-        return if now >= revision { End::Serves } else { End::Behind(Some(now)) };
+        return match timeout_at(until, until_served(api, revision)).await {
+            Ok(()) => End::Serves,
+            Err(_) => End::Behind(Some(api.served())),
+        };
     }
     loop {
         let left = until.saturating_duration_since(Instant::now());
         let hold = left.min(Duration::from_millis(HOLD_MS_MAX));
         let path = format!("/v1/node?at_least={revision}&wait_ms={}", hold.as_millis());
         let report = api.ask(id, &path, hold + ASK_WITHIN).await;
-        if report.as_ref().is_some_and(|r| r.served >= revision) {
+        if report.as_ref().is_some_and(|report| serves(api, report, revision)) {
             return End::Serves;
         }
         if report.is_none() && api.roll.is_silent(id) {

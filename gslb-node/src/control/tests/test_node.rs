@@ -262,6 +262,7 @@ impl TestNode {
                 cluster: cluster.clone(),
                 identity: Arc::clone(&identity),
                 served: served(&cluster),
+                pending: watch::Sender::default().subscribe(),
                 local: Arc::new(Fixed { answers_dns: Arc::clone(&dns) }),
                 dns: Vec::new(),
                 when_stale: WhenStale::Serve,

@@ -4,6 +4,7 @@ pub(crate) mod address_family;
 pub(crate) mod all_down;
 pub(crate) mod anycast;
 pub(crate) mod certificates;
+pub(crate) mod failed_builds;
 pub(crate) mod failover_tiers;
 pub(crate) mod host_names;
 pub(crate) mod late_builds;
@@ -56,6 +57,7 @@ impl Seen<'_> {
         let told = [
             ("node", first),
             ("all_down", all_down::all_down_warnings(state)),
+            ("build_failed", failed_builds::failed_build_warnings(nodes)),
             ("secondary_zone", transfers::zone_warnings(state, now_ms)),
             ("host_names", host_names::lookup_warnings(api, state)),
             ("parent_ds", parent_records::parent_warnings(state, &api.parts.local.parents())),

@@ -1,5 +1,6 @@
 //! What a node says is wrong with itself, and what to do.
 
+use super::failed_builds::has_failed_build;
 use crate::control::cluster::names::{Members, span_words};
 use gslb_api::{DiskPace, NodeReport, SIGNATURES_LOW_S, SpaceLevel};
 use gslb_state::Revision;
@@ -91,11 +92,20 @@ fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
              shows the progress"
         ));
     }
-    if report.served < at && report.halted.is_none() && !report.is_stranger {
+    if report.served < at
+        && report.halted.is_none()
+        && !report.is_stranger
+        && !has_failed_build(report)
+    {
         let served = report.served;
+        let advice = match &report.pending {
+            Some(pending) if pending.traffic_served >= at => {
+                "It is building a large change; its health, drains and weights are current"
+            }
+            _ => "If this persists, check its log and its network to the leader",
+        };
         told.push(format!(
-            "node {name} is behind: it serves revision {served}, the cluster is at {at}. If this \
-             persists, check its log and its network to the leader"
+            "node {name} is behind: it serves revision {served}, the cluster is at {at}. {advice}"
         ));
     }
     told

@@ -1,0 +1,90 @@
+//! Stores the last serving state that worked in the data directory.
+//!
+//! ```text
+//! serving          1, its revision and versions, then a state with the structure only
+//! serving-traffic  a state with the traffic state only, as it was before the last new configuration
+//! ```
+//!
+//! Neither file is synced: an unreadable file only means that there is no state to fall back to.
+
+use gslb_data_path::compile::pending_change::with_structure_of;
+use gslb_state::{Generation, HealthTable, Revision, State};
+use serde::{Deserialize, Serialize};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::parts::Versions;
+
+const FORMAT: u8 = 1;
+const STRUCTURE: &str = "serving";
+const TRAFFIC: &str = "serving-traffic";
+const HEADER_BYTES_MAX: u64 = 128;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Header {
+    /// The revision up to which every change was served.
+    pub(super) revision: Revision,
+    pub(super) versions: Versions,
+}
+
+pub(super) fn read_header(data: &Path) -> Option<Header> {
+    let mut bytes = Vec::new();
+    File::open(data.join(STRUCTURE)).ok()?.take(HEADER_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+    split(&bytes).map(|(header, _)| header)
+}
+
+pub(super) fn read_state(data: &Path) -> Option<State> {
+    let structure = State::decode(split(&fs::read(data.join(STRUCTURE)).ok()?)?.1).ok()?;
+    let traffic = fs::read(data.join(TRAFFIC)).ok().and_then(|bytes| State::decode(&bytes).ok());
+    let traffic = State { config: Arc::clone(&structure.config), ..traffic.unwrap_or_default() };
+    Some(with_structure_of(&traffic, &structure).state)
+}
+
+fn split(bytes: &[u8]) -> Option<(Header, &[u8])> {
+    let (_, rest) = bytes.split_first().filter(|(format, _)| **format == FORMAT)?;
+    postcard::take_from_bytes(rest).ok()
+}
+
+/// Returns an empty state that is encoded with all its fields. An observer's state has no generation of its own.
+fn empty() -> State {
+    State { generation: Generation::NEWEST, ..State::default() }
+}
+
+pub(super) fn write_structure(data: &Path, header: Header, state: &State) -> io::Result<()> {
+    let mut structure =
+        with_structure_of(&State { config: Arc::clone(&state.config), ..empty() }, state).state;
+    let latency = Arc::make_mut(&mut structure.latency);
+    (latency.next, latency.before) = (None, Arc::default());
+    Arc::make_mut(&mut structure.places).next = None;
+    let bytes = postcard::to_extend(&header, vec![FORMAT]).map_err(io::Error::other)?;
+    replace(data, STRUCTURE, &structure.encode_behind(bytes))
+}
+
+pub(super) fn write_traffic(data: &Path, state: &State) -> io::Result<()> {
+    let traffic = State {
+        health: Arc::new(HealthTable {
+            agreed: state.health.agreed.clone(),
+            ..HealthTable::default()
+        }),
+        overrides: Arc::clone(&state.overrides),
+        weights: Arc::clone(&state.weights),
+        awaiting_failback: Arc::clone(&state.awaiting_failback),
+        ..empty()
+    };
+    replace(data, TRAFFIC, &traffic.encode())
+}
+
+fn replace(data: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+    let temporary = data.join(format!("{name}.new"));
+    let mut options = OpenOptions::new();
+    let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
+    let written = file.write_all(bytes).and_then(|()| fs::rename(&temporary, data.join(name)));
+    if written.is_err() {
+        // The log needs the space more.
+        let _ = fs::remove_file(&temporary);
+    }
+    written
+}

@@ -1,0 +1,120 @@
+//! Counts the deaths of the node during builds.
+//!
+//! The file `builds` has a fixed size and is overwritten in place, so a write is cheap and works on a full disk. It is
+//! not synced: it has to survive the process, not the machine.
+
+use serde::{Deserialize, Serialize};
+use std::fs::{File, OpenOptions};
+use std::io::Read as _;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+use super::parts::{Suspect, Versions};
+
+const FORMAT: u8 = 1;
+const FILE_BYTES: usize = 1_024;
+/// The entries have up to 50 bytes each.
+const ENTRIES_MAX: usize = 16;
+/// A single death may have another cause, such as an operator or another process.
+const DEATHS_MAX: u8 = 2;
+
+pub(super) struct Journal {
+    /// `None` if the file cannot be written, or the node is stopping.
+    file: Option<File>,
+    entries: Vec<Entry>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Entry {
+    suspects: Vec<Suspect>,
+    deaths: u8,
+    /// The number of builds in progress.
+    running: u8,
+}
+
+impl Journal {
+    /// Opens the journal, and counts a death for each build that the previous process did not finish.
+    pub(super) fn open(data: &Path) -> Self {
+        let mut options = OpenOptions::new();
+        let file =
+            options.read(true).write(true).create(true).truncate(false).open(data.join("builds"));
+        let mut file =
+            file.inspect_err(|error| tracing::warn!(%error, "cannot open the build journal")).ok();
+        let mut bytes = Vec::new();
+        file.iter_mut().for_each(|file| drop(file.read_to_end(&mut bytes)));
+        let mut entries: Vec<Entry> = match bytes.split_first() {
+            Some((&FORMAT, body)) => postcard::from_bytes(body).unwrap_or_default(),
+            _ => Vec::new(),
+        };
+        for entry in entries.iter_mut().filter(|entry| entry.running > 0) {
+            (entry.deaths, entry.running) = (entry.deaths.saturating_add(1), 0);
+            let parts: Vec<_> = entry.suspects.iter().map(|suspect| suspect.part).collect();
+            tracing::warn!(?parts, deaths = entry.deaths, "this node died while it built a change");
+        }
+        let journal = Self { file, entries };
+        journal.save();
+        journal
+    }
+
+    pub(super) fn has_failures(&self) -> bool {
+        self.entries.iter().any(|entry| entry.deaths >= DEATHS_MAX)
+    }
+
+    /// Lists the suspects of all failed builds that `versions` would repeat.
+    pub(super) fn failed(&self, versions: &Versions) -> impl Iterator<Item = &Suspect> {
+        let failed = self.entries.iter().filter(|entry| entry.deaths >= DEATHS_MAX);
+        failed.filter(|entry| entry.is_in(versions)).flat_map(|entry| &entry.suspects)
+    }
+
+    pub(super) fn begin(&mut self, suspects: &[Suspect]) {
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.suspects == suspects) {
+            entry.running = entry.running.saturating_add(1);
+        } else {
+            // After a restart, the same change may be built together with others.
+            let overlaps = |entry: &&Entry| entry.suspects.iter().any(|one| suspects.contains(one));
+            let deaths = self.entries.iter().filter(overlaps).map(|entry| entry.deaths).max();
+            let deaths = deaths.unwrap_or(0).min(DEATHS_MAX - 1);
+            if self.entries.len() == ENTRIES_MAX {
+                self.entries.remove(0);
+            }
+            self.entries.push(Entry { suspects: suspects.to_vec(), deaths, running: 1 });
+        }
+        self.save();
+    }
+
+    pub(super) fn end(&mut self, suspects: &[Suspect]) {
+        for entry in self.entries.iter_mut().filter(|entry| entry.suspects == suspects) {
+            entry.running = entry.running.saturating_sub(1);
+        }
+        self.entries.retain(|entry| entry.running > 0 || entry.deaths > 0);
+        self.save();
+    }
+
+    /// Forgets single deaths of parts that are served now. The next write stores the result.
+    pub(super) fn acquit(&mut self, served: &Versions) {
+        let cleared = self.entries.iter_mut().filter(|entry| entry.deaths < DEATHS_MAX);
+        cleared.filter(|entry| entry.is_in(served)).for_each(|entry| entry.deaths = 0);
+    }
+
+    /// Empties the file for good.
+    pub(super) fn close(&mut self) {
+        if let Some(file) = self.file.take() {
+            let _ = file.write_all_at(&[0; FILE_BYTES], 0);
+        }
+    }
+
+    fn save(&self) {
+        let Some(file) = &self.file else { return };
+        let mut bytes = postcard::to_extend(&self.entries, vec![FORMAT]).unwrap_or_default();
+        bytes.resize(FILE_BYTES, 0);
+        if let Err(error) = file.write_all_at(&bytes, 0) {
+            tracing::debug!(%error, "cannot write the build journal");
+        }
+    }
+}
+
+impl Entry {
+    fn is_in(&self, versions: &Versions) -> bool {
+        self.suspects.iter().all(|suspect| versions.contains(suspect))
+    }
+}

@@ -1,0 +1,95 @@
+//! Identifies the parts of a structure that can kill a node, across restarts.
+
+use gslb_api::ServingPart;
+use gslb_state::State;
+use serde::{Deserialize, Serialize};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+const PARTS: [ServingPart; 5] = [
+    ServingPart::Configuration,
+    ServingPart::Keys,
+    ServingPart::Geoip,
+    ServingPart::Latency,
+    ServingPart::Records,
+];
+
+/// A hash of each part. The hash function may differ between releases, which at worst retries a failed build.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Versions {
+    configuration: u64,
+    keys: u64,
+    geoip: u64,
+    latency: u64,
+    records: u64,
+}
+
+/// A part that was new when a build began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Suspect {
+    pub(super) part: ServingPart,
+    /// The part is tried again when this changes: see [`Versions::suspect`].
+    key: u64,
+}
+
+impl Versions {
+    pub(super) fn new(state: &State) -> Self {
+        let keys = state.dnssec.iter().map(|(zone, signed)| {
+            let second = signed.rollover.as_ref().map(|rollover| &rollover.public);
+            let zsk = signed.zone_signing.as_ref().and_then(|keys| keys.current.as_ref());
+            (zone, &signed.public, second, zsk.map(|key| &key.public), signed.hides_names)
+        });
+        let measured = &state.latency.measured;
+        Self {
+            configuration: hash([state.config_index]),
+            keys: hash(keys),
+            geoip: hash(state.places.active.files.iter().map(|file| file.sha256)),
+            // Tables of the same size cost the same.
+            latency: hash([(measured.networks, measured.extra.rows().len())]),
+            records: hash(state.serials.iter()),
+        }
+    }
+
+    fn get(&self, part: ServingPart) -> u64 {
+        match part {
+            ServingPart::Configuration => self.configuration,
+            ServingPart::Keys => self.keys,
+            ServingPart::Geoip => self.geoip,
+            ServingPart::Latency => self.latency,
+            ServingPart::Records => self.records,
+        }
+    }
+
+    pub(super) fn differs(&self, other: &Self, part: ServingPart) -> bool {
+        self.get(part) != other.get(part)
+    }
+
+    /// Latency tables and records change all the time, and retrying each version would kill the node again and again.
+    /// They are tried again with the next configuration.
+    fn suspect(&self, part: ServingPart) -> Suspect {
+        let key = match part {
+            ServingPart::Latency | ServingPart::Records => self.configuration,
+            _ => self.get(part),
+        };
+        Suspect { part, key }
+    }
+
+    pub(super) fn contains(&self, suspect: &Suspect) -> bool {
+        self.suspect(suspect.part) == *suspect
+    }
+
+    /// Lists the parts that differ from those that `worked`. Records are suspected only if nothing else differs.
+    pub(super) fn suspects(&self, worked: &Self) -> Vec<Suspect> {
+        let mut parts: Vec<_> =
+            PARTS.into_iter().filter(|part| self.differs(worked, *part)).collect();
+        if parts.len() > 1 {
+            parts.retain(|part| *part != ServingPart::Records);
+        }
+        parts.into_iter().map(|part| self.suspect(part)).collect()
+    }
+}
+
+fn hash<T: Hash>(items: impl IntoIterator<Item = T>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    items.into_iter().for_each(|item| item.hash(&mut hasher));
+    hasher.finish()
+}

@@ -1,0 +1,97 @@
+//! Failover during large changes, and the fallback after a change has killed a node.
+
+use crate::traffic::{self, REGIONS, gives, www};
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::node::Node;
+use gslb_tests::wait;
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+/// Returns the usual traffic file, with names for one region whose endpoints do not fit into one answer.
+fn with_large_pool(names: usize, endpoints: usize) -> String {
+    let mut text = traffic::file(&[]) + "[[pools]]\nid = \"edge\"\nendpoints = [\n";
+    for n in 1..=endpoints {
+        let _ = writeln!(text, r#"{{ id = "e{n}", region = "sin", address = "192.0.2.{n}" }},"#);
+        let _ =
+            writeln!(text, r#"{{ id = "f{n}", region = "sin", address = "2001:db8:1::{n}" }},"#);
+    }
+    text.push_str("]\n");
+    for n in 0..names {
+        let _ = writeln!(text, "[[names]]\nname = \"n{n}.shop.example.\"\npool = \"edge\"");
+    }
+    text
+}
+
+/// Returns the addresses in signed answers for the first names.
+fn signed_addresses(node: &Node, names: usize) -> BTreeSet<String> {
+    let mut addresses = BTreeSet::new();
+    for n in 0..5 * names {
+        let query = Query::new(&format!("n{}.shop.example.", n % names), "A").dnssec();
+        let answer = query.subnet(&format!("198.18.{n}.0/24")).ask(node.dns());
+        assert!(answer.answers.iter().any(|record| record.contains("RRSIG")), "{answer:?}");
+        addresses.extend(answer.data().into_iter().filter(|data| data.starts_with("192.0.2.")));
+    }
+    addresses
+}
+
+#[test]
+fn signed_endpoint_leaves_members_and_observers_at_once() {
+    const NAMES: usize = 40;
+    let setup = Setup { nodes: 1, ..Setup::default() };
+    let mut cluster = Cluster::form(&setup);
+    let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
+    cluster.apply(&with_large_pool(NAMES, 24));
+    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    Query::new("shop.example.", "DNSKEY").until(observer.dns(), |keys| !keys.answers.is_empty());
+    let mut healthy: BTreeSet<String> = (1..=24).map(|n| format!("192.0.2.{n}")).collect();
+    // After the first drain, signed subsets are left. The second drain must not bring the first endpoint back.
+    for n in [1, 12] {
+        cluster.operator.run(&format!("drain e{n} --for 1h --wait --reason test"), &[]);
+        healthy.remove(&format!("192.0.2.{n}"));
+        assert!(signed_addresses(&cluster.nodes[0], NAMES).is_subset(&healthy));
+    }
+    for node in [&cluster.nodes[0], &observer] {
+        wait::until_fits(
+            "all healthy endpoints",
+            || signed_addresses(node, NAMES),
+            |all| *all == healthy,
+        );
+    }
+}
+
+#[test]
+fn drain_overtakes_a_build_and_two_deaths_end_it() {
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    // Signing this takes 500,000 signatures: far longer than the test lets it run.
+    cluster.apply(&with_large_pool(4_000, 250));
+    let builds = |node: &Node| node.log().matches("building a large change parts=[Keys]").count();
+    let is_unsigned =
+        |node: &Node| Query::new("shop.example.", "DNSKEY").ask(node.dns()).answers.is_empty();
+    cluster.nodes[0].restart_with(|config| format!("{config}\n[budget]\ncpu = \"1s\"\n"));
+    www().until(cluster.nodes[0].dns(), gives(0));
+    cluster.operator.retry("dnssec enable shop.example --override-safety --reason", &["CHG-1"]);
+    wait::until_true("the build", || builds(&cluster.nodes[0]) == 1);
+
+    cluster.operator.run("drain fra --for 1h --wait --reason test", &[]);
+    assert_eq!(www().ask(cluster.nodes[0].dns()).data(), [REGIONS[1].v4()]);
+    assert!(is_unsigned(&cluster.nodes[0]));
+
+    let node = &mut cluster.nodes[0];
+    node.kill();
+    node.start();
+    wait::until_true("the second build", || builds(node) == 2);
+    node.kill();
+    node.start();
+    www().until(node.dns(), gives(1));
+    assert!(is_unsigned(node));
+    cluster.operator.wait_for("status", "died twice while it built the DNSSEC signatures");
+    cluster.operator.retry("clear fra --wait", &[]);
+    assert_eq!(www().ask(cluster.nodes[0].dns()).data(), [REGIONS[0].v4()]);
+
+    cluster.operator.run("dnssec disable shop.example --force --wait --reason", &["CHG-2"]);
+    cluster
+        .operator
+        .until("a clean status", "status", |status| !status.to_string().contains("died twice"));
+    assert_eq!(builds(&cluster.nodes[0]), 2);
+}
