@@ -68,7 +68,7 @@ fn drain_overtakes_a_build_and_two_deaths_end_it() {
     let builds = |node: &Node| node.log().matches("building a large change parts=[Keys]").count();
     let is_unsigned =
         |node: &Node| Query::new("shop.example.", "DNSKEY").ask(node.dns()).answers.is_empty();
-    cluster.nodes[0].restart_with(|config| format!("{config}\n[budget]\ncpu = \"1s\"\n"));
+    cluster.nodes[0].restart_with(|config| format!("{config}\n[budget]\ncpu = \"100ms\"\n"));
     www().until(cluster.nodes[0].dns(), gives(0));
     cluster.operator.retry("dnssec enable shop.example --override-safety --reason", &["CHG-1"]);
     wait::until_true("the build", || builds(&cluster.nodes[0]) == 1);

@@ -36,7 +36,7 @@ impl Compiling {
 
     /// Returns a copy of the compiler, with the results of the last trial.
     pub(super) fn for_next_build(&self) -> Compiler {
-        let mut copy = self.lock().clone();
+        let mut copy = self.copy();
         let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner).take();
         tried.into_iter().for_each(|tried| copy.take_over(tried));
         copy
@@ -44,7 +44,7 @@ impl Compiling {
 
     /// Whether a state that may come next can be served. What is built for that is there when it comes.
     pub(super) fn try_next(&self, state: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
-        let mut copy = self.lock().clone();
+        let mut copy = self.copy();
         compile(&mut copy, state, table)?;
         let _previous = self.tried.lock().unwrap_or_else(PoisonError::into_inner).replace(copy);
         Ok(())
@@ -57,9 +57,9 @@ impl Compiling {
 
     /// Compiles all names together while builds go on. Returns the compiler whose names a build can take over.
     pub(super) fn compile_all_names(&self) -> Result<Compiler, String> {
-        let mut copy = self.lock().clone();
+        let mut copy = self.copy();
         copy.compile_all_names().map_err(|fault| fault.to_string())?;
-        let later = self.lock().clone();
+        let later = self.copy();
         copy.catch_up(&later);
         Ok(copy)
     }
@@ -70,14 +70,14 @@ impl Compiling {
         state: &State,
         table: &Arc<PlaceTable>,
     ) -> Result<(Published, Arc<ZoneKeys>), String> {
-        let (mut copy, keys) = (self.lock().clone(), Arc::new(self.keys.own(state)));
+        let (mut copy, keys) = (self.copy(), Arc::new(self.keys.own(state)));
         copy.set_keys(Arc::clone(&keys));
         Ok((compile(&mut copy, state, table)?, keys))
     }
 
     /// Signs what would be answered if regions failed.
     pub(super) fn sign_ahead(&self, keys: Arc<ZoneKeys>, state: &State) {
-        let mut copy = self.lock().clone();
+        let mut copy = self.copy();
         copy.set_keys(keys);
         copy.sign_ahead(state);
     }
@@ -89,7 +89,7 @@ impl Compiling {
         state: &Arc<State>,
         (own, table): (&OwnVerdicts, &Arc<PlaceTable>),
     ) {
-        let mut copy = self.lock().clone();
+        let mut copy = self.copy();
         copy.set_keys(keys);
         let state = without(state, &subtracted(state, own));
         // What cannot be compiled is told when it is to be served.

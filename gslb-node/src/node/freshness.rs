@@ -1,5 +1,6 @@
 //! How current the node's answers are: the wait at the start, and the mark on answers later.
 
+use gslb_api::PendingChange;
 use gslb_consensus::raft::Cluster;
 use gslb_state::State;
 use std::sync::Arc;
@@ -47,8 +48,15 @@ pub(super) async fn wait_for_state(api: &Api, local: &LocalStatus) {
     }
     let applied = cluster.state().revision();
     wait_for_rollout(api, local).await;
-    if served.wait_for(|served| *served >= applied).await.is_err() {
-        std::future::pending().await
+    let mut pending = api.parts.pending.clone();
+    // A node that has given up a change answers by the last state that worked, if it has one.
+    let has_fallback = |pending: &PendingChange| {
+        !pending.failed.is_empty() && pending.traffic_served >= applied && api.served().index > 0
+    };
+    tokio::select! {
+        true = async { served.wait_for(|served| *served >= applied).await.is_ok() } => {}
+        true = async { pending.wait_for(has_fallback).await.is_ok() } => {}
+        else => std::future::pending().await,
     }
 }
 

@@ -110,6 +110,11 @@ impl control::LocalStatus for LocalStatus {
     }
 
     fn compile_aside(&self, state: &State) -> Result<(Published, Arc<ZoneKeys>), String> {
+        if self.fallback.replaces_part_of(state) {
+            return Err(
+                "this node has given up a change that killed it: see gslbctl status".to_owned()
+            );
+        }
         let table = Arc::clone(self.tables.borrow().of(state));
         self.compiling.aside(state, &table)
     }

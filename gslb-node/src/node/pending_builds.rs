@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::compiling::Compiling;
+use super::compiling::{Compiling, aside};
+use super::fallback::Fallback;
 use super::place_tables::PlaceTables;
-use super::rebuild::aside;
 
 /// The progress of this node with pending latency tables and GeoIP rollouts. Clones share it.
 #[derive(Clone, Default)]
@@ -50,21 +50,30 @@ impl BuildProgress {
     pub(super) async fn build_latency_tables(
         self,
         compiling: Compiling,
+        fallback: Fallback,
         mut states: watch::Receiver<Arc<State>>,
         tables: watch::Receiver<PlaceTables>,
     ) {
         loop {
             let has_unbuilt = |state: &Arc<State>| self.lock().unbuilt_table(state).is_some();
-            let Ok(mut next) = states.wait_for(has_unbuilt).await.map(|state| State::clone(&state))
+            let Ok(state) = states.wait_for(has_unbuilt).await.map(|state| Arc::clone(&state))
             else {
                 return;
             };
-            let Some(table) = next.latency.next.clone() else { continue };
+            let Some(table) = state.latency.next.clone() else { continue };
+            let mut next = State::clone(&fallback.filter(&state));
+            if next.latency.next.is_none() {
+                // Such a table has killed this node. The others need not wait for it.
+                self.lock().latency_built = Arc::downgrade(&table);
+                continue;
+            }
             Arc::make_mut(&mut next.latency).measured = Arc::clone(&table);
             let (compiling, places) = (compiling.clone(), Arc::clone(tables.borrow().of(&next)));
             self.lock().latency_since = Some(Instant::now());
             // A failed build counts as finished: waiting would not change the result.
-            if let Err(error) = aside(move || compiling.try_next(&next, &places)).await.flatten() {
+            let fallback = fallback.clone();
+            let build = move || fallback.attempting(&next, || compiling.try_next(&next, &places));
+            if let Err(error) = aside(build).await.flatten() {
                 tracing::warn!(error, "cannot build the next latency table");
             }
             let mut progress = self.lock();

@@ -9,10 +9,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::compiling::{Compiling, aside};
+use super::fallback::Fallback;
 use super::pending_builds::BuildProgress;
 use super::place_files::{PlaceFiles, PlaceReport, report_of};
 use super::place_tables::{PlaceTables, RolledOut};
@@ -24,6 +24,7 @@ const AGAIN: Duration = Duration::from_secs(2);
 pub(super) struct PlaceRollout {
     cluster: Cluster,
     compiling: Compiling,
+    fallback: Fallback,
     pub(super) progress: BuildProgress,
     pub(super) store: PlaceStore,
     tables: watch::Sender<PlaceTables>,
@@ -38,11 +39,13 @@ impl PlaceRollout {
         own: &PlaceFiles,
         cluster: &Cluster,
         compiling: &Compiling,
+        fallback: &Fallback,
         data: &Path,
     ) -> Self {
         Self {
             cluster: cluster.clone(),
             compiling: compiling.clone(),
+            fallback: fallback.clone(),
             progress: BuildProgress::default(),
             store: PlaceStore::new(data),
             tables: own.tables.clone(),
@@ -56,7 +59,8 @@ impl PlaceRollout {
         let mut states = self.cluster.watch();
         let mut told = None;
         loop {
-            let state = Arc::clone(&states.borrow_and_update());
+            let committed = Arc::clone(&states.borrow_and_update());
+            let state = self.fallback.filter(&committed);
             self.progress.start_geoip();
             let loaded = self.load(&state).await;
             self.progress.finish_geoip();
@@ -68,7 +72,7 @@ impl PlaceRollout {
             }
             self.report(&state, loaded.as_ref().err());
             told = loaded.err();
-            let is_changed = |now: &Arc<State>| now.places != state.places;
+            let is_changed = |now: &Arc<State>| now.places != committed.places;
             tokio::select! {
                 changed = states.wait_for(is_changed) => if changed.is_err() { return },
                 changed = self.own.changed() => {
@@ -88,9 +92,14 @@ impl PlaceRollout {
     async fn load(&self, state: &State) -> Result<(), String> {
         let places = &state.places;
         // Active files that no node has must not block the rollout that replaces them.
-        let active = self.load_files(&places.active.files).await;
-        if let Some(next) = &places.next {
-            self.load_files(&next.files).await?;
+        let active = self.load_files(state).await;
+        let next = places.next.clone().map(|next| {
+            let mut state = state.clone();
+            Arc::make_mut(&mut state.places).active = next;
+            state
+        });
+        if let Some(next) = &next {
+            self.load_files(next).await?;
         }
         // The previous files stay in use until the active ones are loaded.
         let is_needed = |files: &[PlaceFile]| {
@@ -99,34 +108,34 @@ impl PlaceRollout {
                 || (active.is_err() && places.before.as_deref() == Some(files))
         };
         self.tables.send_if_modified(|tables| tables.keep(is_needed));
-        if let Some(next) = places.next.clone() {
-            let mut state = state.clone();
-            Arc::make_mut(&mut state.places).active = next;
-            let table = Arc::clone(self.tables.borrow().of(&state));
-            let compiling = self.compiling.clone();
-            // What cannot be built is told when it is to be served.
-            let _ = aside(move || compiling.try_next(&state, &table)).await;
+        if let Some(next) = next {
+            let table = Arc::clone(self.tables.borrow().of(&next));
+            let (compiling, fallback) = (self.compiling.clone(), self.fallback.clone());
+            // Errors are reported when the files become active.
+            let _ = aside(move || fallback.attempting(&next, || compiling.try_next(&next, &table)))
+                .await;
         }
         active
     }
 
-    /// Fetches and loads the files of one rollout, unless they are loaded already.
-    async fn load_files(&self, files: &[PlaceFile]) -> Result<(), String> {
+    /// Fetches and loads the active files of `state`, unless they are loaded already.
+    async fn load_files(&self, state: &State) -> Result<(), String> {
+        let files = &state.places.active.files;
         if self.tables.borrow().has(files) {
             return Ok(());
         }
         let ask = |hash, from| piece_from_members(&self.cluster, hash, from);
         let paths = self.store.fetch(files, &ask).await?;
-        let tried = self.tables.borrow().tried.clone().filter(|tried| tried.files == files);
+        let tried = self.tables.borrow().tried.clone().filter(|tried| tried.files == *files);
         if let Some(tried) = tried {
             self.tables.send_modify(|tables| tables.add(tried));
             return Ok(());
         }
-        let to_load = paths.clone();
-        let table = spawn_blocking(move || PlaceTable::load(&to_load)).await;
-        let table = table.map_err(|error| error.to_string())?;
+        let (to_load, fallback, state) = (paths.clone(), self.fallback.clone(), state.clone());
+        let table =
+            aside(move || fallback.attempting(&state, || PlaceTable::load(&to_load))).await?;
         let table = Arc::new(table.map_err(|error| error.to_string())?);
-        let loaded = RolledOut { files: files.to_vec(), paths, table };
+        let loaded = RolledOut { files: files.clone(), paths, table };
         self.tables.send_modify(|tables| tables.add(loaded));
         Ok(())
     }

@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) async fn wait_for_rollout(api: &Api, local: &LocalStatus) {
     let served = async {
         let mut compiled = local.laid.clone();
-        while local.lacks_rollout(&api.parts.cluster.state()) {
+        while local.lacks_rollout(&local.fallback.filter(&api.parts.cluster.state())) {
             // The state may also change to a rollout that is served already.
             if let Ok(Err(_)) = timeout(POLL_INTERVAL, compiled.changed()).await {
                 return;

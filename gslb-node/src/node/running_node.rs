@@ -99,7 +99,7 @@ impl RunningNode {
         let (own, states) = (alone.counting.subscribe(), cluster.watch());
         let signatures = signatures.fed_by(identity.observer.then_some(&cluster));
         let (fallback, demand) = (Fallback::open(&config.data), Demand::default());
-        let rollout = PlaceRollout::new(&places, &cluster, &compiling, &config.data);
+        let rollout = PlaceRollout::new(&places, &cluster, &compiling, &fallback, &config.data);
         let sources = Sources { states, tables, own, fallback: fallback.clone() };
         let lanes = Lanes::new(sources, &compiling, signatures, feed.probes, &demand, &metrics)?;
         let (backups, parents) = (watch::Sender::default(), watch::Sender::default());
@@ -209,10 +209,11 @@ impl RunningNode {
     ) {
         self.tasks.spawn(places.follow());
         self.tasks.spawn(rollout.follow());
-        let LocalStatus { builds, compiling, tables, .. } = &*self.local;
+        let LocalStatus { builds, compiling, fallback, tables, .. } = &*self.local;
         let states = self.cluster().watch();
         self.tasks.spawn(builds.clone().build_latency_tables(
             compiling.clone(),
+            fallback.clone(),
             states,
             tables.clone(),
         ));

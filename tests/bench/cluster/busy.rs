@@ -72,9 +72,7 @@ fn measure(runtime: &Runtime, options: &Options, work: Work) -> [Vec<f64>; 2] {
             scope.spawn(move || query(node, seen, is_running));
         }
         park_timeout(QUIET);
-        let working = scope.spawn(|| {
-            while is_working.load(Ordering::Relaxed) && worker.round() {}
-        });
+        let working = scope.spawn(|| while is_working.load(Ordering::Relaxed) && worker.round() {});
         let down_at = take_down(runtime, &api, &servers);
         is_working.store(false, Ordering::Relaxed);
         let worked = working.join();
@@ -102,14 +100,17 @@ fn take_down(runtime: &Runtime, api: &Api, servers: &[Endpoint]) -> Vec<Instant>
         server.answer_with(0);
         park_timeout(BETWEEN_VICTIMS);
         let target = format!("e{}", 2 * number + 1);
-        let drain = json!({ "target": target, "kind": "drain", "reason": "benchmark", "for": "1h" });
+        let drain =
+            json!({ "target": target, "kind": "drain", "reason": "benchmark", "for": "1h" });
         drained_at.push(Instant::now());
         runtime.block_on(api.post("/v1/overrides", &drain)).expect("the drain is accepted");
         park_timeout(BETWEEN_VICTIMS);
     }
     // With three nodes and `fall = 1`, the second failed probe decides.
     let decided_at = servers.iter().map(|server| {
-        gslb_tests::wait::until("two failed probes", || server.failed_at().get(1).copied().ok_or(()))
+        gslb_tests::wait::until("two failed probes", || {
+            server.failed_at().get(1).copied().ok_or(())
+        })
     });
     decided_at.zip(drained_at).flat_map(<[Instant; 2]>::from).collect()
 }

@@ -114,7 +114,9 @@ impl<'b> Worker<'b> {
                 self.transfer_zones();
                 return self.round < ZONE_ROUNDS_MAX;
             }
-            Work::Policies => drop(self.cluster.apply_within(&(self.file.clone() + &policies(self.round)), TIMEOUT)),
+            Work::Policies => drop(
+                self.cluster.apply_within(&(self.file.clone() + &policies(self.round)), TIMEOUT),
+            ),
         }
         true
     }
@@ -149,7 +151,10 @@ impl<'b> Worker<'b> {
         let primary = Primary::start(Content::Zones { records: 12, text_bytes: 10 }).address;
         let zones = (self.round - 1) * ZONES_PER_ROUND..self.round * ZONES_PER_ROUND;
         for zone in zones.clone() {
-            let _ = writeln!(self.file, "[[zones]]\nname = \"z{zone}.example\"\nprimaries = [\"{primary}\"]");
+            let _ = writeln!(
+                self.file,
+                "[[zones]]\nname = \"z{zone}.example\"\nprimaries = [\"{primary}\"]"
+            );
         }
         self.cluster.apply_within(&self.file, TIMEOUT);
         for zone in zones {
@@ -182,10 +187,16 @@ fn pool(text: &mut String, number: usize, regions: impl Iterator<Item = usize>, 
     let _ = writeln!(text, "[[pools]]\nid = \"p{number}\"\nendpoints = [");
     for region in regions {
         let address = format!("192.0.2.{}", region + 1);
-        let _ = writeln!(text, "{{ id = \"p{number}-{region}\", region = \"r{region}\", address = \"{address}\" }},");
+        let _ = writeln!(
+            text,
+            "{{ id = \"p{number}-{region}\", region = \"r{region}\", address = \"{address}\" }},"
+        );
     }
     let name = format!("p{number}.shop.example.");
-    let _ = writeln!(text, "]\n[[names]]\nname = \"{name}\"\npool = \"p{number}\"\npolicy = \"{policy}\"");
+    let _ = writeln!(
+        text,
+        "]\n[[names]]\nname = \"{name}\"\npool = \"p{number}\"\npolicy = \"{policy}\""
+    );
 }
 
 /// Declares 60 pools, each in its own 16 of the regions.
@@ -203,7 +214,10 @@ fn pools(filter: &str) -> String {
 fn policies(round: usize) -> String {
     let mut text = String::new();
     for number in 0..POLICIES {
-        let _ = writeln!(text, "[[policies]]\nid = \"g{number}\"\nfilters = [{{ kind = \"geo\", rules = [");
+        let _ = writeln!(
+            text,
+            "[[policies]]\nid = \"g{number}\"\nfilters = [{{ kind = \"geo\", rules = ["
+        );
         for rule in 0..4 {
             let draw = scatter(scatter((round * POLICIES + number) * 4 + rule));
             let (country, region) = (COUNTRIES[4 * rule + draw % 4], draw / 4 % 5);

@@ -124,6 +124,11 @@ impl Fallback {
         &self.failed_in(committed) | &self.failed_next(committed)
     }
 
+    /// Returns whether building `state` would kill this node again.
+    pub(super) fn replaces_part_of(&self, state: &State) -> bool {
+        !self.failed_in(state).is_empty()
+    }
+
     fn failed_in(&self, state: &State) -> BTreeSet<ServingPart> {
         if !self.0.has_failures {
             return BTreeSet::new();
@@ -177,6 +182,12 @@ impl Fallback {
             tracing::info!(?parts, "building a large change");
         }
         Attempt { fallback: self.clone(), suspects }
+    }
+
+    /// Runs `work`, which loads or builds a part of `state`, as one [attempt](Self::attempt).
+    pub(super) fn attempting<T>(&self, state: &State, work: impl FnOnce() -> T) -> T {
+        let _attempt = self.attempt(state);
+        work()
     }
 
     /// Returns the revision up to which every change has been served.
