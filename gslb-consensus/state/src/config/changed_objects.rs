@@ -111,14 +111,14 @@ const ENDPOINTS_TOLD: usize = 50;
 ///
 /// `hides`: without the secrets that probes send.
 fn told(config: &Config, object: &ChangedObject, hides: bool) -> Option<String> {
-    let mut alone = Config::default();
+    let (mut alone, path) = (Config::default(), object.path());
     /// Puts the object of that path into a configuration of its own.
     macro_rules! keep {
         ($field:ident) => {
-            for (key, value) in config.$field.iter() {
-                if object.path() == format!(concat!(stringify!($field), "[{}]"), key) {
-                    alone.$field.insert(key.clone(), Arc::clone(value));
-                }
+            let id = path.strip_prefix(concat!(stringify!($field), "["));
+            let id = id.and_then(|rest| rest.strip_suffix(']'));
+            if let Some((key, value)) = id.and_then(|id| config.$field.get_key_value(id)) {
+                alone.$field.insert(key.clone(), Arc::clone(value));
             }
         };
     }

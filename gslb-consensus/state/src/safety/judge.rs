@@ -5,6 +5,7 @@ use super::rule::Rule;
 use crate::command::change::Scope;
 use crate::{Command, Generation, Proposal, Reply, SafetyRule, State};
 use gslb_model::{Pool, PoolId, RegionId};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -176,6 +177,8 @@ impl State {
         // Whether regions are down or taken out makes no difference here.
         let left =
             |state: &Self, pool: &Pool| state.remaining(pool, None, None).max(Remaining::Down);
+        let used: LazyCell<BTreeSet<&PoolId>, _> =
+            LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
         // What is left of a pool, if that is less than it was.
         let worse = |pool: &Arc<Pool>| {
             let now = left(self, pool);
@@ -183,8 +186,7 @@ impl State {
                 return None;
             }
             let was = before.config.pools.get(&pool.id).filter(|was| was.regions().len() > 1)?;
-            let is_used = || self.config.names.values().any(|name| name.pool == pool.id);
-            (now < left(before, was) && is_used()).then(|| (pool.id.clone(), now))
+            (now < left(before, was) && used.contains(&pool.id)).then(|| (pool.id.clone(), now))
         };
         let what = match scope.pools(&self.config).into_iter().find_map(worse) {
             None => return Ok(()),

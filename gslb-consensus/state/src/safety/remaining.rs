@@ -12,7 +12,7 @@ use crate::{
     Reply, State,
 };
 use gslb_model::{AllDown, Pool, PoolId, RegionId, SteeredName, Target};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What takes the clients of a pool, worst first.
@@ -125,7 +125,8 @@ impl State {
         if pools.iter().any(|pool| !is_alone(pool)) {
             return Ok(());
         }
-        let here = |name: &&Arc<SteeredName>| pools.iter().any(|pool| pool.id == name.pool);
+        let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
+        let here = |name: &&Arc<SteeredName>| ids.contains(&name.pool);
         let mut names = self.config.names.values().filter(here).peekable();
         // A weight and a drill leave the region up, so that nothing is resorted to.
         let has_fallback = |name: &Arc<SteeredName>| {

@@ -178,12 +178,16 @@ fn manual_failovers<'c>(
     failovers.filter(|failover| failover.is_manual())
 }
 
-/// Whether no name of a pool leads to a region of it that was left.
+/// Returns the pools that have a name without a policy.
+pub(super) fn pools_without_policy(config: &Config) -> BTreeSet<PoolId> {
+    let names = config.names.values().filter(|name| name.policy.is_none());
+    names.map(|name| name.pool.clone()).collect()
+}
+
+/// Returns whether every policy of a pool's names keeps clients from a region that was left.
 pub(super) fn is_awaited_by_all(config: &Config, pool: &PoolId, region: &RegionId) -> bool {
-    let mut names = config.names.values().filter(|name| name.pool == *pool);
-    names.all(|name| {
-        let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
-        let failover = policy.and_then(|policy| policy.failover());
+    config.names.index().of_pool(pool).all(|id| {
+        let failover = config.policies.get(id).and_then(|policy| policy.failover());
         failover.is_some_and(|of| of.is_manual() && of.regions().any(|named| named == region))
     })
 }

@@ -1,6 +1,6 @@
 //! Fails back to a recovered region that waits for an operator.
 
-use super::manual_failback::is_awaited_by_all;
+use super::manual_failback::{is_awaited_by_all, pools_without_policy};
 use crate::command::change::{Change, Scope, Sender, both};
 use crate::{Generation, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
@@ -76,8 +76,9 @@ impl Change for Resume {
             }
         }
         Arc::make_mut(&mut state.awaiting_failback).retain(|key, _| !is_meant(key));
+        let without_policy = pools_without_policy(&state.config);
         for (pool, region) in &meant {
-            if is_awaited_by_all(&state.config, pool, region) {
+            if !without_policy.contains(pool) && is_awaited_by_all(&state.config, pool, region) {
                 state.start_slowly(pool, region);
             }
         }

@@ -9,9 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What the place data has of one country.
 #[derive(Default)]
 struct Known<'t> {
-    subdivisions: BTreeSet<&'t str>,
-    cities: BTreeSet<&'t str>,
+    subdivisions: Names<'t>,
+    cities: Names<'t>,
 }
+
+/// Names by their lower-case form.
+type Names<'t> = BTreeMap<String, &'t str>;
+
+/// The number of notes that suggest a name. Each suggestion looks at all names of a country.
+const SUGGESTIONS_MAX: usize = 50;
 
 /// A note for each rule that no client would match: its country has places of that kind, but none of that name.
 ///
@@ -33,23 +39,28 @@ pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String>
     }
     let countries = narrow.iter().filter_map(|(_, places)| country(places));
     let known = known(countries.collect(), table.places());
+    let declared = declared_names(config);
+    let is_declared = |name: &str| declared.contains(&name.to_ascii_lowercase());
     let (mut notes, mut blind) = (BTreeSet::new(), BTreeMap::<_, Vec<&Selector>>::new());
     for (policy, places) in narrow {
         let lacking = match places {
-            Selector::Subdivision(_, part)
-                if !has_subdivisions && !is_declared(config, part.as_str()) =>
-            {
+            Selector::Subdivision(_, part) if !has_subdivisions && !is_declared(part.as_str()) => {
                 Some("subdivision codes")
             }
-            Selector::City(_, city) if !has_cities && !is_declared(config, city) => Some("cities"),
+            Selector::City(_, city) if !has_cities && !is_declared(city) => Some("cities"),
             _ => None,
         };
         if let Some(lacking) = lacking {
             blind.entry((policy, lacking)).or_default().push(places);
             continue;
         }
-        if let Some(meant) = country(places).and_then(|of| missing(config, known.get(&of)?, places))
-        {
+        let unknown = country(places).and_then(|country| missing(known.get(&country)?, places));
+        if let Some((name, all)) = unknown.filter(|(name, _)| !is_declared(name)) {
+            let meant =
+                (notes.len() < SUGGESTIONS_MAX).then(|| closest(name, all.values().copied()));
+            let meant = meant
+                .flatten()
+                .map_or_else(String::new, |meant| format!("; did you mean {meant:?}?"));
             notes.insert(format!(
                 "policy {policy}: the place data of this node does not contain {places}, so no client \
                  matches the rule{meant}"
@@ -80,33 +91,29 @@ fn known(countries: BTreeSet<Country>, all: &[Place]) -> BTreeMap<Country, Known
             continue;
         };
         let here = known.entry(country).or_default();
-        here.subdivisions.extend(place.subdivision.as_ref().map(|part| part.as_str()));
-        here.cities.extend(place.city.as_deref());
+        let subdivision = place.subdivision.as_ref().map(|part| part.as_str());
+        here.subdivisions.extend(subdivision.map(|name| (name.to_ascii_lowercase(), name)));
+        here.cities.extend(place.city.as_deref().map(|name| (name.to_ascii_lowercase(), name)));
     }
     known
 }
 
-/// Whether the operator declares a city or subdivision of that name for some prefix.
-fn is_declared(config: &Config, name: &str) -> bool {
-    config.places.iter().any(|place| {
-        let parts = [place.city.as_deref(), place.subdivision.as_ref().map(|part| part.as_str())];
-        parts.into_iter().flatten().any(|known| known.eq_ignore_ascii_case(name))
-    })
+/// Returns the cities and subdivisions that the operator declares for prefixes, in lower case.
+fn declared_names(config: &Config) -> BTreeSet<String> {
+    let names = config.places.iter().flat_map(|place| {
+        [place.city.as_deref(), place.subdivision.as_ref().map(|part| part.as_str())]
+    });
+    names.flatten().map(str::to_ascii_lowercase).collect()
 }
 
-/// Whether places are not known though others of their kind are; gives what may be meant instead.
-fn missing(config: &Config, known: &Known<'_>, places: &Selector) -> Option<String> {
+/// Returns the name in a rule and the known names of its kind, if there are some and it is not among them.
+fn missing<'k>(known: &'k Known<'_>, places: &'k Selector) -> Option<(&'k str, &'k Names<'k>)> {
     let (name, all) = match places {
         Selector::Subdivision(_, part) => (part.as_str(), &known.subdivisions),
         Selector::City(_, city) => (city.as_str(), &known.cities),
         _ => return None,
     };
-    let is = |known: &str| known.eq_ignore_ascii_case(name);
-    if all.is_empty() || is_declared(config, name) || all.iter().any(|known| is(known)) {
-        return None;
-    }
-    let meant = closest(name, all.iter().copied());
-    Some(meant.map_or_else(String::new, |meant| format!("; did you mean {meant:?}?")))
+    (!all.is_empty() && !all.contains_key(&name.to_ascii_lowercase())).then_some((name, all))
 }
 
 #[cfg(test)]
