@@ -12,6 +12,9 @@
 //!                                         -- class_of_subnet(address, length) --> class, scope
 //! ```
 //!
+//! A [`Locator`] needs no table of its own: it returns the place and the network of a client, for callers that classify
+//! each query.
+//!
 //! A **place** is what an address maps to; a **class** is a set of places that one map treats
 //! alike, a number that the caller gives out. All address space is held as sorted runs (`runs`);
 //! look-ups never allocate. Distances are in [`distance`], the ways to name places in a rule in
@@ -26,8 +29,10 @@ pub mod distance;
 pub mod edition;
 pub mod error;
 pub mod load;
+pub mod locator;
 mod merge;
 mod mmdb;
+pub mod networks;
 pub mod overlay;
 pub mod place;
 pub mod places;
@@ -42,6 +47,8 @@ pub mod table;
 
 pub use edition::{Edition, EditionId};
 pub use error::{LoadError, LoadFault};
+pub use locator::{Located, Locator};
+pub use networks::NetworkTable;
 pub use overlay::{OverlayError, PlacePatch};
 pub use place::{Continent, Country, Place, Subdivision};
 pub use places::PlaceTable;

@@ -9,7 +9,6 @@ use crate::prefix::Prefix;
 use crate::runs::Runs;
 use crate::special::{embedded, shortest_length_outside};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::sync::LazyLock;
 
 /// The place of every address; immutable. IPv6 is told apart by the top 64 bits, and addresses of
 /// the v4-mapped, NAT64, Teredo and 6to4 spaces have the place of their IPv4 host.
@@ -181,4 +180,12 @@ impl PlaceTable {
     }
 }
 
-static UNKNOWN: LazyLock<Place> = LazyLock::new(Place::default);
+pub(crate) static UNKNOWN: Place = Place {
+    continent: None,
+    country: None,
+    subdivision: None,
+    city: None,
+    location: None,
+    radius_km: 0,
+    asn: None,
+};

@@ -1,6 +1,6 @@
 //! The compiled classes of one map, as the data path looks them up.
 
-use crate::overlay::{OverlayError, stack, v6_key};
+use crate::networks::NetworkTable;
 use crate::place::Place;
 use crate::places::PlaceTable;
 use crate::prefix::Prefix;
@@ -12,7 +12,7 @@ use std::net::IpAddr;
 
 /// Resolvers tell at most 24 bits of IPv4 and 56 of IPv6 of their clients (RFC 7871 11.1): both leave out the last 8
 /// bits of the key.
-const SUBNET_HOST_BITS: u8 = 8;
+pub(crate) const SUBNET_HOST_BITS: u8 = 8;
 
 /// At most this many leading bits pick a root: about one run a root, up to a million.
 const MAX_ROOT_BITS: u8 = 20;
@@ -26,8 +26,8 @@ const NOWHERE: u16 = u16::MAX;
 pub struct ClassTable {
     source_v4: Index<u32>,
     source_v6: Index<u64>,
-    subnet_v4: Index<u32>,
-    subnet_v6: Index<u64>,
+    subnet_v4: SplitSubnets<u32>,
+    subnet_v6: SplitSubnets<u64>,
     /// The class of the unknown place.
     unknown: u16,
 }
@@ -51,39 +51,27 @@ impl ClassTable {
     /// address lies in. It is called once for each place without a prefix, the unknown one first, and then for each place and
     /// prefix that occur together.
     ///
-    /// Prefixes that no table can hold ([`OverlayError::of`]) are left out.
+    /// Prefixes that no table can hold ([`OverlayError::of`](crate::OverlayError::of)) are left out.
     #[must_use]
     pub fn build_by_network(
         places: &PlaceTable,
         prefixes: &[Prefix],
         mut classify: impl FnMut(&Place, Option<Prefix>) -> u16,
     ) -> Self {
-        let (mut v4, mut v6) = (Vec::new(), Vec::new());
-        let can_be_held = |prefix: &Prefix| OverlayError::of(*prefix).is_none();
-        let mut sorted: Vec<Prefix> = prefixes.iter().copied().filter(can_be_held).collect();
-        // Wider prefixes stand before those inside of them.
-        sorted.sort_by_key(|prefix| (prefix.address(), prefix.length()));
-        sorted.dedup();
-        for (prefix, number) in sorted.iter().zip(1..) {
-            match prefix.address() {
-                IpAddr::V4(address) => v4.push((address.to_bits(), prefix.length(), number)),
-                IpAddr::V6(address) => v6.push((v6_key(address), prefix.length(), number)),
-            }
-        }
-        let narrowest = |_, number: u32| number;
-        let (v4, v6) = (stack(&v4, narrowest), stack(&v6, narrowest));
+        let networks = NetworkTable::new(prefixes.iter().copied());
         // Outside of all prefixes the numbers are those of the places.
         let mut classes: Vec<u16> = places.places().iter().map(|of| classify(of, None)).collect();
         let mut numbers = HashMap::new();
         let mut join = |place: u32, prefix: u32| {
-            let Some(at) = (prefix as usize).checked_sub(1) else { return place };
+            let Some(network) = networks.prefix(prefix) else { return place };
             *numbers.entry((place, prefix)).or_insert_with(|| {
                 let place = places.places().get(place as usize).cloned().unwrap_or_default();
-                classes.push(classify(&place, sorted.get(at).copied()));
+                classes.push(classify(&place, Some(network)));
                 classes.len() as u32 - 1
             })
         };
-        let (v4, v6) = (places.v4().zip(&v4, &mut join), places.v6().zip(&v6, &mut join));
+        let v4 = places.v4().zip(&networks.v4, &mut join);
+        let v6 = places.v6().zip(&networks.v6, &mut join);
         Self::of(&v4, &v6, classes)
     }
 
@@ -99,8 +87,8 @@ impl ClassTable {
         let v6 = v6.zip(&Runs::of_blocks(&private::V6), class_of);
         Self {
             unknown: class(0),
-            subnet_v4: Index::new(collapse(&v4)),
-            subnet_v6: Index::new(collapse(&v6)),
+            subnet_v4: SplitSubnets::new(&v4),
+            subnet_v6: SplitSubnets::new(&v6),
             source_v4: Index::new(v4),
             source_v6: Index::new(v6),
         }
@@ -161,7 +149,11 @@ impl ClassTable {
                 let mask = u32::MAX.checked_shl(host_bits).unwrap_or(0);
                 let key = v4.to_bits() & mask;
                 let found = self.source_v4.class_and_length(key);
-                if found.1 <= source_length { found } else { (self.subnet_v4.class(key), found.1) }
+                if found.1 <= source_length {
+                    found
+                } else {
+                    (self.subnet_v4.class(key, found.0), found.1)
+                }
             }
             IpAddr::V6(v6) => {
                 let host_bits = 128u32.saturating_sub(source_length.into());
@@ -172,11 +164,12 @@ impl ClassTable {
                     let (class, length) = self.source_v4.class_and_length(key);
                     let length = inner.length(length);
                     let is_one = length <= source_length;
-                    return (if is_one { class } else { self.subnet_v4.class(key) }, length);
+                    return (if is_one { class } else { self.subnet_v4.class(key, class) }, length);
                 }
                 let key = (v6.to_bits() >> 64) as u64;
                 let (class, length) = self.source_v6.class_and_length(key);
-                let class = if length <= source_length { class } else { self.subnet_v6.class(key) };
+                let class =
+                    if length <= source_length { class } else { self.subnet_v6.class(key, class) };
                 (class, length.max(shortest_length_outside(v6)))
             }
         }
@@ -212,8 +205,8 @@ impl ClassTable {
         [
             self.source_v4.runs.len(),
             self.source_v6.runs.len(),
-            self.subnet_v4.runs.len(),
-            self.subnet_v6.runs.len(),
+            self.subnet_v4.ranges,
+            self.subnet_v6.ranges,
         ]
     }
 
@@ -222,8 +215,31 @@ impl ClassTable {
     pub fn memory_bytes(&self) -> usize {
         self.source_v4.memory_bytes()
             + self.source_v6.memory_bytes()
-            + self.subnet_v4.memory_bytes()
-            + self.subnet_v6.memory_bytes()
+            + self.subnet_v4.majority.memory_bytes()
+            + self.subnet_v6.majority.memory_bytes()
+    }
+}
+
+/// The classes of subnets that hold several classes. They are few, so only the differences are stored.
+#[derive(Clone, Debug)]
+struct SplitSubnets<K> {
+    /// The class of most of the subnet, for keys that have another class.
+    majority: Runs<K, Option<u16>>,
+    /// The number of ranges if every subnet has one class.
+    ranges: usize,
+}
+
+impl<K: Key> SplitSubnets<K> {
+    fn new(runs: &Runs<K, u16>) -> Self {
+        let subnets = collapse(runs);
+        let mut majority = runs.zip(&subnets, |own, most| (own != most).then_some(most));
+        majority.shrink();
+        Self { majority, ranges: subnets.len() }
+    }
+
+    /// Returns the class of the subnet around a key whose own class is `own`.
+    fn class(&self, key: K, own: u16) -> u16 {
+        self.majority.value(self.majority.find(key)).flatten().unwrap_or(own)
     }
 }
 

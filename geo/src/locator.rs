@@ -1,0 +1,240 @@
+//! Looks clients up in tables that many maps share.
+
+use crate::networks::NetworkTable;
+use crate::overlay::v6_key;
+use crate::place::Place;
+use crate::places::{PlaceTable, UNKNOWN};
+use crate::prefix::Prefix;
+use crate::private;
+use crate::runs::{Key, Runs, last_of_block};
+use crate::special::{embedded, shortest_length_outside};
+use crate::table::SUBNET_HOST_BITS;
+use std::cmp::Reverse;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The most locations of one client subnet that are classified; bounds the work of a query.
+const CLASSIFIED_MAX: usize = 16;
+
+/// Finds the location and the network of a client. Lookups never allocate.
+///
+/// It follows the rules of [`ClassTable`](crate::ClassTable), but its scopes end wherever the location or the network
+/// changes, even if the class does not.
+#[derive(Clone, Debug)]
+pub struct Locator {
+    places: Arc<PlaceTable>,
+    networks: [Arc<NetworkTable>; 2],
+    private_v4: Runs<u32, bool>,
+    private_v6: Runs<u64, bool>,
+}
+
+/// The result of a lookup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Located<'l> {
+    /// The client's location.
+    pub place: &'l Place,
+    /// The narrowest network that contains the client.
+    pub network: Option<Prefix>,
+}
+
+/// The values of all tables at one address. In a tie, the lowest wins, as the lowest class does in a class table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry {
+    /// Private address space without a location or a network.
+    is_nowhere: bool,
+    networks: [u32; 2],
+    place: u32,
+}
+
+/// The tables of one address family.
+struct Family<'l, K> {
+    places: &'l Runs<K, u32>,
+    networks: [&'l Runs<K, u32>; 2],
+    private: &'l Runs<K, bool>,
+}
+
+impl Locator {
+    /// Combines GeoIP data with two sets of networks, which are shared independently of each other.
+    #[must_use]
+    pub fn new(places: Arc<PlaceTable>, networks: [Arc<NetworkTable>; 2]) -> Self {
+        // The built-in table is unpacked on first use, which must not be a query.
+        let _ = places.ranges();
+        let (private_v4, private_v6) =
+            (Runs::of_blocks(&private::V4), Runs::of_blocks(&private::V6));
+        Self { places, networks, private_v4, private_v6 }
+    }
+
+    /// Looks up the source address of a packet.
+    #[must_use]
+    pub fn source(&self, address: IpAddr) -> Located<'_> {
+        let (entry, _) = match address {
+            IpAddr::V4(v4) => self.v4().at(v4.to_bits()),
+            IpAddr::V6(v6) => match embedded(v6) {
+                Some(inner) => self.v4().at(inner.host.to_bits()),
+                None => self.v6().at(v6_key(v6)),
+            },
+        };
+        self.located(entry)
+    }
+
+    /// Looks up a client subnet (RFC 7871) in a query from `source`, and returns the scope of the answer too.
+    ///
+    /// If the subnet holds several locations, `classify` returns a number for each, and the result is of the class with
+    /// the most addresses. For private address space without a location or a network, the source counts.
+    #[must_use]
+    pub fn client(
+        &self,
+        subnet: Prefix,
+        source: IpAddr,
+        classify: impl Fn(Located<'_>) -> u64,
+    ) -> (Located<'_>, u8) {
+        let class = |entry: Entry| (!entry.is_nowhere).then(|| classify(self.located(entry)));
+        let length = subnet.length();
+        let (entry, scope) = match subnet.address() {
+            IpAddr::V4(v4) => self.v4().subnet(v4.to_bits(), length, class),
+            IpAddr::V6(v6) => match embedded(v6) {
+                Some(inner) => {
+                    let length = length.saturating_sub(inner.length(32) - 32);
+                    let (entry, scope) = self.v4().subnet(inner.host.to_bits(), length, class);
+                    (entry, inner.length(scope))
+                }
+                None => {
+                    let (entry, scope) = self.v6().subnet(v6_key(v6), length, class);
+                    (entry, scope.max(shortest_length_outside(v6)))
+                }
+            },
+        };
+        (if entry.is_nowhere { self.source(source) } else { self.located(entry) }, scope)
+    }
+
+    fn located(&self, entry: Entry) -> Located<'_> {
+        let networks = self.networks.iter().zip(entry.networks);
+        let networks = networks.filter_map(|(table, number)| table.prefix(number));
+        Located {
+            place: self.places.places().get(entry.place as usize).unwrap_or(&UNKNOWN),
+            network: networks.max_by_key(|network| network.length()),
+        }
+    }
+
+    fn v4(&self) -> Family<'_, u32> {
+        let networks = self.networks.each_ref().map(|table| &table.v4);
+        Family { places: self.places.v4(), networks, private: &self.private_v4 }
+    }
+
+    fn v6(&self) -> Family<'_, u64> {
+        let networks = self.networks.each_ref().map(|table| &table.v6);
+        Family { places: self.places.v6(), networks, private: &self.private_v6 }
+    }
+}
+
+impl<K: Key> Family<'_, K> {
+    /// Returns the entry of a key, and the length of an aligned block around the key that has this entry throughout.
+    fn at(&self, key: K) -> (Entry, u8) {
+        let (place, length) = value_and_length(self.places, key);
+        let [(first, first_length), (second, second_length)] =
+            self.networks.map(|runs| value_and_length(runs, key));
+        let entry = Entry { is_nowhere: false, networks: [first, second], place };
+        let length = length.max(first_length).max(second_length);
+        if entry != Entry::default() {
+            return (entry, length);
+        }
+        let (is_nowhere, private_length) = value_and_length(self.private, key);
+        (Entry { is_nowhere, ..entry }, length.max(private_length))
+    }
+
+    /// Returns the entry of the subnet that starts at `first`, and its scope.
+    fn subnet(&self, first: K, length: u8, class: impl Fn(Entry) -> Option<u64>) -> (Entry, u8) {
+        let (entry, scope) = self.at(first);
+        let length = length.clamp(K::BITS - SUBNET_HOST_BITS, K::BITS);
+        (if scope <= length { entry } else { self.majority(first, length, class) }, scope)
+    }
+
+    /// Returns an entry of the class with the most addresses in a block of at most 256 keys.
+    fn majority(&self, first: K, length: u8, class: impl Fn(Entry) -> Option<u64>) -> Entry {
+        let mut entries = [(Entry::default(), 0_u64); 1 << SUBNET_HOST_BITS];
+        let (last, mut next) = (last_of_block(first, length), Some(first));
+        while let Some(key) = next.filter(|key| *key <= last) {
+            let (entry, length) = self.at(key);
+            let end = last_of_block(key, length).min(last);
+            if let Some(slot) =
+                entries.iter_mut().find(|(known, size)| *size == 0 || *known == entry)
+            {
+                *slot = (entry, slot.1 + (end.number() - key.number()) + 1);
+            }
+            next = end.after();
+        }
+        let count = entries.iter().take_while(|(_, size)| *size > 0).count();
+        let entries = entries.get_mut(..count).unwrap_or_default();
+        entries.sort_unstable_by_key(|(entry, size)| (Reverse(*size), *entry));
+        let keys = last.number() - first.number() + 1;
+        if let Some((entry, _)) = entries.first().filter(|(_, size)| size * 2 > keys) {
+            return *entry;
+        }
+        let mut classes = [None; CLASSIFIED_MAX];
+        for (slot, (entry, size)) in classes.iter_mut().zip(&*entries) {
+            *slot = Some((class(*entry), *entry, *size));
+        }
+        let classes = classes.iter().flatten();
+        let best = classes.clone().min_by_key(|(class, entry, _)| {
+            let same = classes.clone().filter(|(other, ..)| other == class);
+            (Reverse(same.map(|(.., size)| size).sum::<u64>()), *entry)
+        });
+        best.map_or_else(Entry::default, |(_, entry, _)| *entry)
+    }
+}
+
+fn value_and_length<K: Key, V: Copy + Default + PartialEq>(runs: &Runs<K, V>, key: K) -> (V, u8) {
+    let run = runs.find(key);
+    (runs.value(run).unwrap_or_default(), runs.block_length(run, key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ClassTable, PlacePatch};
+
+    #[test]
+    fn clients_have_the_class_of_a_class_table_and_no_wider_scope() {
+        let patch = |(prefix, country, city): (&str, &str, &str)| {
+            let (country, city) = (country.parse().ok(), Some(city.into()));
+            (prefix.parse().unwrap(), PlacePatch { country, city, ..PlacePatch::default() })
+        };
+        let overlay = [
+            ("11.0.0.0/16", "DE", "Bonn"),
+            ("11.1.0.0/16", "DE", "Kiel"),
+            // France has the largest part of this /24, Germany the most addresses.
+            ("11.2.0.0/25", "FR", "Nice"),
+            ("11.2.0.0/27", "DE", "Ulm"),
+            ("11.2.0.128/26", "DE", "Bonn"),
+            ("11.2.0.192/26", "DE", "Kiel"),
+            ("10.1.0.0/16", "FR", "Nice"),
+            ("2a00::/32", "FR", "Nice"),
+            ("2a00::/58", "DE", "Ulm"),
+        ];
+        let places = Arc::new(PlaceTable::empty().with_overlay(&overlay.map(patch)).unwrap());
+        let networks =
+            ["11.0.4.0/22", "11.0.5.0/24", "10.2.0.0/24"].map(|text| text.parse().unwrap());
+        let class = |place: &Place, network: Option<Prefix>| {
+            let country = place.country.map_or(0, |country| country.as_str().as_bytes()[0]);
+            u16::from(country) * 100 + network.map_or(0, |network| u16::from(network.length()))
+        };
+        let table = ClassTable::build_by_network(&places, &networks, class);
+        let tables =
+            [&networks[..1], &networks[1..]].map(|part| Arc::new(NetworkTable::new(part.to_vec())));
+        let locator = Locator::new(places, tables);
+        let source = "11.1.0.1".parse().unwrap();
+        let subnets = "11.0.0.0/24 11.0.0.0/8 11.0.4.0/24 11.0.5.0/24 11.2.0.0/24 11.2.0.64/26 11.2.0.1/32 10.1.0.0/24 \
+                       10.2.0.0/24 10.3.0.0/24 12.0.0.0/24 2a00::/56 2a00::/64 2a00:0:1::/48 fd00::/56 2002:b02::/40 \
+                       ::ffff:11.2.0.0/120 ::ffff:10.3.0.0/120 2003::/56 255.255.255.0/24";
+        for subnet in subnets.split_whitespace().map(|text| text.parse::<Prefix>().unwrap()) {
+            let expected = table.class_of_client(subnet.address(), subnet.length(), source);
+            let (found, scope) =
+                locator.client(subnet, source, |found| class(found.place, found.network).into());
+            assert_eq!(class(found.place, found.network), expected.0, "{subnet}");
+            assert!(scope >= expected.1, "{subnet}: {scope} {}", expected.1);
+            let found = locator.source(subnet.address());
+            assert_eq!(class(found.place, found.network), table.class_of_source(subnet.address()));
+        }
+        assert_eq!(locator.client("11.1.2.0/24".parse().unwrap(), source, |_| 0).1, 16);
+    }
+}
