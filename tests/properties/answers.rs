@@ -4,7 +4,7 @@ use crate::agreement::command;
 use crate::configs;
 use crate::tape::{Tape, tape};
 use geo::{ClassTable, PlaceTable, Prefix};
-use gslb_data_path::compile::explain::{Asker, explain};
+use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::compile::{Compiler, Published};
 use gslb_model::latency::{Extra, Measured};
@@ -66,7 +66,7 @@ fn explained(
     let asker = Asker::Subnet { client, resolver: client };
     let mut shares: BTreeMap<String, f64> = BTreeMap::new();
     for kind in [Kind::V4, Kind::V6] {
-        let why = explain(state, places, name, (asker, kind)).unwrap();
+        let why = explain(state, places, name, (asker, kind), Lookup::OwnTable).unwrap();
         if why.all_down.is_some() {
             return None;
         }

@@ -67,7 +67,7 @@ pub use place_patch::PlacePatch;
 pub use policy::Policy;
 pub use pool::Pool;
 pub use record::{Record, RecordRef};
-pub use region::Region;
+pub use region::{PerRegion, Region};
 pub use share::Share;
 pub use signing::SigningAlgorithm;
 pub use steered::SteeredName;

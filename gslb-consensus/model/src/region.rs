@@ -4,6 +4,12 @@ use super::id::RegionId;
 use super::load_limits::LoadLimits;
 use geo::Point;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+
+/// One value for each region. Holds up to [`REGIONS_MAX`](crate::limits::REGIONS_MAX) values without allocating.
+pub type PerRegion<T> = SmallVec<[T; 256]>;
+
+const _: () = assert!(crate::limits::REGIONS_MAX <= 256);
 
 /// What an operator moves traffic between.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

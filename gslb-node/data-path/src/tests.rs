@@ -1,6 +1,6 @@
 //! What unit tests begin with: names, the state of a configuration, and queries for it.
 
-use crate::compile::explain::{Asker, explain};
+use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool_view::Kind;
 use crate::demand::{ClientPrefix, SampledQuery};
 use geo::PlaceTable;
@@ -84,7 +84,7 @@ pub(crate) fn explained(
     client: &str,
 ) -> Option<Explanation> {
     let asker = Asker::Source(client.parse().unwrap());
-    explain(state, places, &name.parse().unwrap(), (asker, Kind::V4))
+    explain(state, places, &name.parse().unwrap(), (asker, Kind::V4), Lookup::OwnTable)
 }
 
 /// A query for A records.

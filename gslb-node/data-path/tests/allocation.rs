@@ -13,6 +13,8 @@
 mod ask;
 #[path = "data_path/kinds.rs"]
 mod kinds;
+#[path = "data_path/ranked_world.rs"]
+mod ranked_world;
 #[path = "data_path/signed_world.rs"]
 #[allow(dead_code, reason = "shared with the tests of the data path")]
 mod signed_world;
@@ -22,6 +24,8 @@ mod world;
 
 use ask::{Ask, Engine};
 use gslb_data_path::answer::{Verdict, answer};
+use gslb_data_path::wire::code::rtype;
+use gslb_model::limits::REGIONS_MAX;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
@@ -58,6 +62,19 @@ fn no_query_of_any_kind_allocates() {
     let before = ALLOCATIONS.get();
     drop(std::hint::black_box(Box::new(1)));
     assert_eq!(ALLOCATIONS.get(), before + 1, "the count counts");
+}
+
+#[test]
+fn ranking_the_most_regions_for_a_query_does_not_allocate() {
+    let mut queries = Vec::new();
+    for (name, _) in ranked_world::RANKED {
+        let query = ask::ask(&format!("{name}.z.example"), rtype::A).opt(1232, 0, 0x80);
+        let subnets = ["10.1.2.0/24", "10.2.0.0/24", "10.9.0.0/24", "2001:db8::/56"];
+        queries.extend(subnets.map(|subnet| (name, query.clone().subnet(subnet))));
+        queries.push((name, query));
+    }
+    let published = ranked_world::published(REGIONS_MAX as u8);
+    assert_no_allocation(Engine { published, ..Engine::new() }, queries);
 }
 
 fn assert_no_allocation(mut engine: Engine, kinds: Vec<(&str, Ask)>) {

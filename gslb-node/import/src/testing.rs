@@ -2,7 +2,7 @@
 
 use crate::{FORMATS, Files, Imported, Input, NoteKind, Options};
 use geo::{Country, PlacePatch, PlaceTable, Point};
-use gslb_data_path::compile::explain::{Asker, explain};
+use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, Faults};
@@ -73,7 +73,8 @@ impl Imported {
         }
         let (address, places) = located(client);
         let asked = (Asker::Source(address), kind);
-        let explained = explain(&state, &Arc::new(places), &name.parse().unwrap(), asked);
+        let explained =
+            explain(&state, &Arc::new(places), &name.parse().unwrap(), asked, Lookup::OwnTable);
         let explained = explained.unwrap_or_else(|| panic!("{name}: {}", self.files[0].text));
         let is_asked = |target: &String| {
             target.parse::<IpAddr>().map_or(true, |of| of.is_ipv6() == (kind == Kind::V6))

@@ -29,6 +29,7 @@ use gslb_api::{
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::Cluster;
 use gslb_consensus::trail::Trail;
+use gslb_data_path::compile::explain::Lookup;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{OwnVerdicts, Published, ZoneKeys};
 use gslb_data_path::demand::Sample;
@@ -55,6 +56,8 @@ pub trait LocalStatus: Send + Sync + 'static {
     fn answers(&self) -> BTreeMap<String, u64>;
     /// The share of each region in the answers of all names, per mille, and the revision by which.
     fn shares(&self) -> (Revision, BTreeMap<String, u16>);
+    /// Returns how the serving set classifies the clients of a steered name.
+    fn lookup(&self, name: &gslb_model::DnsName) -> Lookup;
     /// The endpoints that this node leaves out by its own probes alone, while it is cut off.
     fn subtracted(&self) -> Arc<Subtracted>;
     fn verdicts(&self) -> OwnVerdicts;

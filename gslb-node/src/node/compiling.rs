@@ -117,9 +117,13 @@ pub(super) fn build_maps(
     state: &State,
     table: &Arc<PlaceTable>,
 ) -> Result<(), String> {
-    let missing = compiler.missing_maps(state, table).map_err(|fault| fault.to_string())?;
-    compiler.add_maps(side_by_side(missing));
-    Ok(())
+    loop {
+        let missing = compiler.missing_maps(state, table).map_err(|fault| fault.to_string())?;
+        if missing.is_empty() {
+            return Ok(());
+        }
+        compiler.add_maps(side_by_side(missing));
+    }
 }
 
 /// Builds maps on all cores: with many regions they are most of what a node does until its first answer.

@@ -27,6 +27,7 @@ use gslb_api::{
     AnycastReport, CertificateReport, CutNetworkLine, PendingBuilds, ProbeLine, SigningReport,
 };
 use gslb_data_path::answer::Staleness;
+use gslb_data_path::compile::explain::Lookup;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{OwnVerdicts, Published, ZoneKeys};
 use gslb_data_path::demand::Sample;
@@ -79,6 +80,10 @@ impl control::LocalStatus for LocalStatus {
     fn shares(&self) -> (Revision, BTreeMap<String, u16>) {
         let published = self.publication.current();
         (published.revision, published.shares())
+    }
+
+    fn lookup(&self, name: &gslb_model::DnsName) -> Lookup {
+        self.publication.current().lookup(name)
     }
 
     fn subtracted(&self) -> Arc<Subtracted> {

@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::{About, Kind};
 use crate::id::RegionId;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 
 /// It has no fields.
 pub(super) struct All;
@@ -19,7 +19,7 @@ impl Kind for All {
         Vec::new()
     }
 
-    fn ranks(&self, _: &[&Region], _: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, _: &[&Region], _: &Client<'_>) -> Option<PerRegion<u8>> {
         None
     }
 

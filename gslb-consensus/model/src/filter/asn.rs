@@ -6,7 +6,7 @@ use crate::document::input::Fields;
 use crate::document::write::region_list;
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use geo::Place;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -99,7 +99,7 @@ impl Kind for Asn {
         self.rules.iter().flat_map(|rule| &rule.regions).collect()
     }
 
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         let named = self.rule(client.place).map_or(&[][..], |rule| &rule.regions);
         Some(regions.iter().map(|region| u8::from(!named.contains(&region.id))).collect())
     }
@@ -140,7 +140,7 @@ mod tests {
             (None, [1, 1], "the client's network is unknown: all tie"),
         ] {
             let place = Place { asn, ..Place::default() };
-            assert_eq!(filter.ranks(&regions, &place), Some(ranks.to_vec()), "{asn:?}");
+            assert_eq!(filter.ranks(&regions, &place).unwrap()[..], ranks, "{asn:?}");
             assert_eq!(filter.reason(regions[0], &place).as_deref(), Some(why));
         }
         assert_eq!((filter.word(), filter.since()), ("asn", 13));

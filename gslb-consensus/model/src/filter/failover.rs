@@ -7,7 +7,7 @@ use crate::document::read_pool::min_healthy;
 use crate::document::write::region_list;
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use crate::share::Share;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -221,7 +221,7 @@ impl Kind for Failover {
         Self::regions(self).collect()
     }
 
-    fn ranks(&self, regions: &[&Region], _: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, regions: &[&Region], _: &Client<'_>) -> Option<PerRegion<u8>> {
         let rank = |region: &&Region| {
             let position = self.tiers.iter().position(|tier| tier.regions.contains(&region.id));
             u8::try_from(position.unwrap_or(self.tiers.len())).unwrap_or(u8::MAX)
@@ -252,7 +252,7 @@ mod tests {
         let ranks = |tiers| {
             let failover = Failover { tiers, ..Failover::default() };
             let place = geo::Place::default();
-            failover.ranks(&regions, &(&place).into()).unwrap()
+            failover.ranks(&regions, &(&place).into()).unwrap().to_vec()
         };
         assert_eq!(ranks(vec![tier(&["nrt"]), tier(&["fra"])]), [1, 2, 0]);
         assert_eq!(ranks(vec![tier(&["nrt", "fra"])]), [0, 1, 0]);

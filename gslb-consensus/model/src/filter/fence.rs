@@ -7,7 +7,7 @@ use crate::document::input::Fields;
 use crate::document::write::region_list;
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use geo::Selector;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
@@ -82,7 +82,7 @@ impl Kind for Fence {
         self.rules.iter().flat_map(|rule| &rule.regions).collect()
     }
 
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         let rule = self.rule(client);
         let may_get = |region: &&Region| rule.is_none_or(|rule| rule.regions.contains(&region.id));
         Some(regions.iter().map(|region| if may_get(region) { 0 } else { FENCED_OFF }).collect())
@@ -126,7 +126,7 @@ mod tests {
                 country: country.parse().ok(),
                 ..Place::default()
             };
-            assert_eq!(filter.ranks(&regions, &place), Some(ranks.to_vec()), "{country}");
+            assert_eq!(filter.ranks(&regions, &place).unwrap()[..], ranks, "{country}");
             assert_eq!(filter.reason(regions[1], &place).as_deref(), Some(why));
         }
         for (wrong, told) in [

@@ -7,7 +7,7 @@ use crate::document::read_place;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use geo::{Continent, Place, Selector};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
@@ -114,7 +114,7 @@ impl Kind for Geo {
         self.rules.iter().flat_map(|rule| &rule.regions).collect()
     }
 
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         Some(ranks_by(&self.rules, regions, client.place))
     }
 
@@ -160,19 +160,25 @@ pub(super) fn written(places: &Selector) -> String {
 }
 
 /// Rank of each region by the narrowest rule that names it and holds the place; 5 where none does.
-fn ranks_by(rules: &[GeoRule], regions: &[&Region], place: &Place) -> Vec<u8> {
-    let matching: Vec<&GeoRule> = rules.iter().filter(|rule| rule.places.matches(place)).collect();
+fn ranks_by(rules: &[GeoRule], regions: &[&Region], place: &Place) -> PerRegion<u8> {
+    let mut narrowest: PerRegion<Option<&GeoRule>> = regions.iter().map(|_| None).collect();
     // Without an order the ranks are those of the places alone.
-    let each = if matching.iter().any(|rule| rule.is_order) { CHOICES } else { 1 };
-    let rank = |region: &RegionId| {
-        let naming = matching.iter().filter(|rule| rule.regions.contains(region));
-        let Some(rule) = naming.max_by_key(|rule| rule.places.narrowness()) else {
-            return (NARROWEST + 1) * each;
-        };
-        let choice = rule.choice(region).map_or(0, |at| at.min(usize::from(CHOICES) - 1));
+    let mut each = 1;
+    for rule in rules.iter().filter(|rule| rule.places.matches(place)) {
+        each = if rule.is_order { CHOICES } else { each };
+        for (region, best) in regions.iter().zip(&mut narrowest) {
+            let is_narrower = |best: &GeoRule| rule.places.narrowness() >= best.places.narrowness();
+            if best.is_none_or(is_narrower) && rule.regions.contains(&region.id) {
+                *best = Some(rule);
+            }
+        }
+    }
+    let rank = |(region, rule): (&&Region, &Option<&GeoRule>)| {
+        let Some(rule) = rule else { return (NARROWEST + 1) * each };
+        let choice = rule.choice(&region.id).map_or(0, |at| at.min(usize::from(CHOICES) - 1));
         (NARROWEST - rule.places.narrowness()) * each + u8::try_from(choice).unwrap_or(0)
     };
-    regions.iter().map(|region| rank(&region.id)).collect()
+    regions.iter().zip(&narrowest).map(rank).collect()
 }
 
 pub(super) fn in_words(selector: &Selector) -> String {
@@ -207,8 +213,8 @@ mod tests {
         ];
         let germany =
             Place { continent: "EU".parse().ok(), country: "DE".parse().ok(), ..Place::default() };
-        assert_eq!(ranks_by(&rules, &regions, &germany), [3, 4, 2]);
-        assert_eq!(ranks_by(&rules, &regions, &Place::default()), [5, 4, 5]);
+        assert_eq!(ranks_by(&rules, &regions, &germany)[..], [3, 4, 2]);
+        assert_eq!(ranks_by(&rules, &regions, &Place::default())[..], [5, 4, 5]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 mod all;
 mod asn;
+mod by_cost;
 mod client;
 mod failover;
 mod fence;

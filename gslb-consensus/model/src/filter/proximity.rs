@@ -1,9 +1,9 @@
 //! `proximity`: prefers the nearest regions by great-circle distance, with each region's bias.
 
 use super::client::Client;
-use super::{About, Kind};
+use super::{About, Kind, by_cost};
 use crate::id::RegionId;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use geo::Place;
 use geo::distance::{biased_km, km};
 
@@ -23,7 +23,7 @@ impl Kind for Proximity {
         Vec::new()
     }
 
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         Some(by_distance(regions, client.place))
     }
 
@@ -54,29 +54,14 @@ impl Kind for Proximity {
 ///
 /// Regions that are farther than the nearest of their rank by less than the place's radius are tied
 /// with it: the data cannot tell them apart.
-fn by_distance(regions: &[&Region], place: &Place) -> Vec<u8> {
-    let Some(here) = place.location else { return vec![0; regions.len()] };
-    let distance = |region: &Region| {
+fn by_distance(regions: &[&Region], place: &Place) -> PerRegion<u8> {
+    let Some(here) = place.location else { return PerRegion::from_elem(0, regions.len()) };
+    let distance = |region: &&Region| {
         region.location.map_or(u32::MAX, |there| biased_km(km(here, there), region.bias))
     };
-    let distances: Vec<u32> = regions.iter().map(|r| distance(r)).collect();
-    let mut order: Vec<u32> = distances.clone();
-    order.sort_unstable();
-    // The nearest of each rank, as far as ranks go.
-    let mut nearest: Vec<u32> = Vec::new();
-    for km in order {
-        let tied = nearest
-            .last()
-            .is_some_and(|first| km == *first || km - first < u32::from(place.radius_km));
-        if !tied {
-            nearest.push(km);
-        }
-    }
-    let rank = |km: &u32| {
-        let position = nearest.partition_point(|first| first <= km).saturating_sub(1);
-        u8::try_from(position).unwrap_or(u8::MAX).min(RANKS)
-    };
-    distances.iter().map(rank).collect()
+    let distances: PerRegion<u32> = regions.iter().map(distance).collect();
+    let is_tied = |first, km| km == first || km - first < u32::from(place.radius_km);
+    by_cost::ranks(&distances, RANKS, is_tied)
 }
 
 #[cfg(test)]
@@ -104,23 +89,23 @@ mod tests {
     fn the_nearest_region_is_first_and_an_unknown_place_ties_all() {
         let world = world();
         let regions: Vec<&Region> = world.iter().collect();
-        assert_eq!(by_distance(&regions, &place(48.85, 2.35, 10)), [0, 1, 2]);
-        assert_eq!(by_distance(&regions, &Place::default()), [0, 0, 0]);
+        assert_eq!(by_distance(&regions, &place(48.85, 2.35, 10))[..], [0, 1, 2]);
+        assert_eq!(by_distance(&regions, &Place::default())[..], [0, 0, 0]);
     }
 
     #[test]
     fn what_the_radius_cannot_tell_apart_is_tied() {
         let near = [region("ams", 52.37, 4.89, 0), region("fra", 50.11, 8.68, 0)];
         let regions: Vec<&Region> = near.iter().collect();
-        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 20)), [0, 1]);
-        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 500)), [0, 0]);
+        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 20))[..], [0, 1]);
+        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 500))[..], [0, 0]);
     }
 
     #[test]
     fn bias_draws_a_region_nearer() {
         let near = [region("ams", 52.37, 4.89, 0), region("fra", 50.11, 8.68, 99)];
         let regions: Vec<&Region> = near.iter().collect();
-        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 0)), [1, 0]);
+        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 0))[..], [1, 0]);
     }
 
     #[test]
@@ -128,6 +113,6 @@ mod tests {
         let many: Vec<Region> =
             (0..8).map(|i| region(&format!("r{i}"), 0.0, f64::from(i) * 10.0, 0)).collect();
         let regions: Vec<&Region> = many.iter().collect();
-        assert_eq!(by_distance(&regions, &place(0.0, 0.0, 0)), [0, 1, 2, 3, 4, 4, 4, 4]);
+        assert_eq!(by_distance(&regions, &place(0.0, 0.0, 0))[..], [0, 1, 2, 3, 4, 4, 4, 4]);
     }
 }

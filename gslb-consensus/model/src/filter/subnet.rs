@@ -6,7 +6,7 @@ use crate::document::input::Fields;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use geo::{OverlayError, Prefix};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -97,7 +97,7 @@ impl Kind for Subnet {
         self.regions.values().flatten().collect()
     }
 
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         let named = self.rule(client).map_or(&[][..], |(_, regions)| regions);
         Some(regions.iter().map(|region| u8::from(!named.contains(&region.id))).collect())
     }
@@ -142,7 +142,7 @@ mod tests {
                 network: network.map(|of| of.parse().unwrap()),
                 measured: None,
             };
-            assert_eq!(filter.ranks(&regions, client), Some(ranks.to_vec()), "{network:?}");
+            assert_eq!(filter.ranks(&regions, client).unwrap()[..], ranks, "{network:?}");
             assert_eq!(filter.reason(regions[0], client).as_deref(), Some(why));
         }
         for (wrong, told) in [

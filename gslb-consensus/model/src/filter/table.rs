@@ -13,8 +13,8 @@ use super::weighted::{self, Weighted, Weights};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::id::RegionId;
-use crate::region::Region;
-use ::geo::Prefix;
+use crate::region::{PerRegion, Region};
+use ::geo::{Prefix, Selector};
 use serde::{Deserialize, Serialize};
 
 /// One step of a policy: it splits what the ones before it left tied.
@@ -77,8 +77,9 @@ pub(super) trait Kind {
     fn write(&self, out: &mut String);
     /// The regions that it names.
     fn regions(&self) -> Vec<&RegionId>;
-    /// The rank of each region for a client: 0 is best, equal is tied; none: it draws by weight.
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>>;
+    /// Returns the rank of each region for a client (0 is best, equal is tied), or `None` if the filter draws by weight.
+    /// Must not allocate: it can run in a query.
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>>;
     /// Why a region has its rank; none: its weight says so.
     fn reason(&self, region: &Region, client: &Client<'_>) -> Option<String>;
 }
@@ -133,6 +134,15 @@ impl Filter {
         }
     }
 
+    /// Returns the location selectors of its rules.
+    pub fn selectors(&self) -> Vec<&Selector> {
+        match self {
+            Self::Geo(geo) => geo.rules.iter().map(|rule| &rule.places).collect(),
+            Self::Fence(fence) => fence.rules.iter().map(|rule| &rule.places).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     pub fn is_by_place(&self) -> bool {
         self.kind().about().is_by_place
     }
@@ -150,7 +160,11 @@ impl Filter {
     }
 
     /// The rank of each region for a client: 0 is best, equal is tied; none: it draws by weight.
-    pub fn ranks<'c>(&self, regions: &[&Region], client: impl Into<Client<'c>>) -> Option<Vec<u8>> {
+    pub fn ranks<'c>(
+        &self,
+        regions: &[&Region],
+        client: impl Into<Client<'c>>,
+    ) -> Option<PerRegion<u8>> {
         self.kind().ranks(regions, &client.into())
     }
 
@@ -160,7 +174,7 @@ impl Filter {
     }
 
     /// The regions that they go to, by 1; none: it measures nothing.
-    pub fn explored(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    pub fn explored(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         match self {
             Self::Latency(of) => of.explored(regions, client),
             _ => None,

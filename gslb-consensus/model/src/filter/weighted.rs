@@ -6,7 +6,7 @@ use crate::document::input::Fields;
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Row};
 use crate::limits;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -24,7 +24,7 @@ impl Kind for Weighted {
         Vec::new()
     }
 
-    fn ranks(&self, _: &[&Region], _: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, _: &[&Region], _: &Client<'_>) -> Option<PerRegion<u8>> {
         None
     }
 
@@ -103,11 +103,11 @@ impl Kind for Weights {
     }
 
     /// Here each is the weight of a region, or [`OWN_WEIGHT`].
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         let known = self.known(client);
         let weight = |region: &&Region| {
             let own = self.number(&region.id).and_then(|at| known.get(at).copied().flatten());
-            own.map_or(OWN_WEIGHT, |(weight, _)| weight)
+            own.map_or(OWN_WEIGHT, |row| row.value)
         };
         Some(regions.iter().map(weight).collect())
     }
@@ -116,7 +116,7 @@ impl Kind for Weights {
         let known = self.known(client);
         let own = self.number(&region.id).and_then(|at| known.get(at).copied().flatten());
         Some(match own {
-            Some((weight, clients)) => format!("weight {weight} for {clients}"),
+            Some(Row { value, clients, .. }) => format!("weight {value} for {clients}"),
             None => "its own weight: no rule has one for this client".to_owned(),
         })
     }
@@ -147,7 +147,10 @@ mod tests {
         let weights = |country: &str, continent: &str| {
             let (country, continent) = (country.parse().ok(), continent.parse().ok());
             let place = Place { country, continent, ..Place::default() };
-            (filter.ranks(&regions, &place).unwrap(), filter.reason(regions[0], &place).unwrap())
+            (
+                filter.ranks(&regions, &place).unwrap().to_vec(),
+                filter.reason(regions[0], &place).unwrap(),
+            )
         };
         assert_eq!(weights("FR", "EU"), (vec![3, 1], "weight 3 for continent EU".to_owned()));
         assert_eq!(weights("DE", "EU"), (vec![0, 1], "weight 0 for DE".to_owned()));

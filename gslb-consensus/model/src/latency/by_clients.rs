@@ -3,6 +3,7 @@
 use crate::filter::Client;
 use crate::filter::subnet::Network;
 use crate::id::RegionId;
+use crate::region::PerRegion;
 use geo::{Continent, Country, Prefix, Subdivision};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -149,10 +150,10 @@ impl<V: Copy> ByClients<V> {
         all.filter(move |prefix| last.replace(*prefix) != Some(*prefix))
     }
 
-    /// For each region what the narrowest row says that a client is in.
-    pub(crate) fn known(&self, client: &Client<'_>) -> Vec<Option<(V, Clients)>> {
+    /// Returns the narrowest row that matches a client, for each region.
+    pub(crate) fn known(&self, client: &Client<'_>) -> PerRegion<Option<&Row<V>>> {
         if self.rows.is_empty() {
-            return Vec::new();
+            return PerRegion::new();
         }
         let place = client.place;
         let by_country = place.country.into_iter().flat_map(|country| {
@@ -170,11 +171,11 @@ impl<V: Copy> ByClients<V> {
             [without_country, place.continent.map(Clients::Continent), Some(Clients::Anywhere)];
         let prefixes = client.prefixes().filter(|prefix| self.lengths.contains(&prefix.length()));
         let all = prefixes.map(Clients::Prefix).chain(by_country.chain(wide).flatten());
-        let mut known = vec![None; self.regions.len()];
+        let mut known = PerRegion::from_elem(None, self.regions.len());
         for clients in all {
             for row in self.rows_of(clients) {
                 if let Some(of) = known.get_mut(usize::from(row.region)) {
-                    of.get_or_insert((row.value, clients));
+                    of.get_or_insert(row);
                 }
             }
             if known.iter().all(Option::is_some) {

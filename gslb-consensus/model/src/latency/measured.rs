@@ -3,7 +3,7 @@
 use super::by_clients::{ByClients, Clients, Row};
 use crate::filter::Client;
 use crate::id::RegionId;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use geo::Country;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -64,7 +64,7 @@ pub(crate) struct Estimate {
 #[derive(Debug)]
 pub(crate) struct Known<'m> {
     of: &'m Measured,
-    extra: Vec<Option<(Extra, Clients)>>,
+    extra: PerRegion<Option<&'m Row<Extra>>>,
     /// What is taken for regions that have not measured such clients: the least of any region, for their own access line is
     /// part of every round trip.
     elsewhere: Option<(Extra, Clients)>,
@@ -82,9 +82,9 @@ impl Measured {
 
     pub(crate) fn known(&self, client: &Client<'_>) -> Known<'_> {
         let extra = self.extra.known(client);
-        let least = extra.iter().flatten().min_by_key(|(of, _)| of.tenths).copied();
+        let least = extra.iter().flatten().min_by_key(|row| row.value.tenths);
         let elsewhere =
-            least.map(|(of, clients)| (Extra { tenths: of.tenths.max(0), ..of }, clients));
+            least.map(|row| (Extra { tenths: row.value.tenths.max(0), ..row.value }, row.clients));
         Known { of: self, extra, elsewhere }
     }
 
@@ -105,6 +105,7 @@ impl Known<'_> {
     pub(crate) fn round_trip(&self, region: &Region, usual: Option<u32>) -> Option<Estimate> {
         let number = self.of.extra.number(&region.id);
         let own = number.and_then(|at| self.extra.get(at).copied().flatten());
+        let own = own.map(|row| (row.value, row.clients));
         let (extra, clients) = own.or(self.elsewhere)?;
         // Without a place nothing but their own measurements says anything of them.
         if usual.is_none() && !(own.is_some() && matches!(clients, Clients::Prefix(_))) {

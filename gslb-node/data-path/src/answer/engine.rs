@@ -9,6 +9,7 @@ use super::serial;
 use super::signed;
 use super::worker::Worker;
 use crate::compile::names::{Redirect, Slot};
+use crate::compile::ranked::{RankedAnswer, RankedQuery};
 use crate::compile::sticky::StickyRow;
 use crate::compile::{AnswerId, Answers, Drawn, Published, Steered, SteeredId};
 use crate::wire::code::{class, rcode, rtype};
@@ -18,6 +19,7 @@ use crate::wire::edns::{Edns, NotEdns};
 use crate::wire::header::{self, Header};
 use crate::wire::name::NameBuffer;
 use crate::wire::question::Question;
+use geo::Prefix;
 use std::net::IpAddr;
 
 /// All that an answer may depend on beside the query, the worker and the published set.
@@ -269,6 +271,28 @@ fn keep(
     (row.draw(client, qtype), if subnet.is_some() { length } else { 0 })
 }
 
+/// Chooses the answer and its scope for a region set without its own table.
+#[cold]
+#[inline(never)]
+fn rank(
+    worker: &mut Worker,
+    published: &Published,
+    steered: &Steered,
+    (qtype, edns): (u16, Option<&Edns>),
+    meta: &Meta,
+) -> Option<(Drawn, u8)> {
+    let subnet = edns.and_then(|edns| edns.subnet).and_then(|subnet| subnet.prefix());
+    let (sticky_client, site_length) =
+        draws::sticky_client(published.draw_key, subnet, meta.source);
+    let (address, length) = subnet.unwrap_or((meta.source, u8::MAX));
+    let (key, client) = (published.draw_key ^ steered.key, draws::client(address, length));
+    let draw = worker.draws.next(Draw { key, client, qtype, now_s: meta.now_s });
+    let subnet = subnet.and_then(|(address, length)| Prefix::containing(address, length));
+    let query = RankedQuery { subnet, source: meta.source, qtype, draw, sticky_client };
+    let RankedAnswer { drawn, scope, is_sticky } = steered.table.ranked()?.answer(&query)?;
+    Some((drawn, if is_sticky && subnet.is_some() { scope.max(site_length) } else { scope }))
+}
+
 /// Chooses the answer of a steered name: class of the client, row, draw. Gives what was chosen, too.
 #[inline(always)]
 pub(super) fn steer<'a>(
@@ -299,8 +323,13 @@ pub(super) fn steer<'a>(
         let draw = Draw { key: published.draw_key ^ steered.key, client, qtype, now_s: meta.now_s };
         steered.table.draw(class, worker.draws.next(draw))
     };
-    let Some(drawn) = drawn else {
-        return (Reply::error(rcode::SERVFAIL), None);
+    // A table without rows leaves the other paths as short as they are without this one.
+    let (drawn, scope) = match drawn {
+        Some(drawn) => (drawn, scope),
+        None => match rank(worker, published, steered, (qtype, edns), meta) {
+            Some(ranked) => ranked,
+            None => return (Reply::error(rcode::SERVFAIL), None),
+        },
     };
     let answer = match (drawn.answers, qtype) {
         (Answers::Alias(alias), _) => Some(alias),

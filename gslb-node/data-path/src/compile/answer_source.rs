@@ -1,8 +1,8 @@
 //! What names of one pool and policy are answered from.
 
 use super::all_down_answer::AllDownAnswer;
-use super::pool_view::{Kind, PoolView, Serving};
-use crate::steer::{Basis, Part, Ranks, Stages, blend, explore, only, tiers};
+use super::pool_view::{Kind, PoolView};
+use crate::steer::{Basis, Part, Ranks, Serving, Stages, Steering};
 use gslb_model::{AllDown, Config, Fallback, Policy, PolicyId, Pool, PoolId, SteeredName};
 use gslb_state::State;
 use std::collections::BTreeMap;
@@ -137,13 +137,22 @@ impl<'s> Decider<'s> {
         Self { view, policy, stages, serving }
     }
 
-    /// What clients get instead if a fence keeps them from every region that is up.
+    /// Returns what clients get instead if a fence keeps them from every region that is up.
     pub(crate) fn fenced_off(&self, parts: &[Part]) -> Option<(Outcome<'s>, AllDownAnswer)> {
+        let chosen = parts.iter().filter(|part| !part.choice.candidates.is_empty());
+        self.fenced_off_at(chosen.map(|part| part.choice.basis).min())
+    }
+
+    /// Returns the same for clients whose best regions are chosen on this basis; `None`: they may get no region.
+    pub(super) fn fenced_off_at(
+        &self,
+        best: Option<Basis>,
+    ) -> Option<(Outcome<'s>, AllDownAnswer)> {
         let policy = self.policy.filter(|policy| policy.has_fence())?;
-        let has_region = parts.iter().any(|part| !part.choice.candidates.is_empty());
+        let has_region = best.is_some();
         // If the whole pool is down, the same holds for everybody.
         let is_alike = has_region && !self.view.is_up();
-        if is_alike || parts.iter().any(|part| part.choice.basis == Basis::Up) {
+        if is_alike || best == Some(Basis::Up) {
             return None;
         }
         Some(match &policy.all_down {
@@ -164,21 +173,14 @@ impl<'s> Decider<'s> {
 
     /// The choices of a class by its ranks, for queries of one kind.
     pub fn parts(&self, ranks: &Ranks, kind: Kind) -> Vec<Part> {
-        let view = self.view;
-        let mut tiers = tiers(self.policy, &view.regions(), &view.status, ranks);
         let [v4, v6] = &self.serving;
-        let mut status = &view.status;
-        if let Some(serving) = if kind == Kind::V6 { v6 } else { v4 } {
-            let serves = only(tiers.clone(), &serving.regions);
-            // Who is fenced in gets what their regions have of that kind.
-            if !serves.is_empty() {
-                (tiers, status) = (serves, &serving.status);
-            }
-        }
-        let parts = blend(&tiers, status, self.stages.as_ref());
-        match self.policy {
-            Some(policy) => explore(parts, policy, &tiers, (status, ranks)),
-            None => parts,
-        }
+        let steering = Steering {
+            policy: self.policy,
+            regions: &self.view.regions,
+            status: &self.view.status,
+            stages: self.stages.as_ref(),
+            serving: if kind == Kind::V6 { v6 } else { v4 }.as_ref(),
+        };
+        steering.decide(ranks).parts()
     }
 }

@@ -2,10 +2,10 @@
 
 use super::answer_source::{AnswerSource, Group};
 use super::built_names::BuiltNames;
-use super::decisions::{self, Decided};
+use super::decisions::{self, Decided, ONE_CLASS};
 use super::inputs::Inputs;
 use super::known_tables::KnownTables;
-use super::maps::{Map, Maps, MissingMap};
+use super::maps::{Classes, Map, Maps, MissingMap, TableLimits};
 use super::pool_view::PoolView;
 use super::published::{Published, Revision, Steered};
 use super::region_records::RecordsOf;
@@ -15,7 +15,6 @@ use super::signing::{ZoneKey, ZoneKeys};
 use super::steered_ids::SteeredIds;
 use super::table::TableFault;
 use super::zone::ZoneFault;
-use crate::steer::Ranks;
 use geo::{OverlayError, PlacePatch, PlaceTable};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{DnsName, PolicyId, PoolId, RegionId, SteeredName};
@@ -29,7 +28,6 @@ use std::sync::Arc;
 pub enum CompileFault {
     Zone(ZoneFault),
     Table(DnsName, TableFault),
-    Maps,
     Places(OverlayError),
 }
 
@@ -39,7 +37,6 @@ impl fmt::Display for CompileFault {
             Self::Zone(fault) => fault.fmt(f),
             Self::Table(name, fault) => write!(f, "{name}: {fault}"),
             Self::Places(fault) => fault.fmt(f),
-            Self::Maps => f.write_str("the policies divide clients into more than 65,535 classes"),
         }
     }
 }
@@ -54,6 +51,7 @@ pub struct Compiler {
     regions: Vec<RegionId>,
     places: Option<LaidPlaces>,
     maps: Maps,
+    pub(super) table_limits: TableLimits,
     /// Place data that may come next, with the maps of it.
     next_places: Option<(LaidPlaces, Maps)>,
     tables: Tables,
@@ -76,7 +74,7 @@ struct LaidPlaces {
 #[derive(Clone, Debug)]
 struct BuiltTable {
     answer_source: AnswerSource,
-    classes: Arc<[Ranks]>,
+    classes: Classes,
     decided: Decided,
 }
 
@@ -170,8 +168,13 @@ impl Compiler {
             }
         }
         let BuiltNames { names, ids, .. } = self.names(state).map_err(CompileFault::Zone)?;
-        let missing = self.maps.follow(state, &laid)?;
-        self.maps.add(missing.into_iter().map(MissingMap::build).collect());
+        loop {
+            let missing = self.maps.follow(state, &laid, self.table_limits);
+            if missing.is_empty() {
+                break;
+            }
+            self.maps.add(missing.into_iter().map(MissingMap::build).collect());
+        }
         let mut build = Build {
             state,
             regions: self.regions.iter().zip(0..).collect(),
@@ -184,7 +187,6 @@ impl Compiler {
             resolved: resolved_names(state),
             answered: HashMap::new(),
             known_tables: KnownTables::default(),
-            one_class: Arc::from([Ranks::new()]),
         };
         let mut steered = Vec::with_capacity(state.config.names.len());
         for name in state.config.names.values() {
@@ -201,7 +203,7 @@ impl Compiler {
             revision: Revision { history: state.history, index: state.index },
             names,
             steered,
-            maps: self.maps.all.iter().map(|m| m.table.clone()).collect(),
+            maps: self.maps.tables().to_vec(),
             regions: regions.into(),
             draw_key: draw_key(state),
         })
@@ -251,17 +253,18 @@ impl Compiler {
         }
     }
 
-    /// The maps that a state needs and that are not built: to be built side by side and added.
+    /// Returns the next maps that a state needs, to be built side by side and [added](Self::add_maps). Their sizes decide
+    /// which ones follow: call it again until it returns none.
     ///
     /// # Errors
-    /// Prefixes that the place data cannot hold, or too many maps.
+    /// Prefixes that the place data cannot hold.
     pub fn missing_maps(
         &mut self,
         state: &State,
         places: &Arc<PlaceTable>,
     ) -> Result<Vec<MissingMap>, CompileFault> {
         let laid = self.places(state, places)?;
-        self.maps.follow(state, &laid)
+        Ok(self.maps.follow(state, &laid, self.table_limits))
     }
 
     pub fn add_maps(&mut self, maps: Vec<Map>) {
@@ -368,14 +371,12 @@ struct Build<'a> {
     /// What is decided for names by pool, policy and TTLs: there may be very many names, and few of these.
     answered: HashMap<AnsweredBy<'a>, Answered>,
     known_tables: KnownTables,
-    /// The classes where places play no part.
-    one_class: Arc<[Ranks]>,
 }
 
 /// With both TTLs, and whether aliases are resolved.
 type AnsweredBy<'a> = (Group<'a>, (u32, u32), bool);
 
-type Source = (Option<u16>, Arc<[Ranks]>, AnswerSource);
+type Source = (Option<u16>, Classes, AnswerSource);
 
 fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
     if answer_source.view.is_unsettled { name.ttl_min() } else { name.ttl }
@@ -408,7 +409,7 @@ impl<'a> Build<'a> {
         let (map, classes, answer_source) = self.source(name)?;
         let by = (name.name.clone(), records.rtype);
         let fits = |(of, t): &&(Arc<SteeredName>, BuiltTable)| {
-            t.answer_source == answer_source && t.classes == classes && *of == *name
+            t.answer_source == answer_source && t.classes.are_like(&classes) && *of == *name
         };
         let decided = match self.old_records.get(&by).filter(fits) {
             Some((_, old)) => old.decided.clone(),
@@ -442,10 +443,8 @@ impl<'a> Build<'a> {
         let pool = self.state.config.pools.get(&name.pool).ok_or_else(empty)?;
         let policy =
             name.policy.as_ref().and_then(|id| self.state.config.policies.get(id)).cloned();
-        let (map, classes) = match self.maps.of(name) {
-            Some((number, map)) => (Some(number), map.classes.clone()),
-            None => (None, Arc::clone(&self.one_class)),
-        };
+        let one_class = || Classes::Listed { map: None, classes: Arc::clone(&ONE_CLASS) };
+        let classes = self.maps.of(name).cloned().unwrap_or_else(one_class);
         let is_resolved = self.resolved.contains(&name.name);
         let views = &mut self.views;
         let answer_source = AnswerSource::new(self.state, pool, policy.as_ref(), |pool| {
@@ -453,7 +452,7 @@ impl<'a> Build<'a> {
             let new = || Arc::new(PoolView::of(self.state, pool, is_resolved));
             Arc::clone(view.or_insert_with(new))
         });
-        Ok((map, classes, answer_source))
+        Ok((classes.map(), classes, answer_source))
     }
 
     /// What is decided by an answer source: in this compilation already, in the last one if that holds, or now.
@@ -461,7 +460,7 @@ impl<'a> Build<'a> {
         &mut self,
         name: &SteeredName,
         answer_source: AnswerSource,
-        classes: &Arc<[Ranks]>,
+        classes: &Classes,
     ) -> Result<Decided, TableFault> {
         let ttl = ttl_of(name, &answer_source);
         let is_resolved = self.resolved.contains(&name.name);
@@ -469,10 +468,8 @@ impl<'a> Build<'a> {
         if let Some(known) = self.tables.get(&key) {
             return Ok(known.decided.clone());
         }
-        let fits = |t: &&BuiltTable| {
-            t.answer_source == answer_source
-                && (Arc::ptr_eq(&t.classes, classes) || t.classes == *classes)
-        };
+        let fits =
+            |t: &&BuiltTable| t.answer_source == answer_source && t.classes.are_like(classes);
         let decided = match self.old_tables.get(&key).filter(fits) {
             Some(old) => old.decided.clone(),
             None => {

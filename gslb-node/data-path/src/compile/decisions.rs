@@ -1,10 +1,13 @@
 //! What each class of a map is answered from a pool by a policy.
 
+use super::all_down_answer::AllDownAnswer;
 use super::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
 use super::answer_source::{AnswerSource, Decider, Outcome};
 use super::blended_rows::{blend_in, coupled};
 use super::known_tables::{Form, KnownTables};
+use super::maps::Classes;
 use super::pool_view::{Kind, PoolView};
+use super::ranked;
 use super::region_records::RecordsOf;
 use super::sample::{SUBSETS, subsets};
 use super::sticky::{Candidate, Endpoints, StickyRow};
@@ -15,7 +18,7 @@ use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{Endpoint, Policy, RegionId, Target};
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// Shares within a region are told in parts of this.
 const PARTS: u32 = 1 << 16;
@@ -33,7 +36,7 @@ pub(super) type Decided = (Arc<Table>, Arc<AnswerBodies>);
 pub(super) fn table(
     answer_source: &AnswerSource,
     ttl: u32,
-    classes: &Arc<[Ranks]>,
+    classes: &Classes,
     region_index: impl Fn(&RegionId) -> u16,
     known: &mut KnownTables,
     records: Option<RecordsOf<'_>>,
@@ -59,44 +62,75 @@ pub(super) fn table(
     let index = |id| if records.is_some() { WeightedAnswer::NO_REGION } else { region_index(id) };
     let region_index: Vec<u16> =
         decider.view.regions.iter().map(|region| index(&region.id)).collect();
-    let form = Form::new(&decider, &region_index, (classes, all_down_answer));
     let mut rows = Rows::new(decider.view, answers, region_index);
     rows.records = records;
     rows.answers_all = decider.policy.is_some_and(Policy::answers_all);
+    match (classes, decider.policy.and(answer_source.policy.as_ref())) {
+        (Classes::Listed { classes, .. }, _) => {
+            listed(&decider, classes, all_down_answer, rows, known)
+        }
+        (Classes::Ranked(ranker), Some(policy)) => {
+            let ranked = ranked::build(decider, policy, ranker, &mut rows)?;
+            let AnswerBuilder { rows, bodies, .. } = rows.answers;
+            Ok((Arc::new(rows.finish().with_ranked(ranked)), Arc::new(bodies.finish())))
+        }
+        // A fallback pool answers all clients by weight.
+        (Classes::Ranked(_), None) => listed(&decider, &ONE_CLASS, all_down_answer, rows, known),
+    }
+}
+
+/// The classes where locations play no part.
+pub(super) static ONE_CLASS: LazyLock<Arc<[Ranks]>> = LazyLock::new(|| Arc::from([Ranks::new()]));
+
+/// Returns whether pools that differ only in their addresses can share a table under a policy.
+pub(super) fn shares_tables(policy: &Policy) -> bool {
+    // What sticky clients keep depends on the endpoints themselves; the others have answers of several regions or of none.
+    !(policy.is_sticky() || policy.has_fence() || policy.answers_all())
+}
+
+/// Builds a table with a row for each class.
+fn listed(
+    decider: &Decider<'_>,
+    classes: &Arc<[Ranks]>,
+    all_down_answer: Option<AllDownAnswer>,
+    mut rows: Rows<'_>,
+    known: &mut KnownTables,
+) -> Result<Decided, TableFault> {
+    let form = Form::new(decider, &rows.region_index, (classes, all_down_answer));
     let is_sticky = decider.policy.is_some_and(Policy::is_sticky);
-    // What clients keep hangs on the endpoints themselves; the others have answers of several regions or of none.
-    let is_shared = records.is_none()
-        && !is_sticky
-        && !decider.policy.is_some_and(|of| of.has_fence() || of.answers_all());
+    let is_shared = rows.records.is_none() && decider.policy.is_none_or(shares_tables);
     if is_shared && let Some(table) = known.find(&form, &mut rows)? {
         return Ok((table, Arc::new(rows.answers.bodies.finish())));
     }
     let mut sticky: HashMap<Vec<WeightedAnswer>, StickyRow> = HashMap::new();
-    let mut seen: HashMap<&Ranks, usize> = HashMap::new();
+    // Most classes differ only in regions that are not chosen.
+    let mut seen: HashMap<(Vec<Part>, Option<Vec<Part>>), usize> = HashMap::new();
     for (number, class) in classes.iter().enumerate() {
         geo::checkpoint::step();
-        if let Some(same) = seen.get(class) {
+        let v6 = (!decider.is_alike()).then(|| decider.parts(class, Kind::V6));
+        let parts = (decider.parts(class, Kind::V4), v6);
+        if let Some(same) = seen.get(&parts) {
             rows.answers.rows.repeat(*same);
             continue;
         }
-        seen.insert(class, number);
-        let v4 = decider.parts(class, Kind::V4);
+        seen.insert(parts.clone(), number);
+        let (v4, v6) = parts;
         if let Some((instead, _)) = decider.fenced_off(&v4) {
-            let row = without_region(&rows.answers.fixed(&instead, records)?);
+            let row = without_region(&rows.fixed(&instead)?);
             rows.answers.rows.push_row(&row)?;
             rows.answers.rows.push_sticky(StickyRow::default());
             continue;
         }
         let mut row = rows.blended(&v4)?;
-        if !decider.is_alike() {
-            row = coupled(&row, &rows.blended(&decider.parts(class, Kind::V6))?);
+        if let Some(v6) = &v6 {
+            row = coupled(&row, &rows.blended(v6)?);
         }
         rows.answers.rows.push_row(&row)?;
         if is_sticky {
             let kept = match sticky.get(&row) {
                 Some(kept) => kept.clone(),
                 None => {
-                    let v6 = rows.kept(&decider.parts(class, Kind::V6), Kind::V6)?;
+                    let v6 = rows.kept(v6.as_ref().unwrap_or(&v4), Kind::V6)?;
                     StickyRow { v4: rows.kept(&v4, Kind::V4)?, v6 }
                 }
             };
@@ -156,6 +190,15 @@ impl<'v> Rows<'v> {
         self.answers.bodies = AnswerBodiesBuilder::default();
     }
 
+    pub(super) fn region_index(&self, region: usize) -> u16 {
+        self.region_index.get(region).copied().unwrap_or(0)
+    }
+
+    /// Encodes what is answered without any region of the pool.
+    pub(super) fn fixed(&mut self, outcome: &Outcome<'_>) -> Result<RegionAnswers, TableFault> {
+        self.answers.fixed(outcome, self.records)
+    }
+
     fn blended(&mut self, parts: &[Part]) -> Result<Vec<WeightedAnswer>, TableFault> {
         if let [Part { choice, .. }] = parts {
             return self.row(choice);
@@ -181,7 +224,7 @@ impl<'v> Rows<'v> {
                     answers
                 }
             };
-            let region = self.region_index.get(candidate.region).copied().unwrap_or(0);
+            let region = self.region_index(candidate.region);
             let all_zero = choice.candidates.iter().all(|c| c.weight == 0);
             let weight = if all_zero { 1 } else { u32::from(candidate.weight) };
             row.extend(answers.into_iter().map(|(answers, parts)| WeightedAnswer {
@@ -207,7 +250,7 @@ impl<'v> Rows<'v> {
             let basis = parts.iter().find(leads_there).map_or(Basis::Up, |part| part.choice.basis);
             let Some(region) = self.view.regions.get(position) else { continue };
             let endpoints = self.endpoints((position, basis), kind)?;
-            let index = self.region_index.get(position).copied().unwrap_or(0);
+            let index = self.region_index(position);
             if !endpoints.is_empty() {
                 regions.push(Candidate::new(region.id.as_str(), share, (index, endpoints)));
             }
@@ -216,7 +259,7 @@ impl<'v> Rows<'v> {
     }
 
     /// Each endpoint that a region is answered with, alone.
-    fn endpoints(
+    pub(super) fn endpoints(
         &mut self,
         (region, basis): (usize, Basis),
         kind: Kind,
@@ -269,7 +312,11 @@ impl<'v> Rows<'v> {
         self.answers_of(&[region], basis)
     }
 
-    fn answers_of(&mut self, regions: &[usize], basis: Basis) -> Result<RegionAnswers, TableFault> {
+    pub(super) fn answers_of(
+        &mut self,
+        regions: &[usize],
+        basis: Basis,
+    ) -> Result<RegionAnswers, TableFault> {
         if let Some(records) = self.records {
             let of = |region: &usize| records.rdatas(self.view, *region, basis);
             // In one order whatever the regions', and none twice.
@@ -399,11 +446,11 @@ impl AnswerBuilder {
     fn for_all(
         mut self,
         answers: &[(Answers, u32)],
-        classes: &[Ranks],
+        classes: &Classes,
     ) -> Result<Decided, TableFault> {
-        let row = without_region(answers);
-        for _ in classes {
-            self.rows.push_row(&row)?;
+        self.rows.push_row(&without_region(answers))?;
+        if let Classes::Listed { classes, .. } = classes {
+            (1..classes.len()).for_each(|_| self.rows.repeat(0));
         }
         Ok(self.finish())
     }

@@ -2,12 +2,14 @@
 
 use super::all_down_answer::AllDownAnswer;
 use super::answer_source::{AnswerSource, Decider, Outcome};
-use super::maps::map_of;
+use super::maps::{OwnTable, Rankers};
 use super::pool_view::{Kind, PoolView};
+use super::published::Published;
 use crate::steer::blend::WHOLE;
 use crate::steer::explain::{Step, explain as trace};
-use crate::steer::{Basis, Part, Ranks, RegionStatus, classifier::MapKey, shares};
-use geo::{ClassTable, Country, PlaceTable};
+use crate::steer::{Basis, MapKeys, Part, RankBuffer, Ranks, RegionStatus, shares};
+use crate::wire::code::rtype;
+use geo::{ClassTable, Country, PlaceTable, Prefix};
 use gslb_api::{ExplainedEndpoint, ExplainedFallback, ExplainedRegion, ExplainedStep, Explanation};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{
@@ -39,9 +41,14 @@ impl Asker {
         }
     }
 
+    /// Returns the client subnet that a resolver would send.
+    fn subnet(self) -> Option<Prefix> {
+        Prefix::containing(self.address(), if self.address().is_ipv4() { 24 } else { 56 })
+    }
+
     /// The class of the query, and the scope of an answer to the client's subnet.
     fn class(self, map: &ClassTable) -> (u16, u8) {
-        let length = if self.address().is_ipv4() { 24 } else { 56 };
+        let length = self.subnet().map_or(0, Prefix::length);
         match self {
             Self::Source(address) => {
                 (map.class_of_source(address), map.class_of_subnet(address, length).1)
@@ -49,6 +56,64 @@ impl Asker {
             Self::Subnet { client, resolver } => map.class_of_client(client, length, resolver),
         }
     }
+}
+
+/// How the clients of a name are classified. It decides the ECS scope.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lookup {
+    OwnTable,
+    PerQuery,
+}
+
+impl Published {
+    /// Returns how the clients of a steered name are classified.
+    pub fn lookup(&self, name: &DnsName) -> Lookup {
+        let steered =
+            [rtype::A, rtype::AAAA].into_iter().find_map(|qtype| self.find_steered(name, qtype));
+        if steered.is_some_and(|steered| steered.map.is_some()) {
+            Lookup::OwnTable
+        } else {
+            Lookup::PerQuery
+        }
+    }
+}
+
+#[derive(Default)]
+struct Classified {
+    /// 0 without an own table.
+    class: u16,
+    scope: u8,
+    ranks: Ranks,
+}
+
+fn classify(
+    state: &State,
+    places: &Arc<PlaceTable>,
+    source: &AnswerSource,
+    asker: Asker,
+    lookup: Lookup,
+) -> Classified {
+    let (key, classifier) = MapKeys::new(state).of(source.policy.as_ref(), &source.view.pool);
+    if !classifier.is_by_place() {
+        return Classified::default();
+    }
+    if lookup == Lookup::OwnTable
+        && let Some(own) = OwnTable::build(&classifier, places)
+    {
+        let (class, scope) = asker.class(&own.table);
+        let ranks = own.classes.get(usize::from(class)).cloned().unwrap_or_default();
+        return Classified { class, scope, ranks };
+    }
+    let ranker = Rankers::default().get(key, &classifier, places, &[]);
+    let mut ranks = RankBuffer::default();
+    let scope = match asker {
+        Asker::Subnet { resolver, .. } => ranker.rank(asker.subnet(), resolver, &mut ranks),
+        Asker::Source(address) => {
+            ranker.rank(None, address, &mut ranks);
+            ranker.rank(asker.subnet(), address, &mut RankBuffer::default())
+        }
+    };
+    Classified { class: 0, scope, ranks: ranks.to_ranks() }
 }
 
 /// An address that stands for the clients in a country.
@@ -95,16 +160,15 @@ pub fn explain(
     places: &Arc<PlaceTable>,
     name: &DnsName,
     (asker, kind): (Asker, Kind),
+    lookup: Lookup,
 ) -> Option<Explanation> {
     let client = asker.address();
     let steered = find(state, name)?;
     let answer_source = AnswerSource::of_name(state, steered)?;
     let (view, policy) = (&*answer_source.view, answer_source.policy.as_deref());
     let pool = &view.pool;
-    let key = MapKey::new(state, policy, pool);
-    let map = key.is_by_place().then(|| map_of(state, places, key)).and_then(Result::ok);
     let (place, prefix) = places.place_of(client);
-    let (class, scope) = map.as_ref().map_or((0, 0), |map| asker.class(&map.table));
+    let Classified { class, scope, ranks } = classify(state, places, &answer_source, asker, lookup);
     // Clients that keep their region are told apart by site.
     let kept = if policy.is_some_and(Policy::is_sticky) {
         if client.is_ipv4() { 24 } else { 48 }
@@ -112,8 +176,6 @@ pub fn explain(
         0
     };
     let scope = scope.max(kept);
-    let ranks =
-        map.and_then(|map| map.classes.get(usize::from(class)).cloned()).unwrap_or_default();
     let (outcome, all_down_answer) = answer_source.outcome_for(&ranks);
     let nothing = Given { view, v4: Vec::new(), v6: Vec::new(), asked: kind };
     let (own, fallback) = match &outcome {
@@ -199,11 +261,7 @@ fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<Explai
         numbers.map(|(region, number)| format!("{} {word} {number}", id(region))).collect()
     };
     let step = |(n, step): (usize, &Step)| {
-        let tiers = step
-            .tiers
-            .iter()
-            .map(|t| t.candidates.iter().map(|c| id(c.region)).collect())
-            .collect();
+        let tiers = step.tiers.iter().map(|t| t.iter().map(id).collect()).collect();
         let filter = policy.and_then(|p| p.filters.get(n));
         let notes = match (&step.ranks, filter) {
             // The reasons say which rule has which weight.
@@ -226,7 +284,7 @@ fn stage_notes(view: &PoolView, policy: Option<&Policy>, failover: &Failover) ->
         let ids: Vec<&str> = stage
             .regions
             .iter()
-            .filter_map(|region| Some(view.regions.get(*region)?.id.as_str()))
+            .filter_map(|region| Some(view.regions.get(region)?.id.as_str()))
             .collect();
         (kept < WHOLE).then(|| {
             let (ids, needs, kept) = (ids.join(" and "), stage.needs, percent(kept));

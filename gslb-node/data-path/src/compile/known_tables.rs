@@ -3,9 +3,8 @@
 use super::all_down_answer::AllDownAnswer;
 use super::answer_source::Decider;
 use super::decisions::{LedTo, Rows};
-use super::pool_view::Serving;
 use super::table::{Table, TableFault};
-use crate::steer::{Ranks, RegionStatus};
+use crate::steer::{Ranks, RegionStatus, Serving};
 use std::collections::HashMap;
 use std::sync::Arc;
 

@@ -6,7 +6,6 @@
 
 use super::pool_view::Kind;
 use super::{AnswerSource, Outcome};
-use crate::steer::classifier::MapKey;
 use crate::steer::{Classifier, shares};
 use crate::tests::state;
 use geo::distance::km;
@@ -208,8 +207,7 @@ impl World {
         let (pool, policy) = ("web".parse().unwrap(), "fast".parse().unwrap());
         let source = AnswerSource::of(&self.state, (&pool, Some(&policy))).unwrap();
         let (Outcome::Regions(decider), _) = source.outcome() else { panic!() };
-        let key = MapKey::new(&self.state, source.policy.as_deref(), &source.view.pool);
-        let classifier = Classifier::new(key);
+        let classifier = Classifier::new(&self.state, source.policy.as_ref(), &source.view.pool);
         let one = |of: &Network| {
             let client = Client { network: Some(of.prefix), ..(&of.place).into() };
             shares(&decider.parts(&classifier.ranks(client), Kind::V4))

@@ -8,6 +8,8 @@
 //!                      map: address -> class --> table[class] -> row -> drawn answer -> body
 //! ```
 //!
+//! Region sets beyond the limits in `maps` have no map and no rows: `ranked` decides for each of their queries.
+//!
 //! **Body**: everything of an answer after the question, encoded here and copied by a query.
 //! **Table**: one row per class of a map; names with equal policy and pool share one. **Row**: the weighted answers of
 //! one class, drawn exactly; what these are stands apart, in [`AnswerBodies`]. [`Published`] is the whole, swapped at once.
@@ -38,6 +40,7 @@ pub mod names;
 pub mod pending_change;
 pub mod pool_view;
 pub mod published;
+pub mod ranked;
 mod region_records;
 mod sample;
 mod shares;

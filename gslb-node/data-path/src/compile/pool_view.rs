@@ -1,7 +1,7 @@
 //! A pool at one revision: the effective weights of its regions and states of its endpoints.
 
 use crate::steer::classifier::regions_of;
-use crate::steer::{Basis, RegionStatus};
+use crate::steer::{Basis, RegionStatus, Serving};
 use gslb_model::{Endpoint, EndpointId, Pool, Region, RegionId, Target};
 use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
@@ -21,14 +21,6 @@ pub struct PoolView {
     pub is_unsettled: bool,
     /// While no region is up: the pool when one last was.
     pub last_good: Option<Arc<Self>>,
-}
-
-/// The regions of a pool that answer queries of one kind.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Serving {
-    pub regions: Vec<bool>,
-    /// What counts of each for such queries.
-    pub status: Vec<RegionStatus>,
 }
 
 impl PoolView {

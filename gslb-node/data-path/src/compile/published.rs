@@ -12,8 +12,8 @@ use std::sync::Arc;
 /// How a steered name is answered; its [`SteeredId`](super::SteeredId) is its index.
 #[derive(Clone, Debug)]
 pub struct Steered {
-    /// What tells the clients apart: an index into [`Published::maps`]. `None`: the answer does not
-    /// vary by place, all clients are of class 0, and the scope is 0.
+    /// What tells the clients apart: an index into [`Published::maps`]. `None`: all clients are of
+    /// class 0 and the scope is 0, unless the table [ranks regions for each query](Table::ranked).
     pub map: Option<u16>,
     pub table: Arc<Table>,
     /// What the rows lead to, encoded.

@@ -2,8 +2,12 @@
 
 use super::published::Published;
 use super::table::Table;
+use geo::Place;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+
+/// One in so many countries stands for a class of a region set without its own table.
+const COUNTRY_STEP: usize = 16;
 
 impl Published {
     /// The share of each region in the answers of all names, per mille.
@@ -17,7 +21,22 @@ impl Published {
         }
         let mut of_regions = vec![0.0; self.regions.len()];
         let mut whole = 0.0;
+        // The unknown location, and countries in all parts of the world.
+        let countries = geo::country::all().into_iter().step_by(COUNTRY_STEP);
+        let examples: Vec<Place> = countries.chain([Place::default()]).collect();
         for (table, names) in tables.into_values() {
+            for (ranked, place) in table
+                .ranked()
+                .iter()
+                .flat_map(|ranked| examples.iter().map(move |place| (ranked, place)))
+            {
+                whole += names as f64;
+                ranked.shares(place.into(), |region, share| {
+                    if let Some(sum) = of_regions.get_mut(usize::from(region)) {
+                        *sum += share * names as f64;
+                    }
+                });
+            }
             for class in 0..u16::try_from(table.classes()).unwrap_or(u16::MAX) {
                 let names = names as f64;
                 whole += names;

@@ -77,7 +77,7 @@ pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
             if kept == WHOLE || up == 0 {
                 continue;
             }
-            let regions = stage.regions.iter().filter_map(|region| view.regions.get(*region));
+            let regions = stage.regions.iter().filter_map(|region| view.regions.get(region));
             let regions = regions.map(|region| region.id.clone()).collect();
             short.push(ShortTier { policy: id, pool, regions, up, needs: stage.needs, kept });
         }

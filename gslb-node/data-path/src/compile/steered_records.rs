@@ -1,7 +1,7 @@
 //! What steered names answer to one client, as records: for secondary servers, which do not steer.
 
 use super::names::Slot;
-use super::published::Published;
+use super::published::{Published, Steered};
 use super::table::Answers;
 use crate::wire::code::rtype;
 use crate::wire::question::Question;
@@ -32,19 +32,28 @@ impl Published {
         zones.into_iter().map(|(apex, records)| (apex.clone(), records.finish())).collect()
     }
 
+    /// Returns the steered name that answers a question.
+    pub(super) fn find_steered(&self, name: &DnsName, qtype: u16) -> Option<&Steered> {
+        let mut lower = [0; 256];
+        let question = Question::read(&request(0, 0, name, qtype), self.names.seed, &mut lower)?;
+        let Slot::Steered(id) = self.names.find(&lower, &question)? else { return None };
+        self.steered.get(id.0 as usize)
+    }
+
     fn likeliest<'p>(
         &'p self,
         name: &'p DnsName,
         asked: u16,
         client: IpAddr,
     ) -> Option<Vec<RecordRef<'p>>> {
-        let mut lower = [0; 256];
-        let question = Question::read(&request(0, 0, name, asked), self.names.seed, &mut lower)?;
-        let Slot::Steered(id) = self.names.find(&lower, &question)? else { return None };
-        let steered = self.steered.get(id.0 as usize)?;
+        let steered = self.find_steered(name, asked)?;
         let map = steered.map.and_then(|map| self.maps.get(usize::from(map)));
         let class = map.map_or(0, |map| map.class_of_source(client));
-        let answer = steered.table.likeliest(class)?.answers.to(asked)?;
+        let drawn = match steered.table.ranked() {
+            Some(ranked) => ranked.likeliest(client, asked),
+            None => steered.table.likeliest(class),
+        };
+        let answer = drawn?.answers.to(asked)?;
         let (_, (rtype, ttl), rdatas) = steered.bodies.rrset(answer)?;
         Some(
             rdatas

@@ -44,9 +44,15 @@ impl<T> Candidate<T> {
     }
 }
 
-fn best<T>(of: &[Candidate<T>], client: u64) -> Option<&T> {
-    let scored = of.iter().map(|candidate| (candidate.score(client), candidate));
-    scored.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, best)| &best.of)
+pub(super) fn best<T>(candidates: &[Candidate<T>], client: u64) -> Option<&T> {
+    let borrowed =
+        candidates.iter().map(|one| Candidate { seed: one.seed, weight: one.weight, of: &one.of });
+    best_of(borrowed, client)
+}
+
+pub(super) fn best_of<T>(candidates: impl Iterator<Item = Candidate<T>>, client: u64) -> Option<T> {
+    let scored = candidates.map(|candidate| (candidate.score(client), candidate));
+    scored.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, best)| best.of)
 }
 
 impl StickyRow {

@@ -10,6 +10,7 @@
 //! each as wide as its weight and those of a region together: so draws that are even over the row are even for each region.
 
 use super::answer_bodies::AnswerId;
+use super::ranked::Ranked;
 use super::sticky::StickyRow;
 use crate::wire::ede::Ede;
 use std::cmp::Reverse;
@@ -80,6 +81,8 @@ pub struct Table {
     sticky: Box<[StickyRow]>,
     /// What all its answers say of themselves.
     ede: Option<&'static Ede>,
+    /// Replaces the rows if the region set has no table of its own.
+    ranked: Option<Box<Ranked>>,
 }
 
 /// Where the answers of a row stand, and how wide they are together.
@@ -147,6 +150,15 @@ impl Table {
     pub fn sticky(&self, class: u16) -> Option<&StickyRow> {
         let row = self.sticky.get(usize::from(class)).or_else(|| self.sticky.last());
         row.filter(|row| !row.is_empty())
+    }
+
+    /// Returns what decides for each query if the table has no rows.
+    pub fn ranked(&self) -> Option<&Ranked> {
+        self.ranked.as_deref()
+    }
+
+    pub(super) fn with_ranked(self, ranked: Ranked) -> Self {
+        Self { ranked: Some(Box::new(ranked)), ..self }
     }
 
     /// Reads what a query will read first. Only that it was read is of use.
@@ -237,7 +249,13 @@ impl TableBuilder {
         if sticky.iter().all(StickyRow::is_empty) {
             sticky.clear();
         }
-        Table { rows: rows.into(), answers: answers.into(), sticky: sticky.into(), ede }
+        Table {
+            rows: rows.into(),
+            answers: answers.into(),
+            sticky: sticky.into(),
+            ede,
+            ranked: None,
+        }
     }
 
     fn add_answers(&mut self, answers: &[WeightedAnswer]) -> Result<Row, TableFault> {

@@ -5,8 +5,7 @@ use super::projector::Projector;
 use super::shift::Shift;
 use super::tally::Tally;
 use crate::compile::{Group, names_by_group};
-use crate::steer::classifier::MapKey;
-use crate::steer::{Classifier, Ranks};
+use crate::steer::{MapKey, MapKeys, Ranks};
 use gslb_model::{PolicyId, PoolId, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, HashMap};
@@ -53,13 +52,12 @@ impl Cells {
         let countries = geo::country::all();
         // Many pools have the same regions, and these are ranked once.
         let mut ranked: HashMap<MapKey, Vec<Cell>> = HashMap::new();
-        let mut groups = BTreeMap::new();
+        let (mut keys, mut groups) = (MapKeys::new(state), BTreeMap::new());
         for ((pool, policy), names) in names_by_group(config) {
             let Some(of) = config.pools.get(pool) else { continue };
             let rules = policy.and_then(|id| config.policies.get(id));
-            let key = MapKey::new(state, rules.map(AsRef::as_ref), of);
-            let classes = ranked.entry(key).or_insert_with_key(|key| {
-                let classifier = Classifier::new(key.clone());
+            let (key, classifier) = keys.of(rules, of);
+            let classes = ranked.entry(key).or_insert_with(|| {
                 let mut sums: HashMap<Ranks, f64> = HashMap::new();
                 for place in &countries {
                     *sums.entry(classifier.ranks(place)).or_default() +=

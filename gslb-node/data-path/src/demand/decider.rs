@@ -1,9 +1,8 @@
 //! Decides for the names of one pool and policy, by the code that answers are decided by.
 
-use crate::compile::pool_view::{Kind, PoolView, Serving};
+use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider as RegionDecider, Group, Outcome};
-use crate::steer::classifier::MapKey;
-use crate::steer::{Classifier, Part, Ranks, Stages, shares};
+use crate::steer::{Classifier, Part, Ranks, Serving, Stages, shares};
 use geo::Place;
 use gslb_model::pool::Families;
 use gslb_model::{Endpoint, Policy, Pool, RegionId};
@@ -75,8 +74,8 @@ impl Decider {
     /// Returns `None` if there is no such pool.
     pub(super) fn new(state: &State, group: Group<'_>) -> Option<Self> {
         let answer_source = AnswerSource::of(state, group)?;
-        let (policy, pool) = (answer_source.policy.as_deref(), &answer_source.view.pool);
-        let classifier = Classifier::new(MapKey::new(state, policy, pool));
+        let (policy, pool) = (answer_source.policy.as_ref(), &answer_source.view.pool);
+        let classifier = Classifier::new(state, policy, pool);
         let outcome = match answer_source.outcome() {
             (Outcome::Regions(RegionDecider { view, policy, stages, serving }), all_down) => {
                 let Families { v4, v6, alias } = view.pool.families(None);

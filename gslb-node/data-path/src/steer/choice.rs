@@ -1,6 +1,7 @@
 //! From tiers and health to the regions that are drawn among.
 
-use super::tiers::{Candidate, Tier};
+use super::region_set::RegionSet;
+use super::tiers::{Candidate, Tiers};
 use gslb_state::Dial;
 
 /// What counts of a region of a pool when it is chosen.
@@ -32,34 +33,65 @@ pub enum Basis {
 }
 
 /// The regions that one is drawn among, by weight.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Choice {
     pub basis: Basis,
     /// The regions, never none if the pool has any.
     pub candidates: Vec<Candidate>,
 }
 
-impl Choice {
-    /// Whether it is of regions that are used only if nothing else is left.
-    pub fn is_last_resort(&self) -> bool {
-        self.candidates.iter().all(|candidate| candidate.weight == 0)
+/// A [`Choice`] that needs no allocation: the weights are in its [`Tiers`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Selection {
+    pub basis: Basis,
+    pub regions: RegionSet,
+    /// Whether its regions have weight 0, and are used only if nothing else is left.
+    pub is_last_resort: bool,
+}
+
+impl Selection {
+    /// Returns whether its regions are up and have a weight.
+    pub(super) fn is_regular(self) -> bool {
+        self.basis == Basis::Up && !self.is_last_resort
     }
 }
 
-/// The first tier with a region that is up; nothing up: the first with one that can be served; else the first.
-pub fn choose(tiers: &[Tier], regions: &[RegionStatus]) -> Choice {
-    let pick = |basis, is_wanted: fn(&RegionStatus) -> bool| {
-        let is_wanted = |c: &Candidate| regions.get(c.region).is_some_and(is_wanted);
-        tiers.iter().find_map(|tier| {
-            let candidates: Vec<Candidate> =
-                tier.candidates.iter().copied().filter(is_wanted).collect();
-            (!candidates.is_empty()).then_some(Choice { basis, candidates })
-        })
+/// The regions of a pool, some of which may count as down for a part of the answers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Health<'s> {
+    /// Read `up` and `servable` from the sets below, not from here.
+    pub(super) status: &'s [RegionStatus],
+    pub(super) up: RegionSet,
+    servable: RegionSet,
+}
+
+impl<'s> Health<'s> {
+    pub(super) fn new(status: &'s [RegionStatus]) -> Self {
+        let up = RegionSet::filter(status, |region| region.up);
+        Self { status, up, servable: RegionSet::filter(status, |region| region.servable) }
+    }
+
+    pub(super) fn with_down(self, regions: RegionSet) -> Self {
+        Self { up: self.up.without(regions), ..self }
+    }
+
+    /// Returns the same with regions that are neither up nor servable.
+    pub(super) fn with_out(self, regions: RegionSet) -> Self {
+        Self { servable: self.servable.without(regions), ..self.with_down(regions) }
+    }
+}
+
+/// Selects from the first tier with a region that is up, else from the first with a servable one, else from the first.
+pub(super) fn choose(tiers: &Tiers, health: Health<'_>) -> Selection {
+    let pick = |basis, wanted: RegionSet| {
+        let mut groups = tiers.groups().map(|tier| tier.intersection(wanted));
+        groups.find(|regions| !regions.is_empty()).map(|regions| (basis, regions))
     };
-    pick(Basis::Up, |region| region.up)
-        .or_else(|| pick(Basis::AllSick, |region| region.servable))
-        .or_else(|| pick(Basis::AllOut, |_| true))
-        .unwrap_or(Choice { basis: Basis::AllOut, candidates: Vec::new() })
+    let (basis, regions) = pick(Basis::Up, health.up)
+        .or_else(|| pick(Basis::AllSick, health.servable))
+        .unwrap_or_else(|| (Basis::AllOut, tiers.groups().next().unwrap_or_default()));
+    let is_last_resort = regions.iter().all(|region| tiers.weight(region) == 0);
+    Selection { basis, regions, is_last_resort }
 }
 
 #[cfg(test)]
@@ -82,8 +114,8 @@ mod tests {
             ([OUT, SICK], 1, Basis::AllSick),
             ([OUT, OUT], 0, Basis::AllOut),
         ] {
-            let choice = choose(&two, &regions);
-            let found: Vec<usize> = choice.candidates.iter().map(|of| of.region).collect();
+            let choice = choose(&two, Health::new(&regions));
+            let found: Vec<usize> = choice.regions.iter().collect();
             assert_eq!((found, choice.basis), (vec![region], basis), "{regions:?}");
         }
     }

@@ -1,60 +1,47 @@
-//! The map of a name: its place-dependent filters over its regions, and the classes that they tell apart.
+//! Ranks the regions of a pool for a client, by the location-dependent filters of a policy.
 
 use geo::{ClassTable, Place, PlaceTable, Prefix};
 use gslb_model::latency::Measured;
-use gslb_model::{Client, Config, Filter, Policy, Pool, Region};
+use gslb_model::limits::FILTERS_MAX;
+use gslb_model::{Client, Config, Filter, PerRegion, Policy, Pool, Region};
 use gslb_state::State;
-use std::collections::{BTreeMap, HashMap};
-use std::hash::{Hash, Hasher};
+use smallvec::SmallVec;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The ranks of a class: for each place-dependent filter of the policy in order, one rank a region. Behind them, if round
 /// trips are measured, the regions that some answers go to for that, by 1.
 pub type Ranks = Vec<Vec<u8>>;
 
-/// Names whose policies have equal place-dependent filters over equal regions share one.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MapKey {
-    filters: Vec<Filter>,
-    regions: Vec<Arc<Region>>,
-    /// What load balancers measured, if a filter goes by it.
-    measured: Option<Arc<Measured>>,
+/// [`Ranks`] in either of their forms.
+pub trait RankRows {
+    fn rows(&self) -> impl Iterator<Item = &[u8]>;
 }
 
-/// By the regions only, which tell most keys apart.
-impl Hash for MapKey {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.regions.iter().for_each(|region| region.id.hash(state));
+impl RankRows for Ranks {
+    fn rows(&self) -> impl Iterator<Item = &[u8]> {
+        self.iter().map(Vec::as_slice)
     }
 }
 
-impl MapKey {
-    /// The key of a policy over a pool; weights and capacities play no part in it.
-    pub fn new(state: &State, policy: Option<&Policy>, pool: &Pool) -> Self {
-        let filters = policy.map_or(&[][..], |p| &p.filters).iter();
-        let filters = filters.filter(|filter| filter.is_by_place()).cloned();
-        let regions = regions_of(&state.config, pool)
-            .into_iter()
-            .map(|r| Arc::new(Region { bias: r.bias, ..Region::new(r.id.clone(), r.location) }));
-        let latency = policy.and_then(Policy::latency);
-        let measured = latency.map(|_| Arc::clone(&state.latency.measured));
-        Self { filters: filters.collect(), regions: regions.collect(), measured }
-    }
+/// [`Ranks`] on the stack, row after row.
+#[derive(Debug, Default, PartialEq, Eq, Hash)]
+pub struct RankBuffer {
+    ranks: SmallVec<[u8; 8192]>,
+    regions: usize,
+}
 
-    /// The client networks that its filters tell apart.
-    fn networks(&self) -> Vec<Prefix> {
-        let measured = self.measured.iter().flat_map(|measured| measured.networks());
-        self.filters.iter().flat_map(Filter::networks).chain(measured).collect()
-    }
+const _: () = assert!((FILTERS_MAX + 1) * 256 <= 8192);
 
-    /// Whether an operator tells some networks apart.
-    pub fn names_networks(&self) -> bool {
-        self.filters.iter().any(|filter| !filter.networks().is_empty())
+impl RankRows for RankBuffer {
+    fn rows(&self) -> impl Iterator<Item = &[u8]> {
+        self.ranks.chunks(self.regions.max(1))
     }
+}
 
-    /// Whether places play a part at all.
-    pub fn is_by_place(&self) -> bool {
-        !self.filters.is_empty()
+impl RankBuffer {
+    pub fn to_ranks(&self) -> Ranks {
+        self.rows().map(<[u8]>::to_vec).collect()
     }
 }
 
@@ -62,102 +49,161 @@ pub fn regions_of<'c>(config: &'c Config, pool: &Pool) -> Vec<&'c Arc<Region>> {
     pool.regions().into_iter().filter_map(|id| config.regions.get(id)).collect()
 }
 
-/// The ranks by a filter among those that the filters before left tied: a filter may tell only few ranks apart, and
-/// what comes later anyway is not to use them up.
+/// Ranks the regions of one pool by one policy. Health and weights play no part.
+#[derive(Clone, Debug)]
+pub struct Classifier {
+    policy: Option<Arc<Policy>>,
+    regions: Vec<Arc<Region>>,
+    /// The measured RTTs, if a filter uses them.
+    measured: Option<Arc<Measured>>,
+}
+
+impl Classifier {
+    pub fn new(state: &State, policy: Option<&Arc<Policy>>, pool: &Pool) -> Self {
+        let latency = policy.and_then(|policy| policy.latency());
+        Self {
+            policy: policy.cloned(),
+            regions: regions_of(&state.config, pool).into_iter().cloned().collect(),
+            measured: latency.map(|_| Arc::clone(&state.latency.measured)),
+        }
+    }
+
+    /// Returns the location-dependent filters.
+    pub fn filters(&self) -> impl Iterator<Item = &Filter> {
+        let all = self.policy.iter().flat_map(|policy| &policy.filters);
+        all.filter(|filter| filter.is_by_place())
+    }
+
+    /// Attributes the following work of a trial to the policy.
+    pub fn attribute_work(&self) {
+        if let Some(policy) = &self.policy {
+            geo::checkpoint::begin("policy", &policy.id);
+        }
+    }
+
+    pub fn is_by_place(&self) -> bool {
+        self.filters().next().is_some()
+    }
+
+    pub fn answers_all(&self) -> bool {
+        self.policy.as_deref().is_some_and(Policy::answers_all)
+    }
+
+    pub fn regions(&self) -> &[Arc<Region>] {
+        &self.regions
+    }
+
+    /// Returns the client networks that the filters name.
+    pub fn named_networks(&self) -> impl Iterator<Item = Prefix> {
+        self.filters().flat_map(Filter::networks)
+    }
+
+    /// Returns the client networks with measured RTTs, if a filter uses them.
+    pub fn measured_networks(&self) -> impl Iterator<Item = Prefix> {
+        self.measured.iter().flat_map(|measured| measured.networks())
+    }
+
+    pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
+        geo::checkpoint::step();
+        let mut buffer = RankBuffer::default();
+        self.rank(client.into(), &mut buffer);
+        buffer.to_ranks()
+    }
+
+    /// Overwrites `buffer` with the ranks of a client. Does not allocate.
+    pub fn rank(&self, client: Client<'_>, buffer: &mut RankBuffer) {
+        let client = Client { measured: self.measured.as_deref(), ..client };
+        buffer.ranks.clear();
+        buffer.regions = self.regions.len();
+        let mut tied: PerRegion<Tied<'_>> = PerRegion::new();
+        let regions = self.regions.iter().zip(0..=u8::MAX);
+        tied.extend(regions.map(|(region, position)| Tied { group: 0, position, region }));
+        // Regions that a client may not get use up no ranks of other filters, wherever the fence stands.
+        for fence in self.filters().filter(|filter| matches!(filter, Filter::Fence(_))) {
+            let ranks = ranks_within(&tied, |regions| fence.ranks(regions, client));
+            regroup(&mut tied, &ranks);
+        }
+        let mut explored = None;
+        let mut filters = self.filters().peekable();
+        while let Some(filter) = filters.next() {
+            if filter.explores(&client) {
+                explored = Some(ranks_within(&tied, |regions| filter.explored(regions, &client)));
+            }
+            let ranks = ranks_within(&tied, |regions| filter.ranks(regions, client));
+            buffer.ranks.extend_from_slice(&ranks);
+            if filters.peek().is_some() {
+                regroup(&mut tied, &ranks);
+            }
+        }
+        buffer.ranks.extend_from_slice(explored.as_deref().unwrap_or_default());
+    }
+
+    /// Builds the class of every address, and the ranks of each class. Class 0 is that of the unknown location.
+    ///
+    /// Returns `None` if there are more than `classes_max` classes.
+    pub fn build(&self, places: &PlaceTable, classes_max: u16) -> Option<(ClassTable, Vec<Ranks>)> {
+        self.attribute_work();
+        let mut numbers: HashMap<Box<[u8]>, u16> = HashMap::new();
+        let (mut classes, mut buffer, mut is_full) = (Vec::new(), RankBuffer::default(), false);
+        let mut class = |place: &Place, network| {
+            if is_full {
+                return 0;
+            }
+            geo::checkpoint::step();
+            self.rank(Client { place, network, measured: None }, &mut buffer);
+            if let Some(number) = numbers.get(buffer.ranks.as_slice()) {
+                return *number;
+            }
+            let number = classes.len() as u16;
+            is_full = number == classes_max;
+            classes.push(buffer.to_ranks());
+            numbers.insert(buffer.ranks.as_slice().into(), number);
+            number
+        };
+        let networks: Vec<Prefix> = self.named_networks().chain(self.measured_networks()).collect();
+        let table = match networks.is_empty() {
+            true => ClassTable::build(places, |place| class(place, None)),
+            false => ClassTable::build_by_network(places, &networks, class),
+        };
+        (!is_full).then_some((table, classes))
+    }
+}
+
+/// A region, and the group of those that the filters so far left tied with it.
+struct Tied<'r> {
+    group: u16,
+    position: u8,
+    region: &'r Region,
+}
+
+/// Ranks each group by itself: a filter may have few ranks, and regions that come later anyway must not use them up.
 fn ranks_within(
-    before: &[Vec<u8>],
-    regions: &[&Region],
-    ranks: impl Fn(&[&Region]) -> Vec<u8>,
-) -> Vec<u8> {
-    if before.is_empty() {
-        return ranks(regions);
-    }
-    let mut groups: BTreeMap<Vec<u8>, Vec<usize>> = BTreeMap::new();
-    for position in 0..regions.len() {
-        let tied = before.iter().filter_map(|ranks| ranks.get(position).copied()).collect();
-        groups.entry(tied).or_default().push(position);
-    }
-    let mut all = vec![0; regions.len()];
-    for group in groups.into_values() {
-        let here: Vec<&Region> = group.iter().filter_map(|at| regions.get(*at).copied()).collect();
-        for (at, rank) in group.into_iter().zip(ranks(&here)) {
-            if let Some(of) = all.get_mut(at) {
-                *of = rank;
+    tied: &[Tied<'_>],
+    ranks: impl Fn(&[&Region]) -> Option<PerRegion<u8>>,
+) -> PerRegion<u8> {
+    let mut all = PerRegion::from_elem(0, tied.len());
+    let mut regions: PerRegion<&Region> = PerRegion::new();
+    for group in tied.chunk_by(|a, b| a.group == b.group) {
+        regions.clear();
+        regions.extend(group.iter().map(|member| member.region));
+        for (member, rank) in group.iter().zip(ranks(&regions).as_deref().unwrap_or_default()) {
+            if let Some(slot) = all.get_mut(usize::from(member.position)) {
+                *slot = *rank;
             }
         }
     }
     all
 }
 
-/// Numbers the classes of a map as places are met. Class 0 is that of the unknown place.
-#[derive(Debug)]
-pub struct Classifier {
-    key: MapKey,
-    numbers: HashMap<Ranks, u16>,
-    classes: Vec<Ranks>,
-}
-
-impl Classifier {
-    pub fn new(key: MapKey) -> Self {
-        let mut classifier = Self { key, numbers: HashMap::new(), classes: Vec::new() };
-        classifier.class((&Place::default()).into());
-        classifier
+/// Splits each group by rank.
+fn regroup(tied: &mut [Tied<'_>], ranks: &[u8]) {
+    for member in tied.iter_mut() {
+        let rank = ranks.get(usize::from(member.position)).copied().unwrap_or(0);
+        member.group = member.group << 8 | u16::from(rank);
     }
-
-    /// The class of every address.
-    pub fn build(&mut self, places: &PlaceTable) -> ClassTable {
-        let networks = self.key.networks();
-        if networks.is_empty() {
-            return ClassTable::build(places, |place| self.class(place.into()));
-        }
-        // Places come first: where there are too many classes, a network has that of its place.
-        let class = |place: &_, network| self.class(Client { place, network, measured: None });
-        ClassTable::build_by_network(places, &networks, class)
-    }
-
-    pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> Ranks {
-        geo::checkpoint::step();
-        let client = Client { measured: self.key.measured.as_deref(), ..client.into() };
-        let regions: Vec<&Region> = self.key.regions.iter().map(AsRef::as_ref).collect();
-        // Whom a client may not get uses up no ranks of other filters, wherever the fence stands.
-        let fences = self.key.filters.iter().filter(|filter| matches!(filter, Filter::Fence(_)));
-        let mut before: Ranks =
-            fences.map(|of| of.ranks(&regions, client).unwrap_or_default()).collect();
-        let fences = before.len();
-        let mut explored = None;
-        for filter in &self.key.filters {
-            let within = |of: &dyn Fn(&[&Region]) -> Option<Vec<u8>>| {
-                ranks_within(&before, &regions, |here| of(here).unwrap_or_default())
-            };
-            if filter.explores(&client) {
-                explored = Some(within(&|here| filter.explored(here, &client)));
-            }
-            let ranks = within(&|here| filter.ranks(here, client));
-            before.push(ranks);
-        }
-        before.extend(explored);
-        before.split_off(fences)
-    }
-
-    /// The class of a client; past the most classes, that of the unknown place.
-    fn class(&mut self, client: Client<'_>) -> u16 {
-        let ranks = self.ranks(client);
-        if let Some(number) = self.numbers.get(&ranks) {
-            return *number;
-        }
-        // The highest number stands for no class.
-        let number = u16::try_from(self.classes.len()).ok().filter(|number| *number < u16::MAX);
-        let Some(number) = number else {
-            return client.network.map_or(0, |_| self.class(client.place.into()));
-        };
-        self.classes.push(ranks.clone());
-        self.numbers.insert(ranks, number);
-        number
-    }
-
-    /// The ranks of every class, by number.
-    pub fn classes(&self) -> &[Ranks] {
-        &self.classes
+    tied.sort_unstable_by_key(|member| (member.group, member.position));
+    for (group, number) in tied.chunk_by_mut(|a, b| a.group == b.group).zip(0..) {
+        group.iter_mut().for_each(|member| member.group = number);
     }
 }
 
@@ -192,7 +238,7 @@ mod tests {
             "#
         ));
         let (policy, pool) = (&state.config.policies["near"], &state.config.pools["web"]);
-        let classifier = Classifier::new(MapKey::new(&state, Some(policy), pool));
+        let classifier = Classifier::new(&state, Some(policy), pool);
         let (continent, location) = ("AS".parse().ok(), Point::from_degrees(0.0, 0.0));
         let place = Place { continent, location, ..Place::default() };
         let ranks = classifier.ranks(&place);

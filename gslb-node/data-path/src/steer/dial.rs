@@ -10,99 +10,92 @@
 //! returns to the first. Health decides before: failover tiers share by their endpoints that are up, and a
 //! dial takes nothing of what makes a tier healthy.
 
-use super::blend::{Part, WHOLE};
-use super::choice::{Basis, Choice, RegionStatus, choose};
+use super::blend::{Portion, Portions, WHOLE};
+use super::choice::{Health, RegionStatus, Selection, choose};
 use super::stages::{Stage, Stages, UNIT};
-use super::tiers::Tier;
+use super::tiers::Tiers;
 use gslb_state::Dial;
 
 /// A group of regions that answers can go to, and what its failover tier lets in of what others pass on, per
 /// mille.
 struct Group {
-    choice: Choice,
+    selection: Selection,
     lets_in: u16,
 }
 
-/// The parts of a class once each group keeps by its dials only what these let it.
+/// Changes the portions of a class so that each group keeps only what its dials allow.
 ///
-/// `parts` are those that health alone gives; no region that waits for an operator is up in `regions`.
+/// `portions` are those that health alone gives; no region that waits for an operator is up in `health`.
 pub(super) fn turn_down(
-    parts: Vec<Part>,
-    tiers: &[Tier],
-    regions: &[RegionStatus],
+    portions: &mut Portions,
+    tiers: &Tiers,
+    health: Health<'_>,
     stages: Option<&Stages>,
-) -> Vec<Part> {
+) {
     // Regions of weight 0, and what is down, are answered only because there is nothing else.
-    let has_traffic = |part: &Part| part.choice.basis == Basis::Up && !part.choice.is_last_resort();
-    if regions.iter().all(|region| region.dial == Dial::WHOLE) || !parts.iter().all(has_traffic) {
-        return parts;
+    if health.status.iter().all(|region| region.dial == Dial::WHOLE)
+        || !portions.iter().all(|portion| portion.selection.is_regular())
+    {
+        return;
     }
-    let whole: u64 = parts.iter().map(|part| part.part).sum::<u64>().max(1);
-    let scaled = |part: u64| part * UNIT / whole;
-    let mut rest = UNIT - parts.iter().map(|part| scaled(part.part)).sum::<u64>();
-    let mut own = parts;
-    let (mut kept, mut passed_on) = (Vec::new(), 0);
-    for Group { choice, lets_in } in groups(tiers, regions, stages) {
-        let position = own.iter().position(|part| part.choice == choice);
-        let of_health = position.map_or(0, |at| scaled(own.remove(at).part));
+    let whole: u64 = portions.iter().map(|portion| portion.part).sum::<u64>().max(1);
+    portions.iter_mut().for_each(|portion| portion.part = portion.part * UNIT / whole);
+    let rest = UNIT - portions.iter().map(|portion| portion.part).sum::<u64>();
+    // The first `unseen` portions are those whose group has not come yet; the results follow them.
+    let (mut unseen, mut passed_on) = (portions.len(), 0);
+    for Group { selection, lets_in } in groups(tiers, health, stages) {
+        let position = portions.iter().take(unseen).position(|own| own.selection == selection);
+        let of_health = position.map_or(0, |at| portions.remove(at).part);
+        unseen -= usize::from(position.is_some());
         let let_in = passed_on * u64::from(lets_in) / u64::from(WHOLE);
         let comes = of_health + let_in;
-        let part = comes * u64::from(dial_of(&choice, regions).millionths())
+        let part = comes * u64::from(dial_of(selection, health.status).millionths())
             / u64::from(Dial::WHOLE.millionths());
         passed_on = passed_on - let_in + comes - part;
         if part > 0 {
-            kept.push(Part { choice, part });
+            portions.push(Portion { selection, part });
         }
-        if own.is_empty() && passed_on == 0 {
+        if unseen == 0 && passed_on == 0 {
             break;
         }
     }
-    // What is of no group is none that a dial could turn down.
-    kept.extend(own.into_iter().map(|of| Part { part: scaled(of.part), ..of }));
-    rest += passed_on;
-    if let Some(first) = kept.first_mut() {
-        first.part += rest;
+    // No dial turns down a portion that belongs to no group.
+    portions.rotate_left(unseen);
+    if let Some(first) = portions.first_mut() {
+        first.part += rest + passed_on;
     }
-    kept
 }
 
-/// What a group keeps: as much as the region of it that keeps most.
-fn dial_of(choice: &Choice, regions: &[RegionStatus]) -> Dial {
-    let of = choice.candidates.iter().filter_map(|candidate| regions.get(candidate.region));
-    of.map(|region| region.dial).max().unwrap_or(Dial::WHOLE)
+/// Returns what a group keeps: as much as its region with the highest dial.
+fn dial_of(selection: Selection, status: &[RegionStatus]) -> Dial {
+    let regions = selection.regions.iter().filter_map(|region| status.get(region));
+    regions.map(|region| region.dial).max().unwrap_or(Dial::WHOLE)
 }
 
-/// The groups of regions that are up and have a weight, best first. Each costs a pass over the tiers, so they are lazy.
+/// Returns the groups of regions that are up and have a weight, best first.
 fn groups(
-    tiers: &[Tier],
-    regions: &[RegionStatus],
+    tiers: &Tiers,
+    health: Health<'_>,
     stages: Option<&Stages>,
 ) -> impl Iterator<Item = Group> {
-    let lets_in = move |stage: &Stage| stages.map_or(WHOLE, |stages| stages.kept(stage, regions));
+    let lets_in =
+        move |stage: &Stage| stages.map_or(WHOLE, |stages| stages.kept_with(stage, health));
     // If no failover tier has enough endpoints, the order alone counts.
     let by_health = stages.is_some_and(|of| of.stages.iter().any(|stage| lets_in(stage) > 0));
-    let mut left = regions.to_vec();
+    let mut left = health;
     std::iter::from_fn(move || {
-        let choice = choose(tiers, &left);
-        if choice.basis != Basis::Up || choice.is_last_resort() {
-            return None;
-        }
-        let stage = stages.and_then(|stages| stages.stage_of(&choice));
-        for candidate in &choice.candidates {
-            let is_of_stage = stage.is_none_or(|stage| stage.regions.contains(&candidate.region));
-            if let Some(of) = left.get_mut(candidate.region).filter(|_| is_of_stage) {
-                of.up = false;
-            }
-        }
-        let lets_in = stage.filter(|_| by_health).map_or(WHOLE, lets_in);
-        Some(Group { choice, lets_in })
+        let selection = Some(choose(tiers, left)).filter(|selection| selection.is_regular())?;
+        let stage = stages.and_then(|stages| stages.stage_of(selection));
+        let regions = selection.regions;
+        left = left.with_down(stage.map_or(regions, |stage| regions.intersection(stage.regions)));
+        Some(Group { selection, lets_in: stage.filter(|_| by_health).map_or(WHOLE, lets_in) })
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::steer::tests::{SICK, UP, percent, policy, regions};
-    use crate::steer::{Part, RegionStatus, Stages, blend, shares, tiers};
+    use crate::steer::tests::{SICK, UP, blend, percent, policy, regions};
+    use crate::steer::{Part, RegionStatus, Stages, shares, tiers};
     use gslb_model::{Failover, FailoverTier, Filter, Geo, Region, Return, Share, Spill};
     use gslb_state::Dial;
     use proptest::prelude::*;

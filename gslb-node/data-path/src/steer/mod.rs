@@ -7,27 +7,32 @@
 //! while a drill ramps --[blend: a part with its region, a part without]--> two choices
 //! tiers that share --[stages: what each keeps, the rest to the next]--> choices in parts
 //! a weight is turned down --[dial: what each group keeps, the rest to the next]--> choices in parts
-//! round trips are measured --[explore: a few answers to the second choice]--> choices in parts
+//! round trips are measured --[decision: a few answers to the second choice]--> choices in parts
 //! ```
 //!
-//! All of it is pure and runs when something changes, never in a query: [`crate::compile`] stores the
-//! result for every class. [`explain`] tells the same steps in words.
+//! All of it is pure, and nothing allocates between a client and its [`Decision`]. For a region set with its own table,
+//! [`crate::compile`] stores the result for every class; for the other sets, each query runs the same code. [`explain`]
+//! records the steps.
 
 pub mod blend;
 mod choice;
 pub mod classifier;
+mod decision;
 mod dial;
 pub mod explain;
-mod explore;
+mod map_key;
+mod region_set;
 mod stages;
 mod tiers;
 
 #[cfg(test)]
 mod tests;
 
-pub use blend::{Part, blend, shares};
-pub use choice::{Basis, Choice, RegionStatus, choose};
-pub use classifier::{Classifier, Ranks};
-pub use explore::explore;
+pub use blend::{Part, Portion, shares};
+pub use choice::{Basis, Choice, RegionStatus, Selection};
+pub use classifier::{Classifier, RankBuffer, RankRows, Ranks};
+pub use decision::{Decision, Serving, Steering};
+pub use map_key::{Digest, MapKey, MapKeys};
+pub use region_set::RegionSet;
 pub use stages::{Stage, Stages};
-pub use tiers::{Candidate, Tier, only, tiers};
+pub use tiers::{Candidate, Tiers, tiers};

@@ -1,8 +1,9 @@
 //! Failover tiers that share traffic: how much each keeps, and where the rest goes.
 
-use super::blend::{Part, WHOLE};
-use super::choice::{Basis, Choice, RegionStatus, choose};
-use super::tiers::Tier;
+use super::blend::{Portion, Portions, WHOLE};
+use super::choice::{Basis, Health, RegionStatus, Selection, choose};
+use super::region_set::RegionSet;
+use super::tiers::Tiers;
 use gslb_model::{Failover, Region, Spill};
 
 /// The parts of a class add up to this.
@@ -12,7 +13,7 @@ pub(super) const UNIT: u64 = 1_000_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stage {
     /// Its regions, by position among those of the pool.
-    pub regions: Vec<usize>,
+    pub regions: RegionSet,
     /// How many of its endpoints must be up.
     pub needs: usize,
 }
@@ -37,10 +38,8 @@ impl Stages {
     ) -> Option<Self> {
         let failover = failover.filter(|failover| !failover.is_plain())?;
         let stages = failover.tiers.iter().map(|tier| {
-            let is_named = |(_, region): &(usize, &&Region)| tier.regions.contains(&region.id);
-            let named = regions.iter().enumerate().filter(is_named);
-            let regions: Vec<usize> = named.map(|(position, _)| position).collect();
-            let count = regions.iter().filter_map(|at| Some(status.get(*at)?.endpoints.1)).sum();
+            let regions = RegionSet::filter(regions, |region| tier.regions.contains(&region.id));
+            let count = regions.iter().filter_map(|at| Some(status.get(at)?.endpoints.1)).sum();
             Stage { regions, needs: tier.needs(count) }
         });
         Some(Self {
@@ -51,22 +50,29 @@ impl Stages {
         })
     }
 
-    /// Whether these lead to a region that waits for an operator.
-    pub(super) fn lead_to_left(&self, parts: &[Part], regions: &[RegionStatus]) -> bool {
-        let mut chosen = parts.iter().flat_map(|part| &part.choice.candidates);
-        chosen.any(|of| self.is_manual && regions.get(of.region).is_some_and(|region| region.left))
+    /// Returns the regions that wait for an operator.
+    pub(super) fn waiting(&self, status: &[RegionStatus]) -> RegionSet {
+        RegionSet::filter(status, |region| self.is_manual && region.left)
     }
 
-    /// How many endpoints of a tier are up, in regions that are.
-    pub fn up(&self, stage: &Stage, regions: &[RegionStatus]) -> usize {
-        let here = stage.regions.iter().filter_map(|region| regions.get(*region));
-        let up = here.filter(|region| region.up && !(self.is_manual && region.left));
-        up.map(|region| region.endpoints.0).sum()
+    /// Returns how many endpoints of a tier are up, in regions that are up.
+    pub fn up(&self, stage: &Stage, status: &[RegionStatus]) -> usize {
+        self.up_with(stage, Health::new(status))
     }
 
-    /// What a tier keeps of what comes to it, per mille; the rest goes to the next one.
-    pub fn kept(&self, stage: &Stage, regions: &[RegionStatus]) -> u16 {
-        let up = self.up(stage, regions);
+    /// Returns what a tier keeps of its traffic, per mille; the rest goes to the next one.
+    pub fn kept(&self, stage: &Stage, status: &[RegionStatus]) -> u16 {
+        self.kept_with(stage, Health::new(status))
+    }
+
+    fn up_with(&self, stage: &Stage, health: Health<'_>) -> usize {
+        let up = stage.regions.intersection(health.up).iter();
+        let up = up.filter_map(|region| health.status.get(region));
+        up.filter(|region| !(self.is_manual && region.left)).map(|region| region.endpoints.0).sum()
+    }
+
+    pub(super) fn kept_with(&self, stage: &Stage, health: Health<'_>) -> u16 {
+        let up = self.up_with(stage, health);
         match (up >= stage.needs, self.spill) {
             (true, _) => WHOLE,
             (false, Spill::All) => 0,
@@ -76,100 +82,93 @@ impl Stages {
         }
     }
 
-    /// The choices of a class in parts of [`UNIT`], which they add up to.
+    /// Fills the empty `portions` with the choices of a class, whose parts add up to [`UNIT`].
     ///
     /// Each tier in the order of the class keeps its part of what the ones before left. What the last
     /// one leaves, and what would lead to regions of weight 0, goes back to those that keep some. If no
     /// tier keeps any, none is healthy enough or all that is up waits for an operator, and the order alone
     /// counts.
-    pub(super) fn parts(&self, tiers: &[Tier], regions: &[RegionStatus]) -> Vec<Part> {
-        let whole = choose(tiers, &self.without_left(tiers, regions));
-        let mut parts = Vec::new();
+    pub(super) fn share(&self, tiers: &Tiers, health: Health<'_>, portions: &mut Portions) {
+        let whole = choose(tiers, self.without_left(tiers, health));
         if whole.basis == Basis::Up {
-            self.cascade(tiers, regions, &mut parts);
+            self.cascade(tiers, health, portions);
         }
-        let kept: u64 = parts.iter().map(|part: &Part| part.part).sum();
+        let kept: u64 = portions.iter().map(|portion| portion.part).sum();
         let mut rest = UNIT - kept.min(UNIT);
-        for part in &mut parts {
-            let more = (UNIT - kept) * part.part / kept.max(1);
-            part.part += more;
+        for portion in portions.iter_mut() {
+            let more = (UNIT - kept) * portion.part / kept.max(1);
+            portion.part += more;
             rest = rest.saturating_sub(more);
         }
-        match parts.first_mut() {
+        match portions.first_mut() {
             Some(first) => first.part += rest,
-            None => parts.push(Part { choice: whole, part: UNIT }),
+            None => portions.push(Portion { selection: whole, part: UNIT }),
         }
-        parts
     }
 
-    /// The regions without those that wait for an operator: they stay out also where no tier has enough, as long as
-    /// somebody else is up whom the client may get.
-    pub(super) fn without_left(
-        &self,
-        tiers: &[Tier],
-        regions: &[RegionStatus],
-    ) -> Vec<RegionStatus> {
-        let others = self.others(regions);
-        let mut candidates = tiers.iter().flat_map(|tier| &tier.candidates);
-        let is_up = candidates.any(|of| others.get(of.region).is_some_and(|of| of.up));
-        if is_up { others } else { regions.to_vec() }
+    /// Takes out the regions that wait for an operator. They stay out even if no tier has enough endpoints, as long as
+    /// another region that the client may get is up.
+    pub(super) fn without_left<'s>(&self, tiers: &Tiers, health: Health<'s>) -> Health<'s> {
+        let others = health.with_down(self.waiting(health.status));
+        if tiers.regions().intersection(others.up).is_empty() { health } else { others }
     }
 
-    fn others(&self, regions: &[RegionStatus]) -> Vec<RegionStatus> {
-        let is_up = |of: &RegionStatus| of.up && !(self.is_manual && of.left);
-        regions.iter().map(|of| RegionStatus { up: is_up(of), ..*of }).collect()
-    }
-
-    fn cascade(&self, tiers: &[Tier], regions: &[RegionStatus], parts: &mut Vec<Part>) {
-        let (mut left, mut at, mut trickle) = (UNIT, self.others(regions), self.trickle);
-        let has_weight = !choose(tiers, &at).is_last_resort();
+    fn cascade(&self, tiers: &Tiers, health: Health<'_>, portions: &mut Portions) {
+        let mut remaining = health.with_down(self.waiting(health.status));
+        let (mut left, mut trickle) = (UNIT, self.trickle);
+        let has_weight = !choose(tiers, remaining).is_last_resort;
         while left > 0 {
-            let choice = choose(tiers, &at);
-            if choice.basis != Basis::Up || (has_weight && choice.is_last_resort()) {
+            let selection = choose(tiers, remaining);
+            if selection.basis != Basis::Up || (has_weight && selection.is_last_resort) {
                 return;
             }
-            let Some(stage) = self.stage_of(&choice) else {
-                parts.push(Part { choice, part: left });
+            let Some(stage) = self.stage_of(selection) else {
+                portions.push(Portion { selection, part: left });
                 return;
             };
-            let mut kept = self.kept(stage, regions);
+            let mut kept = self.kept_with(stage, health);
             if kept > 0 {
                 kept = kept.min(WHOLE - trickle);
                 trickle = 0;
                 let part = left * u64::from(kept) / u64::from(WHOLE);
                 left -= part;
-                parts.push(Part { choice, part });
+                portions.push(Portion { selection, part });
             }
-            for region in &stage.regions {
-                if let Some(of) = at.get_mut(*region) {
-                    of.up = false;
-                }
-            }
+            remaining = remaining.with_down(stage.regions);
         }
     }
 
-    /// The tier that a choice is of; none: of regions that no tier names.
-    pub(super) fn stage_of(&self, choice: &Choice) -> Option<&Stage> {
-        let first = choice.candidates.first()?.region;
-        self.stages.iter().find(|stage| stage.regions.contains(&first))
+    /// Returns the tier of a selection, or `None` if no tier names its regions.
+    pub(super) fn stage_of(&self, selection: Selection) -> Option<&Stage> {
+        let first = selection.regions.iter().next()?;
+        self.stages.iter().find(|stage| stage.regions.contains(first))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::steer::tests::{UP, percent, policy, regions};
-    use crate::steer::{blend, shares, tiers};
+    use crate::steer::tests::{UP, blend, percent, policy, regions};
+    use crate::steer::{Part, shares, tiers};
     use gslb_model::{FailoverTier, Filter, Return, Share};
     use proptest::prelude::*;
 
     /// The regions in the order of a filter, and its tiers.
-    fn world(failover: &Failover, status: &[RegionStatus]) -> (Vec<Tier>, Stages) {
+    fn world(failover: &Failover, status: &[RegionStatus]) -> (Tiers, Stages) {
         let all = regions(status.len());
         let all: Vec<&Region> = all.iter().collect();
         let policy = policy(vec![Filter::Failover(failover.clone())]);
         let stages = Stages::of(Some(failover), &all, status).unwrap();
         (tiers(Some(&policy), &all, status, &vec![]), stages)
+    }
+
+    fn parts(stages: &Stages, tiers: &Tiers, status: &[RegionStatus]) -> Vec<Part> {
+        let mut portions = Portions::new();
+        stages.share(tiers, Health::new(status), &mut portions);
+        portions
+            .iter()
+            .map(|one| Part { choice: tiers.choice(one.selection), part: one.part })
+            .collect()
     }
 
     /// Regions of which so many of ten endpoints are up.
@@ -273,7 +272,7 @@ mod tests {
             let mut regions = status(&up, &[5; 3]);
             regions.iter_mut().zip(left).for_each(|(region, left)| region.left = left);
             let (tiers, stages) = world(failover, &regions);
-            let told: Vec<_> = shares(&stages.parts(&tiers, &regions)).into_iter().collect();
+            let told: Vec<_> = shares(&parts(&stages, &tiers, &regions)).into_iter().collect();
             assert_eq!(told, expected, "{up:?} {left:?}");
         }
     }
@@ -309,7 +308,7 @@ mod tests {
                 (region.servable, region.kept) = (region.endpoints.0 > 2, kept);
             }
             let (tiers, stages) = world(&failover, &regions);
-            let parts = stages.parts(&tiers, &regions);
+            let parts = parts(&stages, &tiers, &regions);
             prop_assert_eq!(parts.iter().map(|part| part.part).sum::<u64>(), UNIT);
             let any_up = up.iter().any(|up| *up > 0);
             let blended = blend(&tiers, &regions, Some(&stages));

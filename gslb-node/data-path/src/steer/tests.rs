@@ -1,7 +1,7 @@
 //! Regions and policies for the tests of steering.
 
-use super::blend::WHOLE;
-use super::{Part, RegionStatus, shares};
+use super::blend::{WHOLE, portions};
+use super::{Part, RegionStatus, Stages, Tiers, shares};
 use gslb_model::{AllDown, Filter, Policy, Region};
 use gslb_state::Dial;
 
@@ -25,6 +25,14 @@ pub(super) fn policy(filters: Vec<Filter>) -> Policy {
 pub(super) fn regions(count: usize) -> Vec<Region> {
     let region = |id: char| Region::new(id.to_string().parse().unwrap(), None);
     ('a'..).take(count).map(region).collect()
+}
+
+pub(super) fn blend(tiers: &Tiers, status: &[RegionStatus], stages: Option<&Stages>) -> Vec<Part> {
+    let mut parts = Vec::new();
+    portions(tiers, status, stages, &mut |portion| {
+        parts.push(Part { choice: tiers.choice(portion.selection), part: portion.part });
+    });
+    parts
 }
 
 /// The share of each region in percent, to a hundredth.

@@ -1,89 +1,161 @@
 //! The order of regions for one class: tiers, best first.
 
-use super::choice::RegionStatus;
-use super::classifier::Ranks;
+use super::choice::{Choice, RegionStatus, Selection};
+use super::classifier::RankRows;
+use super::region_set::RegionSet;
 use geo::Place;
-use gslb_model::{FENCED_OFF, Filter, OWN_WEIGHT, Policy, Region};
+use gslb_model::{FENCED_OFF, Filter, OWN_WEIGHT, PerRegion, Policy, Region};
 use gslb_state::Dial;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Candidate {
     /// Position among the regions of the pool.
     pub region: usize,
     pub weight: u16,
 }
 
-/// Candidates that no filter told apart.
+/// The regions of a pool in tiers, best first. A tier holds the regions that no filter distinguished.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tier {
-    pub candidates: Vec<Candidate>,
-    /// Whether a `weighted` filter closed it, so that later filters leave it whole.
-    closed: bool,
+pub struct Tiers {
+    /// Sorted by tier, then by region.
+    order: PerRegion<Member>,
+    /// By region.
+    weights: PerRegion<u16>,
+    /// Whether a `weighted` filter closed the tiers, so that later filters leave them whole.
+    is_closed: bool,
 }
 
-/// The tiers of a class, best first: each filter splits what the ones before it left tied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Member {
+    tier: u16,
+    region: u8,
+}
+
+/// Returns the tiers of a class: each filter splits what the ones before it left tied.
 pub fn tiers(
     policy: Option<&Policy>,
     regions: &[&Region],
     status: &[RegionStatus],
-    by_place: &Ranks,
-) -> Vec<Tier> {
-    let mut tiers = start(status);
-    let mut by_place = by_place.iter();
+    ranks: &impl RankRows,
+) -> Tiers {
+    let mut tiers = Tiers::new(status);
+    let mut by_place = ranks.rows();
     for filter in policy.map_or(&[][..], |p| &p.filters) {
-        tiers = step(tiers, filter, (regions, status), &mut by_place);
+        tiers.apply(filter, regions, status, &mut by_place);
     }
-    finish(tiers)
-}
-
-/// The same without the regions that are not in question; none is left empty.
-pub fn only(tiers: Vec<Tier>, is_in: &[bool]) -> Vec<Tier> {
-    let stays = |candidate: &Candidate| is_in.get(candidate.region) == Some(&true);
-    let tiers = tiers.into_iter().map(|mut tier| {
-        tier.candidates.retain(stays);
-        tier
-    });
-    tiers.filter(|tier| !tier.candidates.is_empty()).collect()
-}
-
-/// One tier of all regions.
-pub(super) fn start(status: &[RegionStatus]) -> Vec<Tier> {
-    let candidate = |(region, of): (usize, &RegionStatus)| Candidate { region, weight: of.weight };
-    vec![Tier { candidates: status.iter().enumerate().map(candidate).collect(), closed: false }]
-}
-
-/// What one filter makes of the tiers; `by_place` gives the next ranks of a place-dependent one.
-pub(super) fn step<'r>(
-    mut tiers: Vec<Tier>,
-    filter: &Filter,
-    (regions, status): (&[&Region], &[RegionStatus]),
-    by_place: &mut impl Iterator<Item = &'r Vec<u8>>,
-) -> Vec<Tier> {
-    let ranks = match filter.is_by_place() {
-        true => Some(by_place.next().cloned().unwrap_or_default()),
-        false => filter.ranks(regions, &Place::default()),
-    };
-    if let (Filter::Fence(_), Some(ranks)) = (filter, &ranks) {
-        let may_get: Vec<bool> = ranks.iter().map(|rank| *rank != FENCED_OFF).collect();
-        return only(tiers, &may_get);
-    }
-    if let (Filter::Weights(_), Some(weights)) = (filter, &ranks) {
-        for candidate in tiers.iter_mut().flat_map(|tier| &mut tier.candidates) {
-            candidate.weight = weight_for(candidate, weights, status);
-        }
-        return draw(tiers);
-    }
-    if let Some(ranks) = ranks {
-        return split(tiers, |c| ranks.get(c.region).copied().unwrap_or(u8::MAX));
-    }
-    draw(tiers)
-}
-
-/// Leaves each tier whole for later filters, regions of weight 0 apart.
-fn draw(tiers: Vec<Tier>) -> Vec<Tier> {
-    let mut tiers = split(tiers, |c| u8::from(c.weight == 0));
-    tiers.iter_mut().for_each(|tier| tier.closed = true);
+    tiers.finish();
     tiers
+}
+
+impl Tiers {
+    /// Creates one tier of all regions.
+    pub(super) fn new(status: &[RegionStatus]) -> Self {
+        let member = |(region, _)| Member { tier: 0, region };
+        let order = (0..=u8::MAX).zip(status).map(member).collect();
+        Self {
+            order,
+            weights: status.iter().map(|region| region.weight).collect(),
+            is_closed: false,
+        }
+    }
+
+    /// Applies one filter; `by_place` yields the ranks of the next location-dependent one.
+    pub(super) fn apply<'r>(
+        &mut self,
+        filter: &Filter,
+        regions: &[&Region],
+        status: &[RegionStatus],
+        by_place: &mut impl Iterator<Item = &'r [u8]>,
+    ) {
+        let fixed;
+        let ranks = if filter.is_by_place() {
+            Some(by_place.next().unwrap_or_default())
+        } else {
+            fixed = filter.ranks(regions, &Place::default());
+            fixed.as_deref()
+        };
+        match (filter, ranks) {
+            (Filter::Fence(_), Some(ranks)) => {
+                self.retain(RegionSet::filter(ranks, |rank| *rank != FENCED_OFF));
+            }
+            (Filter::Weights(_), Some(declared)) => {
+                for (region, weight) in self.weights.iter_mut().enumerate() {
+                    *weight = weight_for(&Candidate { region, weight: *weight }, declared, status);
+                }
+                self.close();
+            }
+            (_, Some(_)) if self.is_closed => {}
+            (_, Some(ranks)) => self.split(|region| ranks.get(region).copied().unwrap_or(u8::MAX)),
+            (_, None) => self.close(),
+        }
+    }
+
+    /// Moves the regions of weight 0 behind all others: they are used only if nothing else is left.
+    pub(super) fn finish(&mut self) {
+        let zero = self.unweighted();
+        if !zero.is_empty() {
+            self.reorder(|member| {
+                u16::from(zero.contains(member.region.into())) << 8 | member.tier
+            });
+        }
+    }
+
+    /// Removes all regions but these.
+    pub(super) fn retain(&mut self, regions: RegionSet) {
+        self.order.retain(|member| regions.contains(member.region.into()));
+    }
+
+    pub(super) fn regions(&self) -> RegionSet {
+        self.order.iter().map(|member| member.region.into()).collect()
+    }
+
+    /// Returns the regions of each tier, best first.
+    pub fn groups(&self) -> impl Iterator<Item = RegionSet> {
+        let tiers = self.order.chunk_by(|a, b| a.tier == b.tier);
+        tiers.map(|tier| tier.iter().map(|member| member.region.into()).collect())
+    }
+
+    pub(super) fn weight(&self, region: usize) -> u16 {
+        self.weights.get(region).copied().unwrap_or(0)
+    }
+
+    /// Returns the regions of a selection with their weights.
+    pub(super) fn candidates(
+        &self,
+        selection: Selection,
+    ) -> impl Iterator<Item = Candidate> + Clone {
+        selection.regions.iter().map(|region| Candidate { region, weight: self.weight(region) })
+    }
+
+    pub(super) fn choice(&self, selection: Selection) -> Choice {
+        Choice { basis: selection.basis, candidates: self.candidates(selection).collect() }
+    }
+
+    fn unweighted(&self) -> RegionSet {
+        RegionSet::filter(&self.weights, |weight| *weight == 0)
+    }
+
+    /// Leaves each tier whole for later filters, apart from regions of weight 0.
+    fn close(&mut self) {
+        let zero = self.unweighted();
+        if !self.is_closed && !zero.is_empty() {
+            self.split(|region| zero.contains(region).into());
+        }
+        self.is_closed = true;
+    }
+
+    fn split(&mut self, rank: impl Fn(usize) -> u8) {
+        self.reorder(|member| member.tier << 8 | u16::from(rank(member.region.into())));
+    }
+
+    /// Sorts by a key and numbers the tiers from 0, so that a number fits into 8 bits.
+    fn reorder(&mut self, key: impl Fn(&Member) -> u16) {
+        self.order.iter_mut().for_each(|member| member.tier = key(member));
+        self.order.sort_unstable();
+        for (tier, number) in self.order.chunk_by_mut(|a, b| a.tier == b.tier).zip(0..) {
+            tier.iter_mut().for_each(|member| member.tier = number);
+        }
+    }
 }
 
 /// Weights are told in parts, so that what is left of a small one counts, too. The largest, 1000, fits.
@@ -101,35 +173,10 @@ fn weight_for(of: &Candidate, weights: &[u8], status: &[RegionStatus]) -> u16 {
     u16::try_from(part).unwrap_or(u16::MAX).max(u16::from(declared > 0))
 }
 
-/// Weight 0 means only if nothing else is left: such regions go behind all others.
-pub(super) fn finish(tiers: Vec<Tier>) -> Vec<Tier> {
-    let open = tiers.into_iter().map(|tier| Tier { closed: false, ..tier }).collect();
-    let tiers = split(open, |c| u8::from(c.weight == 0)).into_iter();
-    let (mut some, none): (Vec<Tier>, Vec<Tier>) =
-        tiers.partition(|tier| tier.candidates.iter().any(|c| c.weight > 0));
-    some.extend(none);
-    some
-}
-
-fn split(tiers: Vec<Tier>, rank: impl Fn(&Candidate) -> u8) -> Vec<Tier> {
-    let mut split = Vec::with_capacity(tiers.len());
-    for tier in tiers {
-        if tier.closed {
-            split.push(tier);
-            continue;
-        }
-        let mut candidates = tier.candidates;
-        candidates.sort_by_key(|c| (rank(c), c.region));
-        for group in candidates.chunk_by(|a, b| rank(a) == rank(b)) {
-            split.push(Tier { candidates: group.to_vec(), closed: false });
-        }
-    }
-    split
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::steer::Ranks;
     use crate::steer::tests::{UP, policy, regions};
     use gslb_model::Failover;
 
@@ -138,7 +185,7 @@ mod tests {
         let regions: Vec<&Region> = regions.iter().collect();
         let status: Vec<_> = weights.iter().map(|of| RegionStatus { weight: *of, ..UP }).collect();
         let tiers = tiers(Some(&policy(filters)), &regions, &status, by_place);
-        tiers.iter().map(|t| t.candidates.iter().map(|c| c.region).collect()).collect()
+        tiers.groups().map(|tier| tier.iter().collect()).collect()
     }
 
     fn failover(ids: &[&str]) -> Filter {
@@ -177,7 +224,8 @@ mod tests {
         let policy = policy(vec![Filter::Weights(Default::default())]);
         let shared = |weights: Vec<u8>| {
             let tiers = tiers(Some(&policy), &regions, &status, &vec![weights]);
-            let weights = tiers.iter().map(|t| t.candidates.iter().map(|c| c.weight).collect());
+            let weights =
+                tiers.groups().map(|tier| tier.iter().map(|at| tiers.weight(at)).collect());
             weights.collect::<Vec<Vec<u16>>>()
         };
         assert_eq!(shared(vec![3, 2, OWN_WEIGHT]), [[180, 60, 120]]);

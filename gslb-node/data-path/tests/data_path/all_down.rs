@@ -5,7 +5,7 @@ use crate::signed_world::{Signed, keys};
 use geo::PlaceTable;
 use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::Compiler;
-use gslb_data_path::compile::explain::{Asker, explain};
+use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::wire::code::rtype;
 use gslb_model::document;
@@ -162,7 +162,8 @@ impl World {
         let places = Arc::new(PlaceTable::empty());
         let asker = Asker::Source("203.0.113.1".parse().unwrap());
         let asked = name.parse().unwrap();
-        let why = explain(&self.state, &places, &asked, (asker, Kind::V4)).unwrap();
+        let why =
+            explain(&self.state, &places, &asked, (asker, Kind::V4), Lookup::OwnTable).unwrap();
         assert_eq!(why.all_down.is_some(), told.is_some(), "{why:?}");
         let fallback = why.fallback.into_iter();
         let (pools, fixed): (Vec<_>, Vec<_>) =

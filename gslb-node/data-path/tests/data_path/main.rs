@@ -13,6 +13,8 @@ mod changes;
 mod conformance;
 mod edns;
 mod filters;
+mod ranked;
+mod ranked_world;
 mod region_records;
 mod rfc6672;
 mod rfc8482;

@@ -15,6 +15,7 @@ use gslb_api::{
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Role, Timers, WallClock};
 use gslb_consensus::trail::Trail;
+use gslb_data_path::compile::explain::Lookup;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{Compiler, Published, ZoneKeys};
 use gslb_data_path::compile::{OwnVerdicts, Steered};
@@ -96,6 +97,10 @@ impl LocalStatus for Fixed {
 
     fn shares(&self) -> (Revision, BTreeMap<String, u16>) {
         (Revision::default(), BTreeMap::from([("fra".to_owned(), 1_000)]))
+    }
+
+    fn lookup(&self, _: &gslb_model::DnsName) -> Lookup {
+        Lookup::OwnTable
     }
 
     fn subtracted(&self) -> Arc<Subtracted> {

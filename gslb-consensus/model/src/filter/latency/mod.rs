@@ -10,13 +10,13 @@
 mod read;
 
 use super::client::Client;
-use super::{About, Kind};
+use super::{About, Kind, by_cost};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Estimate, is_equal, usual_tenths};
 use crate::limits::EXPLORE_MAX;
-use crate::region::Region;
+use crate::region::{PerRegion, Region};
 use geo::distance::{biased_km, km};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -114,14 +114,14 @@ impl Latency {
         self.table.prefixes()
     }
 
-    /// The round trips from a client to some regions.
-    fn round_trips(&self, regions: &[&Region], client: &Client<'_>) -> Vec<RoundTrip> {
-        let (table, measured) =
-            (self.table.known(client), client.measured.map(|of| of.known(client)));
+    /// Calls `each` with the RTT from a client to each region.
+    fn round_trips(&self, regions: &[&Region], client: &Client<'_>, each: impl FnMut(RoundTrip)) {
+        let table = self.table.known(client);
+        let measured = client.measured.map(|of| of.known(client));
         let round_trip = |region: &&Region| {
             let row = self.table.number(&region.id).and_then(|at| table.get(at).copied().flatten());
-            if let Some((tenths, clients)) = row {
-                return RoundTrip::Table(tenths.into(), clients);
+            if let Some(row) = row {
+                return RoundTrip::Table(row.value.into(), row.clients);
             }
             let km =
                 client.place.location.zip(region.location).map(|(here, there)| km(here, there));
@@ -134,7 +134,7 @@ impl Latency {
                 (None, None) => RoundTrip::Unknown,
             }
         };
-        regions.iter().map(round_trip).collect()
+        regions.iter().map(round_trip).for_each(each);
     }
 
     pub(super) fn explores(&self, client: &Client<'_>) -> bool {
@@ -143,16 +143,22 @@ impl Latency {
 
     /// The regions that some answers are to go to so that they are measured: 1 for each that is slower than the best, but not
     /// by much, and has load balancers that report.
-    pub(super) fn explored(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
+    pub(super) fn explored(
+        &self,
+        regions: &[&Region],
+        client: &Client<'_>,
+    ) -> Option<PerRegion<u8>> {
         let measured = client.measured.filter(|_| self.explores(client))?;
-        let all = self.round_trips(regions, client);
-        let best = all.iter().map(|of| of.tenths()).min().unwrap_or(0);
         // Congestion ends without anybody there to notice: what is near is worth a look again and again.
         let hoped = |of: &RoundTrip| match of {
             RoundTrip::Measured(of, usual) => of.tenths.min(usual.unwrap_or(u32::MAX)),
             known => known.tenths(),
         };
-        let all: Vec<u32> = all.iter().map(hoped).collect();
+        let (mut all, mut best) = (PerRegion::new(), u32::MAX);
+        self.round_trips(regions, client, |rtt| {
+            best = best.min(rtt.tenths());
+            all.push(hoped(&rtt));
+        });
         let is_near =
             |tenths: u32| tenths != u32::MAX && tenths.saturating_sub(best) <= EXPLORED_TENTHS;
         let is_worth = |(region, tenths): (&&Region, &u32)| {
@@ -194,14 +200,17 @@ impl Kind for Latency {
         self.table.regions().iter().collect()
     }
 
-    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<Vec<u8>> {
-        let all = self.round_trips(regions, client).into_iter().map(RoundTrip::tenths);
-        Some(ranks(&all.collect::<Vec<u32>>()))
+    fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
+        let mut tenths = PerRegion::new();
+        self.round_trips(regions, client, |rtt| tenths.push(rtt.tenths()));
+        Some(by_cost::ranks(&tenths, RANKS, is_equal))
     }
 
     fn reason(&self, region: &Region, client: &Client<'_>) -> Option<String> {
         let ms = |tenths: u32| f64::from(tenths) / 10.0;
-        Some(match self.round_trips(&[region], client).pop()? {
+        let mut rtt = RoundTrip::Unknown;
+        self.round_trips(&[region], client, |found| rtt = found);
+        Some(match rtt {
             RoundTrip::Table(tenths, clients) => format!("{} ms (table: {clients})", ms(tenths)),
             RoundTrip::Measured(Estimate { tenths, clients, connections: 0 }, _) => format!(
                 "about {:.0} ms (estimated from the distance and what {clients} needs to other regions)",
@@ -220,23 +229,6 @@ impl Kind for Latency {
             RoundTrip::Unknown => "unknown: neither the table nor a location says it".to_owned(),
         })
     }
-}
-
-/// Groups regions from the fastest on: each group holds what is equal to its first.
-fn ranks(tenths: &[u32]) -> Vec<u8> {
-    let mut sorted = tenths.to_vec();
-    sorted.sort_unstable();
-    let mut firsts: Vec<u32> = Vec::new();
-    for one in sorted {
-        if !firsts.last().is_some_and(|first| is_equal(*first, one)) {
-            firsts.push(one);
-        }
-    }
-    let rank = |one: &u32| {
-        let position = firsts.partition_point(|first| first <= one).saturating_sub(1);
-        u8::try_from(position).unwrap_or(u8::MAX).min(RANKS)
-    };
-    tenths.iter().map(rank).collect()
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ fn read(table: &[u8]) -> Result<Config, String> {
 fn ranks(config: &Config, client: Client<'_>) -> (Vec<u8>, String) {
     let filter = &config.policies["p"].filters[0];
     let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
-    (filter.ranks(&regions, client).unwrap(), filter.reason(regions[0], client).unwrap())
+    (filter.ranks(&regions, client).unwrap().to_vec(), filter.reason(regions[0], client).unwrap())
 }
 
 const TABLE: &str = "clients,region,ms\n203.0.113.0/24,fra,80\nAS3320/DE,fra,14\nAS3320,fra,30\nUS-CA,fra,150\nDE,fra,18\n\

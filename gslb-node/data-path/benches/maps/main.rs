@@ -1,5 +1,5 @@
 //! How long it takes to find the regions of all clients, off the threads that answer:
-//! `cargo bench -p gslb-data-path --bench maps`.
+//! `cargo bench -p gslb-data-path --bench maps`. With GeoIP files as arguments, it runs [`region_sets`] instead.
 
 #![allow(clippy::expect_used, reason = "a bench may end early")]
 
@@ -14,8 +14,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Instant;
 
-#[path = "../../../geo/benches/tables/made_up.rs"]
+#[path = "../../../../geo/benches/tables/made_up.rs"]
 mod made_up;
+mod region_sets;
 
 const REGIONS: u8 = 64;
 /// With a row for each of four regions about as many as the nodes agree on.
@@ -23,6 +24,12 @@ const MEASURED: u32 = 62_000;
 const MOST_S: f64 = 3.0;
 
 fn main() {
+    // Cargo adds `--bench`.
+    let files: Vec<String> =
+        std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+    if !files.is_empty() {
+        return region_sets::run(&files);
+    }
     let bytes = made_up::city();
     let places = PlaceTable::from_bytes(&[("made-up.mmdb", &bytes)]).expect("it is sound");
     let places = Arc::new(places);
@@ -31,7 +38,7 @@ fn main() {
     let mut is_slow = false;
     for (filter, networks) in [("proximity", 0), ("latency", 0), ("latency", MEASURED)] {
         let mut state = state(filter);
-        Arc::make_mut(&mut state.latency).measured = Arc::new(measured(networks));
+        Arc::make_mut(&mut state.latency).measured = Arc::new(measured(networks, 4));
         let begin = Instant::now();
         Compiler::new(1).compile(&state, &places).expect("the state is sound");
         let took = begin.elapsed().as_secs_f64();
@@ -57,20 +64,24 @@ fn state(filter: &str) -> State {
          policies = [{{ id = \"own\", filters = [{{ kind = {filter:?} }}] }}]\n\
          names = [{{ name = \"www.g.example\", pool = \"web\", policy = \"own\" }}]\n"
     );
-    let config = document::read(&text, None, &|_| Err(String::new())).expect("it is sound");
+    state_of(&text)
+}
+
+fn state_of(text: &str) -> State {
+    let config = document::read(text, None, &|_| Err(String::new())).expect("it is sound");
     let empty = State { generation: Generation::NEWEST, ..State::default() };
     empty.tried(Command::PutConfig(PutConfig::new(config.into()))).expect("it is sound")
 }
 
-/// Round trips from so many networks to four regions each.
-fn measured(networks: u32) -> Measured {
+/// Returns RTTs from so many networks to so many regions each.
+fn measured(networks: u32, rows_each: u8) -> Measured {
     let mut regions: Vec<_> = (0..REGIONS).filter_map(|n| format!("r{n}").parse().ok()).collect();
     regions.sort();
     let mut rows = Vec::new();
     for n in 0..networks {
         let address = IpAddr::V4(Ipv4Addr::from_bits(0x0100_0000 + (n << 10)));
         let clients = Clients::Prefix(Prefix::containing(address, 24).expect("24 is a length"));
-        for other in 0..4 {
+        for other in 0..rows_each {
             let region = (n as u8).wrapping_mul(7).wrapping_add(other * 2) % REGIONS;
             let value = Extra { tenths: (n % 300) as i16 - 50, connections: 100, hour: 1 };
             rows.push(Row { clients, region, value });

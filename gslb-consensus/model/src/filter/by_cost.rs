@@ -1,0 +1,35 @@
+//! Ranks regions by a cost, such as distance or RTT.
+
+use crate::region::PerRegion;
+
+/// Groups costs from the lowest up and returns the group number of each. A group holds the costs that `is_tied` with its
+/// lowest one. Groups from `tail` on are merged; with `u8::MAX`, every region of a pool is ranked, for the same work.
+pub(super) fn ranks(costs: &[u32], tail: u8, is_tied: impl Fn(u32, u32) -> bool) -> PerRegion<u8> {
+    let mut lowest: PerRegion<u32> = PerRegion::from_slice(costs);
+    lowest.sort_unstable();
+    lowest.dedup_by(|cost, first| is_tied(*first, *cost));
+    let rank = |cost: &u32| {
+        let group = lowest.partition_point(|first| first <= cost).saturating_sub(1);
+        u8::try_from(group).unwrap_or(u8::MAX).min(tail)
+    };
+    costs.iter().map(rank).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::limits::REGIONS_MAX;
+
+    #[test]
+    fn ties_are_measured_from_the_lowest_cost_of_a_group() {
+        let within_ten = |first, cost| cost - first <= 10;
+        assert_eq!(ranks(&[16, 0, 8, 24, 90, 50], 2, within_ten)[..], [1, 0, 0, 1, 2, 2]);
+    }
+
+    #[test]
+    fn all_regions_of_the_largest_pool_can_be_ranked_without_allocating() {
+        let costs: Vec<u32> = (0..REGIONS_MAX as u32).rev().collect();
+        let ranks = ranks(&costs, u8::MAX, |first, cost| first == cost);
+        assert!(!ranks.spilled() && ranks.iter().map(|rank| u32::from(*rank)).eq(costs));
+    }
+}

@@ -1,0 +1,99 @@
+//! The limits on own tables. They are constants and count no time, so they have the same effect on every node.
+
+use super::needed::RegionSetUse;
+use crate::steer::Ranks;
+use geo::PlaceTable;
+use gslb_model::Filter;
+
+/// The most decision rows of all own tables. A health change can recompute all of them.
+pub(super) const ROWS_MAX: u16 = 32_768;
+
+/// The number of tables that are built and found too large before no further one is tried.
+const MISSES_MAX: usize = 2;
+
+/// The work of ranking one region by distance or RTT, and of applying one other filter, in address ranges visited.
+const DISTANCE_WORK: usize = 4;
+const RULES_WORK: usize = 16;
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::compile) struct TableLimits {
+    pub(in crate::compile) tables: usize,
+    pub(in crate::compile) bytes: usize,
+    pub(in crate::compile) rows: usize,
+    /// Bounds the CPU time of building the tables, in address ranges visited.
+    pub(in crate::compile) work: usize,
+}
+
+impl Default for TableLimits {
+    fn default() -> Self {
+        Self { tables: 64, bytes: 256 << 20, rows: ROWS_MAX.into(), work: 96_000_000 }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Size {
+    /// Of the address table.
+    pub(super) bytes: usize,
+    pub(super) classes: usize,
+}
+
+impl Size {
+    pub(super) const TOO_LARGE: Self = Self { bytes: usize::MAX, classes: usize::MAX };
+
+    /// Returns a size that the table of a set is unlikely to exceed.
+    pub(super) fn guess(set: &RegionSetUse, places: &PlaceTable) -> Self {
+        let bytes = 2 * places.memory_bytes() + 64 * set.networks;
+        Self { bytes, classes: places.places().len() + set.networks }
+    }
+}
+
+/// What is left of the limits.
+pub(super) struct Budget {
+    left: TableLimits,
+    misses: usize,
+    is_first: bool,
+}
+
+impl Budget {
+    pub(super) fn new(left: TableLimits) -> Self {
+        Self { left, misses: 0, is_first: true }
+    }
+
+    /// Returns whether the table of a set may be built, and charges the work. The first one may take any amount of work.
+    pub(super) fn admit(&mut self, set: &RegionSetUse, places: &PlaceTable) -> bool {
+        if self.left.tables == 0 || self.misses == MISSES_MAX {
+            return false;
+        }
+        let work = |filter: &Filter| match filter {
+            // It ranks once more to find second choices.
+            Filter::Latency(_) => 2 * DISTANCE_WORK * set.classifier.regions().len(),
+            Filter::Proximity => DISTANCE_WORK * set.classifier.regions().len(),
+            _ => RULES_WORK,
+        };
+        let (v4, v6) = places.ranges();
+        let clients = places.places().len() + set.networks;
+        let work = v4 + v6 + clients * set.classifier.filters().map(work).sum::<usize>();
+        if work > self.left.work && !self.is_first {
+            return false;
+        }
+        (self.left.work, self.is_first) = (self.left.work.saturating_sub(work), false);
+        true
+    }
+
+    /// Charges the size of a table if it fits, and returns whether it does.
+    pub(super) fn take(&mut self, size: Size, set: &RegionSetUse) -> bool {
+        let rows = size.classes.saturating_mul(set.decision_tables);
+        let rank_rows = set.classifier.filters().count() + 1;
+        let class_bytes = size_of::<Ranks>()
+            + rank_rows * (size_of::<Vec<u8>>() + set.classifier.regions().len());
+        let bytes = size.bytes.saturating_add(size.classes.saturating_mul(class_bytes));
+        let left = self.left.bytes.checked_sub(bytes).zip(self.left.rows.checked_sub(rows));
+        match left {
+            Some((bytes, rows)) => {
+                self.left = TableLimits { tables: self.left.tables - 1, bytes, rows, ..self.left };
+            }
+            None => self.misses += 1,
+        }
+        left.is_some()
+    }
+}

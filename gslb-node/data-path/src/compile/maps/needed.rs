@@ -1,0 +1,106 @@
+//! The region sets of a state, in the order in which they get own tables.
+
+use crate::compile::answer_source::names_by_group;
+use crate::steer::{Classifier, Digest, MapKey, MapKeys};
+use gslb_model::latency::Measured;
+use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, SteeredName, Target};
+use gslb_state::State;
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+/// A region set, and how much it is used.
+#[derive(Debug)]
+pub(super) struct RegionSetUse {
+    pub(super) key: MapKey,
+    pub(super) classifier: Classifier,
+    /// The number of named and measured client networks.
+    pub(super) networks: usize,
+    /// The number of decision tables over its classes while all endpoints are up.
+    pub(super) decision_tables: usize,
+    names: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct NeededMaps {
+    config: Arc<Config>,
+    measured: Arc<Measured>,
+    pub(super) sets: Vec<RegionSetUse>,
+    /// Indexes into `sets`.
+    numbers: HashMap<PoolId, HashMap<PolicyId, usize>>,
+}
+
+/// Pools of one policy share a decision table if this is equal.
+#[derive(PartialEq, Eq, Hash)]
+enum Layout<'s> {
+    Shared { endpoints: Vec<(&'s RegionId, Option<bool>)>, weights: Vec<u16> },
+    Own(&'s PoolId),
+}
+
+impl<'s> Layout<'s> {
+    fn new(pool: &'s Pool, policy: &Policy) -> Self {
+        if !crate::compile::decisions::shares_tables(policy) {
+            return Self::Own(&pool.id);
+        }
+        let region_and_family = |endpoint: &'s Endpoint| match endpoint.target {
+            Target::Address(address) => (&endpoint.region, Some(address.is_ipv4())),
+            Target::Alias(_) => (&endpoint.region, None),
+        };
+        let mut endpoints: Vec<_> = pool.endpoints.iter().map(region_and_family).collect();
+        endpoints.sort_unstable();
+        Self::Shared { endpoints, weights: pool.weights.values().copied().collect() }
+    }
+}
+
+impl NeededMaps {
+    pub(super) fn new(state: &State) -> Self {
+        let config = &state.config;
+        let (mut keys, mut layouts, mut groups) = (MapKeys::new(state), HashSet::new(), Vec::new());
+        let (mut sets, mut numbers) = (Vec::new(), HashMap::new());
+        let mut networks: HashMap<(Digest, Option<Digest>), usize> = HashMap::new();
+        let mut measured_networks = None;
+        for ((pool, policy), names) in names_by_group(config) {
+            let policy = policy.and_then(|id| config.policies.get(id));
+            let policy =
+                policy.filter(|policy| policy.filters.iter().any(|filter| filter.is_by_place()));
+            let (Some(pool), Some(policy)) = (config.pools.get(pool), policy) else { continue };
+            let (key, classifier) = keys.of(Some(policy), pool);
+            let number = *numbers.entry(key).or_insert_with(|| {
+                let networks = *networks.entry((key.filters, key.measured)).or_insert_with(|| {
+                    let count = || classifier.measured_networks().count();
+                    let measured =
+                        key.measured.map_or(0, |_| *measured_networks.get_or_insert_with(count));
+                    classifier.named_networks().count() + measured
+                });
+                sets.push(RegionSetUse { key, classifier, networks, decision_tables: 0, names: 0 });
+                sets.len() - 1
+            });
+            let Some(set) = sets.get_mut(number) else { continue };
+            let is_new = layouts.insert((number, &policy.id, Layout::new(pool, policy)));
+            let by_region: usize = names.iter().map(|name| name.records.len()).sum();
+            set.decision_tables += usize::from(is_new) + by_region;
+            set.names += names.len();
+            groups.push((&pool.id, &policy.id, key));
+        }
+        // Only an own table lists every combination of regions that `all` can answer with. The sort is stable.
+        sets.sort_by_key(|set| Reverse((set.classifier.answers_all(), set.names)));
+        numbers.extend(sets.iter().map(|set| set.key).zip(0..));
+        let mut by_pool: HashMap<PoolId, HashMap<PolicyId, usize>> = HashMap::new();
+        for (pool, policy, key) in groups {
+            let number = numbers.get(&key).map(|number| (policy.clone(), *number));
+            by_pool.entry(pool.clone()).or_default().extend(number);
+        }
+        let measured = Arc::clone(&state.latency.measured);
+        Self { config: Arc::clone(config), measured, sets, numbers: by_pool }
+    }
+
+    pub(super) fn are_of(&self, state: &State) -> bool {
+        Arc::ptr_eq(&self.config, &state.config)
+            && Arc::ptr_eq(&self.measured, &state.latency.measured)
+    }
+
+    /// Returns the index of the set of a name, or `None` if locations play no part.
+    pub(super) fn number(&self, name: &SteeredName) -> Option<usize> {
+        self.numbers.get(&name.pool)?.get(name.policy.as_ref()?).copied()
+    }
+}

@@ -1,0 +1,160 @@
+//! Which region sets get own tables, and what is built and kept for them.
+
+use super::*;
+use crate::compile::{Compiler, Published};
+use crate::tests::{state, with_override};
+use gslb_state::OverrideKind;
+
+const NEAR: &str = r#"{ kind = "proximity" }"#;
+
+/// A name and a pool for each of the first `count` pairs of 12 regions; `filters` gives the policy of each.
+fn pairs(count: usize, filters: impl Fn(usize) -> String, more_names: &str) -> State {
+    let region =
+        |n| format!("{{ id = \"r{n}\", location = {{ lat = 10.0, lon = {}.0 }} }},", n * 12);
+    let regions: String = (0..12).map(region).collect();
+    let (mut pools, mut policies, mut names) = (String::new(), String::new(), String::new());
+    let pairs = (0..12).flat_map(|a| (a + 1..12).map(move |b| [a, b]));
+    for (n, pair) in pairs.take(count).enumerate() {
+        let endpoint =
+            |r| format!("{{ id = \"e{n}-{r}\", region = \"r{r}\", address = \"192.0.2.{r}\" }},");
+        pools += &format!("{{ id = \"p{n:02}\", endpoints = [{}] }},", pair.map(endpoint).concat());
+        policies += &format!("{{ id = \"g{n}\", filters = [{}] }},", filters(n));
+        names +=
+            &format!("{{ name = \"n{n:02}.g.example\", pool = \"p{n:02}\", policy = \"g{n}\" }},");
+    }
+    state(&format!(
+        "regions = [{regions}]\npools = [{pools}]\npolicies = [{policies}]\nnames = [{names}{more_names}]\n"
+    ))
+}
+
+fn near(count: usize) -> State {
+    pairs(count, |_| NEAR.to_owned(), "")
+}
+
+fn compiler(limits: TableLimits) -> Compiler {
+    let mut compiler = Compiler::new(1);
+    compiler.table_limits = limits;
+    compiler
+}
+
+fn own(published: &Published) -> Vec<bool> {
+    let is_either = |steered: &crate::compile::Steered| {
+        steered.map.is_some() != steered.table.ranked().is_some()
+    };
+    assert!(published.steered.iter().all(is_either));
+    published.steered.iter().map(|steered| steered.map.is_some()).collect()
+}
+
+/// Builds the missing maps of a state and returns their number.
+fn build(compiler: &mut Compiler, state: &State, places: &Arc<PlaceTable>) -> usize {
+    let mut built = 0;
+    loop {
+        let missing = compiler.missing_maps(state, places).unwrap();
+        if missing.is_empty() {
+            return built;
+        }
+        built += missing.len();
+        compiler.add_maps(missing.into_iter().map(MissingMap::build).collect());
+    }
+}
+
+#[test]
+fn sixty_four_sets_have_own_tables_with_country_data_and_the_next_is_ranked() {
+    let published = Compiler::new(1).compile(&near(65), &Arc::new(PlaceTable::builtin())).unwrap();
+    assert_eq!(own(&published), [vec![true; 64], vec![false]].concat());
+    // No table of the built-in data is larger than the one in which every location is a class.
+    let mut classes = 0..;
+    let largest = ClassTable::build(&PlaceTable::builtin(), |_| classes.next().unwrap());
+    assert!(64 * largest.memory_bytes() < TableLimits::default().bytes);
+}
+
+#[test]
+fn each_limit_holds_what_fits_and_no_more() {
+    let (state, places) = (near(6), Arc::new(PlaceTable::builtin()));
+    let usual = TableLimits::default();
+    let all = compiler(usual).compile(&state, &places).unwrap();
+    let rows: usize = all.steered.iter().map(|steered| steered.table.classes()).sum();
+    let bytes: usize = all.maps.iter().map(|table| table.memory_bytes()).sum();
+    for (limits, tables) in [
+        (TableLimits { rows, ..usual }, 6),
+        (TableLimits { rows: rows - 1, ..usual }, 5),
+        // The ranks of the classes count too.
+        (TableLimits { bytes: bytes + 10_000, ..usual }, 6),
+        (TableLimits { bytes, ..usual }, 5),
+        (TableLimits { work: 0, ..usual }, 1),
+    ] {
+        assert_eq!(
+            compiler(limits).compile(&state, &places).unwrap().maps.len(),
+            tables,
+            "{limits:?}"
+        );
+    }
+    let built = build(&mut compiler(TableLimits { bytes: 0, ..usual }), &state, &places);
+    assert_eq!(built, 2, "no further table is tried after two that do not fit");
+}
+
+#[test]
+fn the_sets_with_most_names_get_the_tables_whatever_came_before() {
+    let places = Arc::new(PlaceTable::empty());
+    let second_name = r#"{ name = "other.g.example", pool = "p04", policy = "g4" }"#;
+    let last = pairs(6, |_| NEAR.to_owned(), second_name);
+    let usual = TableLimits::default();
+    for limits in [TableLimits { tables: 2, ..usual }, TableLimits { rows: 2, ..usual }] {
+        let mut followed = compiler(limits);
+        for earlier in [near(1), near(6), near(9)] {
+            followed.compile(&earlier, &places).unwrap();
+        }
+        for mut compiler in [compiler(limits), followed] {
+            let published = compiler.compile(&last, &places).unwrap();
+            assert_eq!(own(&published), [true, false, false, false, true, false, true]);
+        }
+    }
+}
+
+#[test]
+fn an_equal_configuration_builds_nothing_and_a_drain_only_the_pools_of_its_region() {
+    let places = Arc::new(PlaceTable::empty());
+    let rules = |n| {
+        format!(
+            r#"{{ kind = "subnet", rules = [{{ prefixes = ["10.{n}.0.0/16"], regions = ["r0"] }}] }}"#
+        )
+    };
+    let mut compiler = compiler(TableLimits { rows: 4, ..TableLimits::default() });
+    let first = compiler.compile(&pairs(8, rules, ""), &places).unwrap();
+    assert_eq!(first.maps.len(), 2);
+    let drained = with_override(&pairs(8, rules, ""), "r5", OverrideKind::Drain);
+    assert_eq!(build(&mut compiler, &drained, &places), 0);
+    let second = compiler.compile(&drained, &places).unwrap();
+    let tables = first.steered.iter().zip(&second.steered);
+    let rebuilt: Vec<bool> =
+        tables.map(|(old, new)| !Arc::ptr_eq(&old.table, &new.table)).collect();
+    assert_eq!(rebuilt, [false, false, false, false, true, false, false, false]);
+}
+
+#[test]
+fn a_set_with_more_classes_than_a_table_can_number_is_ranked() {
+    let rules = |_| {
+        r#"{ kind = "subnet", rules = [{ prefixes = ["10.0.0.0/8"], regions = ["r0"] }] }"#
+            .to_owned()
+    };
+    let state = pairs(1, rules, "");
+    let classifier =
+        Classifier::new(&state, state.config.policies.get("g0"), &state.config.pools["p00"]);
+    let places = PlaceTable::empty();
+    assert!(classifier.build(&places, 2).is_some() && classifier.build(&places, 1).is_none());
+}
+
+#[test]
+fn policies_that_differ_in_their_rules_only_have_different_hashes() {
+    use std::hash::BuildHasher;
+    let rules = |n| {
+        format!(
+            r#"{{ kind = "geo", rules = [{{ country = "DE", city = "c{n}", regions = ["r0"] }}] }}"#
+        )
+    };
+    let state = pairs(20, rules, "");
+    let (mut keys, hasher) = (crate::steer::MapKeys::new(&state), std::hash::RandomState::new());
+    let hash = |policy| hasher.hash_one(keys.of(Some(policy), &state.config.pools["p00"]).0);
+    let hashes: std::collections::HashSet<u64> = state.config.policies.values().map(hash).collect();
+    assert_eq!(hashes.len(), 20, "equal hashes make a lookup compare each policy with all others");
+}

@@ -1,0 +1,106 @@
+//! Encodes every answer that a pool can give at one revision, without looking at a location or a network.
+
+use super::{Combined, Given, Ranked, RegionEntry};
+use crate::compile::answer_source::Decider;
+use crate::compile::decisions::Rows;
+use crate::compile::maps::Ranker;
+use crate::compile::pool_view::Kind;
+use crate::compile::table::TableFault;
+use crate::steer::{Basis, RegionSet, RegionStatus};
+use gslb_model::Policy;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Builds the decisions of a pool; `rows` encodes the answers.
+///
+/// # Errors
+/// An answer that fits no message.
+pub(in crate::compile) fn build(
+    decider: Decider<'_>,
+    policy: &Arc<Policy>,
+    ranker: &Arc<Ranker>,
+    rows: &mut Rows<'_>,
+) -> Result<Ranked, TableFault> {
+    let entry = |region| RegionEntry { index: rows.region_index(region), given: Vec::new() };
+    let mut answers: Vec<RegionEntry> = (0..decider.view.regions.len()).map(entry).collect();
+    for (region, basis) in selectable(&decider) {
+        let endpoints = match policy.is_sticky() {
+            true => [
+                rows.endpoints((region, basis), Kind::V4)?,
+                rows.endpoints((region, basis), Kind::V6)?,
+            ],
+            false => Default::default(),
+        };
+        let given = Given { basis, answers: rows.answers((region, basis))?, endpoints };
+        if let Some(entry) = answers.get_mut(region) {
+            entry.given.push(given);
+        }
+    }
+    let mut combined = Vec::new();
+    for (_, regions, basis) in combinations(&decider, ranker) {
+        let answers = rows.answers_of(&regions.iter().collect::<Vec<usize>>(), basis)?;
+        combined.push(Combined { regions, basis, answers });
+    }
+    let mut fenced = Vec::new();
+    for best in [None, Some(Basis::AllSick), Some(Basis::AllOut)] {
+        if let Some((instead, _)) = decider.fenced_off_at(best) {
+            fenced.push((best, rows.fixed(&instead)?));
+        }
+    }
+    Ok(Ranked {
+        ranker: Arc::clone(ranker),
+        policy: Arc::clone(policy),
+        regions: decider.view.regions.clone(),
+        status: decider.view.status.clone(),
+        stages: decider.stages,
+        serving: decider.serving,
+        answers,
+        combined,
+        fenced,
+    })
+}
+
+/// Returns each region that some client may get, with the basis on which it is then chosen.
+fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
+    let has_fence = decider.policy.is_some_and(Policy::has_fence);
+    let basis = |status: &RegionStatus| match status {
+        RegionStatus { up: true, .. } => Basis::Up,
+        RegionStatus { servable: true, .. } => Basis::AllSick,
+        _ => Basis::AllOut,
+    };
+    let mut selectable = BTreeSet::new();
+    for serving in &decider.serving {
+        let status = serving.as_ref().map_or(&decider.view.status, |serving| &serving.status);
+        let serves = |(region, _): &(usize, Basis)| {
+            serving.as_ref().is_none_or(|serving| serving.regions.get(*region) == Some(&true))
+        };
+        let regions = status.iter().map(basis).enumerate().filter(serves);
+        // Only a fence keeps a client from the regions with the best basis.
+        let best = regions.clone().map(|(_, basis)| basis).min();
+        selectable.extend(regions.filter(|(_, basis)| has_fence || Some(*basis) == best));
+    }
+    if has_fence {
+        selectable.extend(decider.view.status.iter().map(basis).enumerate());
+    }
+    selectable
+}
+
+/// Returns the combinations of several regions that the example clients get from `all`, largest first.
+fn combinations(
+    decider: &Decider<'_>,
+    ranker: &Ranker,
+) -> BTreeSet<(Reverse<usize>, RegionSet, Basis)> {
+    let kinds = if decider.is_alike() { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
+    let parts = ranker
+        .examples
+        .iter()
+        .flat_map(|ranks| kinds.iter().flat_map(|kind| decider.parts(ranks, *kind)));
+    let several = parts.map(|part| part.choice).filter(|choice| choice.candidates.len() > 1);
+    let combination = several.map(|choice| {
+        let regions: RegionSet =
+            choice.candidates.iter().map(|candidate| candidate.region).collect();
+        (Reverse(regions.len()), regions, choice.basis)
+    });
+    combination.collect()
+}

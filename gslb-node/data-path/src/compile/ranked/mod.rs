@@ -1,0 +1,297 @@
+//! Answers for region sets without their own table: each query ranks the regions for its client.
+//!
+//! ```text
+//! compile: pool + policy + health --[build]--> the encoded answers of each region
+//! query:   address --[Ranker]--> ranks --[Steering]--> portions --draw--> region --draw--> one of its answers
+//! ```
+//!
+//! Ranking and steering are the code that fills the rows of own tables, so both paths give the same shares.
+
+mod build;
+
+pub(super) use build::build;
+
+use super::decisions::RegionAnswers;
+use super::maps::Ranker;
+use super::pool_view::Kind;
+use super::sticky::{self, Candidate};
+use super::table::{Answers, Drawn, WeightedAnswer};
+use crate::steer::{
+    Basis, Decision, RankBuffer, RegionSet, RegionStatus, Selection, Serving, Stages, Steering,
+};
+use crate::wire::code::rtype;
+use geo::Prefix;
+use gslb_model::{Policy, Region};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The decisions of one pool and policy at one revision. Its size depends only on the pool.
+#[derive(Debug)]
+pub struct Ranked {
+    ranker: Arc<Ranker>,
+    policy: Arc<Policy>,
+    regions: Vec<Arc<Region>>,
+    status: Vec<RegionStatus>,
+    stages: Option<Stages>,
+    serving: [Option<Serving>; 2],
+    /// By position in the pool.
+    answers: Vec<RegionEntry>,
+    /// For a policy with `all`: the answers of several regions together, largest combination first.
+    combined: Vec<Combined>,
+    /// What fenced clients get instead of regions, by the basis of their best region (`None`: they have no region).
+    fenced: Vec<(Option<Basis>, RegionAnswers)>,
+}
+
+#[derive(Debug)]
+struct RegionEntry {
+    /// The index of the region's counter.
+    index: u16,
+    /// One for each basis on which the region can be chosen.
+    given: Vec<Given>,
+}
+
+#[derive(Debug)]
+struct Given {
+    basis: Basis,
+    answers: RegionAnswers,
+    /// For a sticky policy: each IPv4 endpoint alone, and each IPv6 endpoint.
+    endpoints: [Box<[Candidate<Answers>]>; 2],
+}
+
+#[derive(Debug)]
+struct Combined {
+    regions: RegionSet,
+    basis: Basis,
+    answers: RegionAnswers,
+}
+
+/// The inputs of one query.
+#[derive(Clone, Copy, Debug)]
+pub struct RankedQuery {
+    pub subnet: Option<Prefix>,
+    pub source: IpAddr,
+    pub qtype: u16,
+    /// For the weighted draw; spread evenly over all numbers.
+    pub draw: u64,
+    /// The hash of the client, for a sticky policy.
+    pub sticky_client: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct RankedAnswer {
+    pub drawn: Drawn,
+    pub scope: u8,
+    /// Whether the answer depends on `sticky_client`, so that the scope must be no wider than the client's site.
+    pub is_sticky: bool,
+}
+
+/// The totals of a [`Decision`].
+#[derive(Default)]
+struct Totals {
+    parts: u64,
+    portions: usize,
+    first: Option<Selection>,
+    regions: RegionSet,
+    /// The basis of the regions, which all portions have in common; `None` without a region.
+    basis: Option<Basis>,
+}
+
+impl Totals {
+    fn of(decision: &Decision<'_>) -> Self {
+        let mut totals = Self::default();
+        decision.for_each(|portion| {
+            let selection = portion.selection;
+            totals.parts += portion.part;
+            totals.portions += 1;
+            totals.regions = totals.regions.union(selection.regions);
+            totals.first.get_or_insert(selection);
+        });
+        totals.basis =
+            totals.first.filter(|first| !first.regions.is_empty()).map(|first| first.basis);
+        totals
+    }
+}
+
+impl Ranked {
+    /// Chooses the answer to a query. Never allocates or waits.
+    pub fn answer(&self, query: &RankedQuery) -> Option<RankedAnswer> {
+        let mut ranks = RankBuffer::default();
+        let scope = self.ranker.rank(query.subnet, query.source, &mut ranks);
+        let answer = |drawn, is_sticky| RankedAnswer { drawn, scope, is_sticky };
+        if let Some(instead) = self.fenced_off(&ranks) {
+            return Some(answer(
+                drawn(WeightedAnswer::NO_REGION, pick(instead, query.draw)?),
+                false,
+            ));
+        }
+        let families = families(query.qtype);
+        if self.policy.is_sticky() && families.iter().any(|kind| self.has_several(&ranks, *kind)) {
+            let kept =
+                families.iter().find_map(|kind| self.keep(&ranks, *kind, query.sticky_client));
+            if let Some(kept) = kept {
+                return Some(answer(kept, true));
+            }
+        }
+        let [kind, _] = families;
+        Some(answer(self.draw(&self.decide(&ranks, kind), query.draw)?, false))
+    }
+
+    /// Returns the likeliest answer of the region that a source address gets most often; the first of equal ones.
+    pub(super) fn likeliest(&self, source: IpAddr, qtype: u16) -> Option<Drawn> {
+        let mut ranks = RankBuffer::default();
+        self.ranker.rank(None, source, &mut ranks);
+        let heaviest = |answers: &RegionAnswers| {
+            answers.iter().rev().max_by_key(|(_, weight)| *weight).map(|(answers, _)| *answers)
+        };
+        if let Some(instead) = self.fenced_off(&ranks) {
+            return Some(drawn(WeightedAnswer::NO_REGION, heaviest(instead)?));
+        }
+        let [kind, _] = families(qtype);
+        let decision = self.decide(&ranks, kind);
+        let shares = decision.shares();
+        let (region, _) = shares.iter().enumerate().rev().max_by(|a, b| a.1.total_cmp(b.1))?;
+        let mut selection = None;
+        decision.for_each(|portion| {
+            selection =
+                selection.or(Some(portion.selection).filter(|one| one.regions.contains(region)));
+        });
+        Some(drawn(
+            self.answers.get(region)?.index,
+            heaviest(self.answers_of(selection?, region)?)?,
+        ))
+    }
+
+    /// Calls `each` with the counter index and the share of every region, for as many A as AAAA queries of a client.
+    pub(super) fn shares(&self, client: gslb_model::Client<'_>, mut each: impl FnMut(u16, f64)) {
+        let mut ranks = RankBuffer::default();
+        self.ranker.classifier.rank(client, &mut ranks);
+        if self.fenced_off(&ranks).is_some() {
+            return;
+        }
+        let is_alike = self.serving.iter().all(Option::is_none);
+        let kinds = if is_alike { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
+        for kind in kinds {
+            for (entry, share) in self.answers.iter().zip(&self.decide(&ranks, *kind).shares()) {
+                each(entry.index, share / kinds.len() as f64);
+            }
+        }
+    }
+
+    fn decide(&self, ranks: &RankBuffer, kind: Kind) -> Decision<'_> {
+        let [v4, v6] = &self.serving;
+        let steering = Steering {
+            policy: Some(&self.policy),
+            regions: &self.regions,
+            status: &self.status,
+            stages: self.stages.as_ref(),
+            serving: if kind == Kind::V6 { v6 } else { v4 }.as_ref(),
+        };
+        steering.decide(ranks)
+    }
+
+    fn fenced_off(&self, ranks: &RankBuffer) -> Option<&RegionAnswers> {
+        if self.fenced.is_empty() {
+            return None;
+        }
+        let best = Totals::of(&self.decide(ranks, Kind::V4)).basis;
+        self.fenced.iter().find(|(basis, _)| *basis == best).map(|(_, answers)| answers)
+    }
+
+    /// Draws a portion, a region of the portion, and an answer of the region.
+    fn draw(&self, decision: &Decision<'_>, draw: u64) -> Option<Drawn> {
+        let totals = Totals::of(decision);
+        let (mut selection, mut draw) = (totals.first?, draw);
+        if totals.portions > 1 {
+            let mut line = Line::new(draw, totals.parts);
+            decision.for_each(|portion| {
+                if let Some(rest) = line.pass(portion.part) {
+                    (selection, draw) = (portion.selection, rest);
+                }
+            });
+        }
+        let candidates = decision.candidates(selection);
+        let weight = |weight: u16| if selection.is_last_resort { 1 } else { u64::from(weight) };
+        let mut line = Line::new(draw, candidates.clone().map(|one| weight(one.weight)).sum());
+        let (region, draw) = candidates
+            .into_iter()
+            .find_map(|one| Some((one.region, line.pass(weight(one.weight))?)))?;
+        Some(drawn(
+            self.answers.get(region)?.index,
+            pick(self.answers_of(selection, region)?, draw)?,
+        ))
+    }
+
+    /// Returns the answers for a region that was drawn from a selection.
+    ///
+    /// With `all`, they hold the largest encoded combination of the selected regions, which is usually all of them.
+    fn answers_of(&self, selection: Selection, region: usize) -> Option<&RegionAnswers> {
+        let combined = self.combined.iter().find(|combined| {
+            combined.basis == selection.basis
+                && combined.regions.contains(region)
+                && combined.regions.without(selection.regions).is_empty()
+        });
+        combined
+            .map(|combined| &combined.answers)
+            .or_else(|| Some(&self.given(region, selection.basis)?.answers))
+    }
+
+    fn given(&self, region: usize, basis: Basis) -> Option<&Given> {
+        self.answers.get(region)?.given.iter().find(|given| given.basis == basis)
+    }
+
+    /// Returns whether a client can get more than one answer. As with an own table, `sticky` has no effect otherwise.
+    fn has_several(&self, ranks: &RankBuffer, kind: Kind) -> bool {
+        let Totals { regions, first, .. } = Totals::of(&self.decide(ranks, kind));
+        let answers =
+            first.zip(regions.iter().next()).and_then(|(first, at)| self.answers_of(first, at));
+        regions.len() > 1 || answers.is_some_and(|answers| answers.len() > 1)
+    }
+
+    /// Returns the region and the endpoint that a client keeps.
+    fn keep(&self, ranks: &RankBuffer, kind: Kind, client: u64) -> Option<Drawn> {
+        let decision = self.decide(ranks, kind);
+        let (basis, shares) = (Totals::of(&decision).basis?, decision.shares());
+        let regions = self.regions.iter().zip(&self.answers).zip(&shares).enumerate();
+        let regions = regions.filter_map(|(position, ((region, entry), share))| {
+            let [v4, v6] = &self.given(position, basis).filter(|_| *share > 0.0)?.endpoints;
+            let endpoints = if kind == Kind::V6 { v6 } else { v4 };
+            let candidate = Candidate::new(region.id.as_str(), *share, (entry.index, endpoints));
+            (!endpoints.is_empty()).then_some(candidate)
+        });
+        let (index, endpoints) = sticky::best_of(regions, client)?;
+        Some(drawn(index, *sticky::best(endpoints, client)?))
+    }
+}
+
+/// Returns the address family that answers a query type, and the other one.
+fn families(qtype: u16) -> [Kind; 2] {
+    if qtype == rtype::AAAA { [Kind::V6, Kind::V4] } else { [Kind::V4, Kind::V6] }
+}
+
+fn drawn(region: u16, answers: Answers) -> Drawn {
+    Drawn { region, aaaa_region: region, answers }
+}
+
+fn pick(answers: &RegionAnswers, draw: u64) -> Option<Answers> {
+    let mut line = Line::new(draw, answers.iter().map(|(_, weight)| u64::from(*weight)).sum());
+    answers.iter().find_map(|(answers, weight)| line.pass((*weight).into()).map(|_| *answers))
+}
+
+/// A point on a line of weighted items, as a 64.64 fixed-point distance from the next item.
+struct Line(Option<u128>);
+
+impl Line {
+    fn new(draw: u64, length: u64) -> Self {
+        Self(Some(u128::from(draw) * u128::from(length)))
+    }
+
+    /// Passes the next item. If the point lies in it, returns its position within the item as a new draw.
+    fn pass(&mut self, weight: u64) -> Option<u64> {
+        let point = self.0?;
+        self.0 = point.checked_sub(u128::from(weight) << 64);
+        self.0.is_none().then(|| (point / u128::from(weight)) as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,290 @@
+//! Compares ranking per query with own tables, over seeded random pools, policies and health.
+
+use super::RankedQuery;
+use crate::compile::explain::{Asker, Lookup, explain};
+use crate::compile::pool_view::Kind;
+use crate::compile::table::{Answers, Drawn};
+use crate::compile::{Compiler, Published, Steered};
+use crate::tests::{agree, state, with_override};
+use crate::wire::code::rtype;
+use geo::{PlaceTable, Prefix};
+use gslb_model::latency::{ByClients, Clients, Extra, Measured, Row};
+use gslb_state::command::SetWeight;
+use gslb_state::{Command, Drill, OverrideKind, State};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+const REGIONS: usize = 6;
+const COUNTRIES: [&str; 4] = ["DE", "US", "JP", "BR"];
+const DRAWS: u64 = 64;
+
+/// splitmix64
+struct Dice(u64);
+
+impl Dice {
+    fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        z ^ (z >> 31)
+    }
+
+    fn below(&mut self, end: usize) -> usize {
+        (self.next() % end as u64) as usize
+    }
+
+    fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len())]
+    }
+
+    fn location(&mut self) -> String {
+        format!("{{ lat = {}.0, lon = {}.0 }}", self.below(5) * 10, self.below(8) * 15)
+    }
+
+    /// Returns a TOML list of one to three regions.
+    fn regions(&mut self) -> String {
+        let first = self.below(REGIONS);
+        let ids: Vec<String> =
+            (0..=self.below(3)).map(|n| format!("r{}", (first + n) % REGIONS)).collect();
+        format!("{ids:?}")
+    }
+
+    fn filter(&mut self, kind: &str) -> String {
+        let (country, regions) = (self.pick(&COUNTRIES), self.regions());
+        let fields = match kind {
+            "geo" => format!(
+                r#"rules = [{{ country = "{country}", order = {regions} }}, {{ continent = "EU", regions = {} }}]"#,
+                self.regions()
+            ),
+            "fence" => format!(r#"rules = [{{ country = "{country}", regions = {regions} }}]"#),
+            "subnet" => {
+                format!(r#"rules = [{{ prefixes = ["10.1.0.0/23"], regions = {regions} }}]"#)
+            }
+            "latency" => "explore = 5".to_owned(),
+            "weighted" => format!(
+                r#"rules = [{{ clients = ["{country}"], weights = {{ r0 = 3, r1 = 0 }} }}]"#
+            ),
+            "failover" => format!(
+                r#"tiers = [{{ regions = ["r0", "r1"], min_healthy = "80%" }}, {{ regions = ["r2", "r3"] }}], {}"#,
+                self.pick(&[r#"spill = "proportion""#, r#"trickle = 100"#, r#"resume = "manual""#])
+            ),
+            _ => return format!("{{ kind = {kind:?} }},"),
+        };
+        format!("{{ kind = {kind:?}, {fields} }},")
+    }
+}
+
+/// Returns a configuration with clients in 10.0.0.0/13, and its endpoints.
+fn configuration(dice: &mut Dice) -> (String, Vec<String>) {
+    let (mut regions, mut endpoints, mut ids) = (String::new(), String::new(), Vec::new());
+    let family = dice.pick(&["v4", "both", "both", "alias"]);
+    for r in 0..REGIONS {
+        let (location, weight) = (dice.location(), dice.pick(&[0, 10, 10, 10, 30]));
+        regions += &format!("{{ id = \"r{r}\", location = {location}, weight = {weight} }},");
+        for n in 0..=dice.below(3) {
+            let target = match family {
+                "alias" => format!("alias = \"e{r}-{n}.example.net\""),
+                "both" if dice.below(2) == 0 => format!("address = \"2001:db8::{r}:{n}\""),
+                _ => format!("address = \"192.0.2.{}\"", r * 10 + n + 1),
+            };
+            endpoints += &format!("{{ id = \"e{r}-{n}\", region = \"r{r}\", {target} }},");
+            ids.push(format!("e{r}-{n}"));
+        }
+    }
+    let mut places = String::new();
+    for n in 0..7 {
+        let (country, location) = (dice.pick(&COUNTRIES), dice.location());
+        places += &format!(
+            "{{ prefix = \"10.{n}.0.0/16\", country = \"{country}\", location = {location} }},"
+        );
+    }
+    let kinds = [
+        dice.pick(&["", "", "fence"]),
+        dice.pick(&["", "", "subnet", "failover"]),
+        dice.pick(&["geo", "proximity", "latency", "latency"]),
+        dice.pick(&["", "", "weighted", "sticky", "all"]),
+    ];
+    let filters: String =
+        kinds.iter().filter(|kind| !kind.is_empty()).map(|kind| dice.filter(kind)).collect();
+    let all_down = dice.pick(&[r#""all""#, r#""nodata""#, r#""servfail""#]);
+    let text = format!(
+        r#"regions = [{regions}]
+        places = [{places}]
+        monitors = [{{ id = "m", kind = "icmp" }}]
+        pools = [{{ id = "web", monitor = "m", endpoints = [{endpoints}] }}]
+        policies = [{{ id = "p", filters = [{filters}], {}all_down = {all_down} }}]
+        names = [{{ name = "www.g.example", pool = "web", policy = "p" }}]
+        "#,
+        if kinds.contains(&"sticky") { "" } else { dice.pick(&["max_answers = 2, ", "", ""]) }
+    );
+    (text, ids)
+}
+
+/// Returns a state with failed endpoints, drains, dials, drills and measured RTTs.
+fn random_state(dice: &mut Dice) -> State {
+    let (text, endpoints) = configuration(dice);
+    let mut state = state(&text);
+    let failing = dice.pick(&[0, 2, 5, 9]);
+    let down: Vec<&str> =
+        endpoints.iter().filter(|_| dice.below(10) < failing).map(String::as_str).collect();
+    agree(&mut state, &down, false);
+    let regions: Vec<_> = state.config.regions.keys().cloned().collect();
+    for (region, id) in regions.iter().zip(1..) {
+        match dice.below(10) {
+            0 => state = with_override(&state, region.as_str(), OverrideKind::Drain),
+            1 => {
+                let (region, reason) = (region.clone(), String::new());
+                let weight = SetWeight { region, pool: None, weight: Some(4), reason, dial: true };
+                state = state.tried(Command::SetWeight(weight)).unwrap();
+            }
+            2 => drop(
+                Arc::make_mut(&mut state.drills)
+                    .running
+                    .insert(id, Drill::seen(id, region.clone(), None, 400)),
+            ),
+            _ => {}
+        }
+    }
+    let row = |n| Row {
+        clients: Clients::Prefix(format!("10.{n}.1.0/24").parse().unwrap()),
+        region: dice.below(REGIONS) as u8,
+        value: Extra { tenths: dice.below(600) as i16 - 300, connections: 100, hour: 1 },
+    };
+    let extra = ByClients::new(regions.clone(), (0..4).map(row).collect());
+    let measured =
+        Measured { extra, reporting: regions.into_iter().collect(), ..Measured::default() };
+    Arc::make_mut(&mut state.latency).measured = Arc::new(measured);
+    state
+}
+
+/// Returns the region and the records that a query gets.
+fn content(steered: &Steered, drawn: Drawn, qtype: u16) -> (u16, String) {
+    let (region, answer) = match (drawn.answers, qtype) {
+        (Answers::Alias(alias), _) => (drawn.region, Some(alias)),
+        (Answers::Addresses { aaaa, .. }, rtype::AAAA) => (drawn.aaaa_region, aaaa),
+        (Answers::Addresses { a, .. }, _) => (drawn.region, a),
+        (other, _) => return (drawn.region, format!("{other:?}")),
+    };
+    // Signatures are made from the bodies, so every answer must be among them.
+    (region, format!("{:?}", answer.map(|id| steered.bodies.get(id).unwrap().records())))
+}
+
+/// Compares the answers to one client, and returns whether they were sticky.
+fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u16) -> bool {
+    let source: IpAddr = "10.3.9.9".parse().unwrap();
+    let (class, scope) = own.maps[0].class_of_client(subnet.address(), subnet.length(), source);
+    let (own, ranked) = (&own.steered[0], &ranked.steered[0]);
+    let sticky = own.table.sticky(class).filter(|_| own.table.is_weighted(class));
+    let mut surplus: BTreeMap<(u16, String), i64> = BTreeMap::new();
+    for n in 0..DRAWS {
+        let (draw, sticky_client) = (u64::MAX / DRAWS * n + u64::MAX / DRAWS / 2, Dice(n).next());
+        let query = RankedQuery { subnet: Some(subnet), source, qtype, draw, sticky_client };
+        let got = match ranked.table.ranked() {
+            Some(table) => {
+                let answer = table.answer(&query).unwrap();
+                assert!(
+                    answer.scope >= scope && answer.is_sticky == sticky.is_some(),
+                    "{answer:?}"
+                );
+                answer.drawn
+            }
+            None => ranked.table.only(0).unwrap(),
+        };
+        let got = content(ranked, got, qtype);
+        if let Some(row) = sticky {
+            assert_eq!(got, content(own, row.draw(sticky_client, qtype).unwrap(), qtype));
+            continue;
+        }
+        *surplus.entry(got).or_default() += 1;
+        *surplus.entry(content(own, own.table.draw(class, draw).unwrap(), qtype)).or_default() -= 1;
+    }
+    // The paths lay their answers out in different orders, so that draws are rounded differently.
+    assert!(surplus.values().all(|draws| draws.abs() <= 4), "{subnet} {qtype}: {surplus:?}");
+    for (region, records) in surplus.keys().filter(|(_, records)| records.starts_with("Some")) {
+        let mut bodies =
+            own.bodies.rrsets().map(|(id, ..)| own.bodies.get(id).map(|body| body.records()));
+        assert!(bodies.any(|body| format!("{body:?}") == *records), "{region}: {records}");
+    }
+    sticky.is_some()
+}
+
+/// Compares the exact shares of the regions, and the explanations.
+fn compare_shares(
+    state: &State,
+    places: &Arc<PlaceTable>,
+    own: &Published,
+    ranked: &Published,
+    client: IpAddr,
+) {
+    let name = "www.g.example".parse().unwrap();
+    let asker = Asker::Subnet { client, resolver: client };
+    let [listed, per_query] = [Lookup::OwnTable, Lookup::PerQuery]
+        .map(|lookup| explain(state, places, &name, (asker, Kind::V4), lookup).unwrap());
+    assert!(per_query.scope >= listed.scope);
+    assert_eq!((listed.steps, listed.regions), (per_query.steps, per_query.regions));
+    let Some(table) = ranked.steered[0].table.ranked() else { return };
+    let mut shares = [0.0; REGIONS];
+    let client = state.config.policies["p"].client(
+        places.place_of(client).0,
+        client,
+        &state.latency.measured,
+    );
+    table.shares(client, |region, share| shares[usize::from(region)] += share);
+    for (region, share) in own.steered[0].table.shares(listed.class) {
+        if let Some(sum) = shares.get_mut(usize::from(region)) {
+            *sum -= share;
+        }
+    }
+    assert!(shares.iter().all(|difference| difference.abs() < 1e-4), "{shares:?}");
+}
+
+#[test]
+fn ranking_per_query_answers_as_an_own_table_does() {
+    let base = Arc::new(PlaceTable::empty());
+    let (mut ranked_cases, mut sticky_answers) = (0, 0);
+    for seed in 0..150 {
+        println!("seed {seed}");
+        let mut dice = Dice(seed);
+        let state = random_state(&mut dice);
+        let own = Compiler::new(1).compile(&state, &base).unwrap();
+        let mut compiler = Compiler::new(1);
+        compiler.table_limits.tables = 0;
+        let ranked = compiler.compile(&state, &base).unwrap();
+        let name = "www.g.example".parse().unwrap();
+        assert_eq!(
+            [&own, &ranked].map(|set| set.lookup(&name)),
+            [Lookup::OwnTable, Lookup::PerQuery]
+        );
+        ranked_cases += usize::from(ranked.steered[0].table.ranked().is_some());
+        let places = compiler.places(&state, &base).unwrap();
+        for network in [1, dice.below(8), dice.below(8)] {
+            let subnet: Prefix = format!("10.{network}.{}.0/24", dice.below(3)).parse().unwrap();
+            for qtype in [rtype::A, rtype::AAAA] {
+                sticky_answers += usize::from(compare_answers(&own, &ranked, subnet, qtype));
+            }
+            compare_shares(&state, &places, &own, &ranked, subnet.address());
+        }
+    }
+    assert!(ranked_cases > 100 && sticky_answers > 20, "{ranked_cases} {sticky_answers}");
+}
+
+#[test]
+fn the_shares_and_the_transferred_records_of_a_ranked_set_follow_a_drain() {
+    let (mut compiler, places) = (Compiler::new(1), Arc::new(PlaceTable::empty()));
+    compiler.table_limits.tables = 0;
+    let state = state(crate::tests::TWO_REGIONS);
+    let client = "10.1.2.3".parse().unwrap();
+    for (state, has_fra) in
+        [(with_override(&state, "fra", OverrideKind::Drain), false), (state, true)]
+    {
+        let ranked = compiler.compile(&state, &places).unwrap();
+        let own = Compiler::new(1).compile(&state, &places).unwrap();
+        assert_eq!(
+            ranked.steered_records(&state.config, client),
+            own.steered_records(&state.config, client)
+        );
+        let shares = ranked.shares();
+        assert_eq!((shares["fra"] > 0, shares["fra"] + shares["iad"]), (has_fra, 1_000));
+    }
+}

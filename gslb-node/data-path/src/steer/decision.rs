@@ -1,0 +1,137 @@
+//! The whole decision for one class and address family. Tables and queries both use it, so it must not allocate.
+
+use super::blend::{Part, Portion, WHOLE, portions, split_by_weight};
+use super::choice::{Basis, RegionStatus, Selection};
+use super::classifier::RankRows;
+use super::region_set::RegionSet;
+use super::stages::Stages;
+use super::tiers::{Candidate, Tiers, tiers};
+use gslb_model::{PerRegion, Policy, Region};
+use gslb_state::Dial;
+use std::sync::Arc;
+
+/// The regions of a pool that answer queries of one address family.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Serving {
+    pub regions: Vec<bool>,
+    /// The status of each region for such queries.
+    pub status: Vec<RegionStatus>,
+}
+
+/// All inputs of a decision except the client's ranks.
+#[derive(Clone, Copy, Debug)]
+pub struct Steering<'s> {
+    pub policy: Option<&'s Policy>,
+    pub regions: &'s [Arc<Region>],
+    pub status: &'s [RegionStatus],
+    pub stages: Option<&'s Stages>,
+    /// `None` if all regions serve the address family.
+    pub serving: Option<&'s Serving>,
+}
+
+/// Where the answers to one class go.
+#[derive(Debug)]
+pub struct Decision<'s> {
+    tiers: Tiers,
+    status: &'s [RegionStatus],
+    stages: Option<&'s Stages>,
+    /// The second choices that get `explored_percent` of the answers, so that load balancers there measure these clients.
+    explored: Option<Portion>,
+    explored_percent: u64,
+}
+
+impl<'s> Steering<'s> {
+    pub fn decide(self, ranks: &impl RankRows) -> Decision<'s> {
+        let regions: PerRegion<&Region> = self.regions.iter().map(AsRef::as_ref).collect();
+        let mut decision = Decision {
+            tiers: tiers(self.policy, &regions, self.status, ranks),
+            status: self.status,
+            stages: self.stages,
+            explored: None,
+            explored_percent: 0,
+        };
+        if let Some(serving) = self.serving {
+            let serves = RegionSet::filter(&serving.regions, |serves| *serves);
+            // Fenced clients get what their regions have of this family.
+            if !serves.intersection(decision.tiers.regions()).is_empty() {
+                decision.tiers.retain(serves);
+                decision.status = &serving.status;
+            }
+        }
+        if let Some(policy) = self.policy {
+            decision.explore(policy, ranks);
+        }
+        decision
+    }
+}
+
+impl Decision<'_> {
+    /// Calls `each` with every portion of the answers.
+    pub fn for_each(&self, mut each: impl FnMut(Portion)) {
+        let scale = if self.explored.is_some() { 100 - self.explored_percent } else { 1 };
+        let mut scaled = |portion: Portion| each(Portion { part: portion.part * scale, ..portion });
+        portions(&self.tiers, self.status, self.stages, &mut scaled);
+        self.explored.into_iter().for_each(each);
+    }
+
+    /// Collects the portions with their weights. Allocates.
+    pub fn parts(&self) -> Vec<Part> {
+        let mut parts = Vec::new();
+        self.for_each(|Portion { selection, part }| {
+            parts.push(Part { choice: self.tiers.choice(selection), part });
+        });
+        parts
+    }
+
+    pub fn candidates(&self, selection: Selection) -> impl Iterator<Item = Candidate> + Clone {
+        self.tiers.candidates(selection)
+    }
+
+    /// Returns the share of every region of the pool, by position.
+    pub fn shares(&self) -> PerRegion<f64> {
+        let mut whole = 0;
+        self.for_each(|portion| whole += portion.part);
+        let mut shares = PerRegion::from_elem(0.0, self.status.len());
+        self.for_each(|Portion { selection, part }| {
+            for (region, share) in split_by_weight(self.candidates(selection), part, whole) {
+                if let Some(sum) = shares.get_mut(region) {
+                    *sum += share;
+                }
+            }
+        });
+        shares
+    }
+
+    /// Adds the second choices of a `latency` filter. Nothing goes to a region that sheds traffic, and nothing of clients
+    /// that keep their region.
+    fn explore(&mut self, policy: &Policy, ranks: &impl RankRows) {
+        let percent = policy.latency().map_or(0, |latency| latency.explore);
+        if percent == 0 || policy.is_sticky() || policy.answers_all() {
+            return;
+        }
+        // This row follows the ranks of all filters, if RTTs are measured.
+        let by_place = policy.filters.iter().filter(|filter| filter.is_by_place()).count();
+        let Some(worth_measuring) = ranks.rows().nth(by_place) else { return };
+        let (mut given, mut whole, mut is_regular) = (RegionSet::default(), 0, true);
+        self.for_each(|Portion { selection, part }| {
+            given = given.union(selection.regions);
+            whole += part;
+            is_regular &= selection.is_regular();
+        });
+        let is_second = |region: &usize| {
+            let takes_all = |status: &RegionStatus| {
+                status.up && !status.left && status.kept == WHOLE && status.dial == Dial::WHOLE
+            };
+            worth_measuring.get(*region) == Some(&1)
+                && self.tiers.weight(*region) > 0
+                && self.status.get(*region).is_some_and(takes_all)
+        };
+        let regions: RegionSet =
+            self.tiers.regions().without(given).iter().filter(is_second).collect();
+        if is_regular && !regions.is_empty() {
+            let selection = Selection { basis: Basis::Up, regions, is_last_resort: false };
+            self.explored_percent = percent.into();
+            self.explored = Some(Portion { selection, part: whole * self.explored_percent });
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! A signed zone with more region sets than get own tables.
+
+use crate::signed_world::{Signed, keys};
+use geo::PlaceTable;
+use gslb_data_path::compile::{Compiler, Published};
+use gslb_model::document;
+use gslb_state::command::SetWeight;
+use gslb_state::{Command, Drill, State};
+use std::sync::Arc;
+
+/// The names `NAME.z.example` without own tables, and their filters.
+pub(crate) const RANKED: [(&str, &str); 4] = [
+    ("near", r#"{ kind = "proximity" }"#),
+    (
+        "sticky",
+        r#"{ kind = "subnet", rules = [{ prefixes = ["10.9.0.0/16"], regions = ["r1"] }] }, { kind = "sticky" }"#,
+    ),
+    ("fast", r#"{ kind = "failover", order = ["r0", "r1"], trickle = 100 }, { kind = "latency" }"#),
+    (
+        "all",
+        r#"{ kind = "fence", rules = [{ country = "DE", regions = ["r0", "r1"] }] }, { kind = "all" }"#,
+    ),
+];
+
+/// Region `rN` has the address 192.0.2.N and lies at longitude N / 2. Clients in 10.1.0.0/16 are at `r7`, and
+/// 10.2.0.0/24 holds two locations. `r0` has a dial and `r1` a drill.
+pub(crate) fn published(regions: u8) -> Published {
+    let mut text = r#"
+        zones = [{ name = "z.example", records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.253" }]
+        places = [
+            { prefix = "10.1.0.0/16", country = "DE", location = { lat = 1.0, lon = 3.5 } },
+            { prefix = "10.2.0.0/25", country = "DE", location = { lat = 1.0, lon = 0.0 } },
+            { prefix = "10.2.0.128/25", country = "FR", location = { lat = 1.0, lon = 1.0 } },
+        ]
+        [[pools]]
+        id = "filler"
+        endpoints = [{ id = "filler", region = "r0", address = "192.0.2.0" }]
+    "#
+    .to_owned();
+    let mut endpoints = String::new();
+    for n in 0..regions {
+        let lon = f64::from(n) / 2.0;
+        text += &format!("[[regions]]\nid = \"r{n}\"\nlocation = {{ lat = 1.0, lon = {lon:?} }}\n");
+        endpoints += &format!("{{ id = \"e{n}\", region = \"r{n}\", address = \"192.0.2.{n}\" }},");
+    }
+    text += &format!("[[pools]]\nid = \"web\"\nendpoints = [{endpoints}]\n");
+    let steered = |name: &str, pool: &str, filters: &str| {
+        format!(
+            "[[policies]]\nid = {name:?}\nfilters = [{filters}]\n\
+             [[names]]\nname = \"{name}.z.example\"\npool = {pool:?}\npolicy = {name:?}\n"
+        )
+    };
+    for n in 0..64 {
+        let filters = format!(
+            r#"{{ kind = "asn", rules = [{{ asn = [{}], regions = ["r0"] }}] }}, {{ kind = "all" }}"#,
+            n + 1
+        );
+        text += &steered(&format!("filler{n}"), "filler", &filters);
+    }
+    text.extend(RANKED.map(|(name, filters)| steered(name, "web", filters)));
+    let config = document::read(&text, None, &|_| Err(String::new()));
+    let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
+    let dial = SetWeight {
+        region: "r0".parse().unwrap(),
+        pool: None,
+        weight: Some(50),
+        reason: String::new(),
+        dial: true,
+    };
+    let mut state = State { config, ..State::default() }.tried(Command::SetWeight(dial)).unwrap();
+    Arc::make_mut(&mut state.drills)
+        .running
+        .insert(1, Drill::seen(1, "r1".parse().unwrap(), None, 500));
+    let mut compiler = Compiler::new(1);
+    compiler.set_keys(keys("z.example", Signed::Plainly));
+    let published = compiler.compile(&state, &Arc::new(PlaceTable::empty())).unwrap();
+    let ranked = published.steered.iter().filter(|steered| steered.table.ranked().is_some());
+    assert_eq!(ranked.count(), RANKED.len());
+    published
+}
