@@ -23,7 +23,7 @@ mod tests;
 pub use note_refresh::NoteRefresh;
 pub use put_transfer::PutTransfer;
 pub use retransfer::Retransfer;
-pub use zone_map::SecondaryZones;
+pub use zone_map::{SecondaryZones, Size};
 
 use crate::State;
 use gslb_model::zone::Primaries;

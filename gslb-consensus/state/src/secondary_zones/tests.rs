@@ -243,7 +243,7 @@ fn a_catalog_that_is_declared_later_sees_the_delegations_of_the_next_transfer() 
 #[test]
 fn the_total_size_follows_transfers_expiry_and_snapshots() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
-    let records = |state: &State| state.secondary_zones.total_with(&name("new."), None).records;
+    let records = |state: &State| state.secondary_zones.total().records;
     put(&mut bench, "a.example.", 1, "x TXT x\ny TXT y");
     catalog(&mut bench, "one.invalid.", "");
     assert_eq!(records(&bench.state), 7);

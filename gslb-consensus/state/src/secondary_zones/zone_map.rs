@@ -18,9 +18,9 @@ pub struct SecondaryZones {
 
 /// The size of one or more zones.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Size {
-    pub(super) records: usize,
-    pub(super) bytes: usize,
+pub struct Size {
+    pub records: usize,
+    pub bytes: usize,
 }
 
 /// The result of the last evaluation of the catalogs.
@@ -45,6 +45,11 @@ impl Size {
 }
 
 impl SecondaryZones {
+    /// Returns the size of all zones together.
+    pub fn total(&self) -> Size {
+        self.total
+    }
+
     pub(crate) fn insert(&mut self, apex: DnsName, zone: SecondaryZone) {
         self.total = self.total_with(&apex, zone.zone.as_deref());
         self.by_apex.insert(apex, zone);

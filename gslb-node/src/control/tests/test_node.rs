@@ -159,7 +159,7 @@ impl LocalStatus for Fixed {
         None
     }
 
-    fn pending_builds(&self, _: &State) -> gslb_api::PendingBuilds {
+    fn pending_builds(&self, _: &Agreed) -> gslb_api::PendingBuilds {
         gslb_api::PendingBuilds::default()
     }
 

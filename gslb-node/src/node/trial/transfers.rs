@@ -78,8 +78,7 @@ impl Trials {
         if fits(estimate(RECORDS_MAX, TRANSFER_BYTES_MAX)) {
             return Ok(());
         }
-        let stored: u64 =
-            zones.values().filter_map(|known| known.zone.as_deref()).map(zone_bytes).sum();
+        let stored = estimate(zones.total().records, zones.total().bytes);
         let mut pending = lock(&self.transfers.pending);
         pending.retain(|other, transfer| {
             let is_due = zones.get(other).is_some_and(|zone| zone.index == transfer.base);
