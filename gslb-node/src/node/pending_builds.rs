@@ -113,7 +113,9 @@ mod tests {
         let (_, states) = watch::channel(Arc::clone(&first));
         let (_, tables) = watch::channel(PlaceTables::new(geo::PlaceTable::empty()));
         let compiling = Compiling::new(0, Keyring::default());
-        progress.clone().build_latency_tables(compiling, states, tables).await;
+        let data = tempfile::tempdir().unwrap();
+        let fallback = Fallback::open(data.path());
+        progress.clone().build_latency_tables(compiling, fallback, states, tables).await;
         assert_eq!(progress.report(&first).latency_ms, None);
         assert_eq!(progress.report(&with_next_table()).latency_ms, Some(0));
     }
