@@ -14,6 +14,7 @@ use std::time::Duration;
 use super::Trial;
 use super::placeholder_keys::placeholder_keys;
 use super::refusal::Overrun;
+use super::spare_signatures;
 use crate::control::trials::Subject;
 
 /// Sizes that differ by this much count as equal: a rollover adds a DNSKEY record, and a new name may be longer.
@@ -83,7 +84,9 @@ impl Trial<'_> {
             Ok(Err(_)) => (Some(Stop::MemoryLimit), built.cost.peak_bytes),
             Err(stop) => (Some(stop), built.cost.peak_bytes),
         };
-        FullBuild { served_bytes: bytes + table.memory_bytes() as u64, cost: built.cost, stop }
+        let spare = spare_signatures::growth(&State::default(), state);
+        let served_bytes = bytes + spare.retained_bytes + table.memory_bytes() as u64;
+        FullBuild { served_bytes, cost: built.cost.then(spare), stop }
     }
 
     /// Judges by the size of the input, for a node that has no room for a second copy of either state.
@@ -91,7 +94,10 @@ impl Trial<'_> {
         let (before, next) = (&self.change.before, &self.change.next);
         let size = |config: &Config| postcard::experimental::serialized_size(config).ok();
         let is_no_larger = match self.change.subject {
-            Subject::Configuration => size(&next.config) <= size(&before.config),
+            Subject::Configuration => {
+                size(&next.config) <= size(&before.config)
+                    && spare_signatures::growth(before, next).retained_bytes == 0
+            }
             _ => false,
         };
         let limits = Limits { memory_bytes: u64::MAX, cpu: self.budget.cpu };

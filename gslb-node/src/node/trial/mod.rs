@@ -18,6 +18,7 @@ mod compare;
 mod gate;
 mod placeholder_keys;
 mod refusal;
+mod spare_signatures;
 mod transfers;
 
 #[cfg(test)]
@@ -118,15 +119,15 @@ struct Trial<'t> {
 impl Trial<'_> {
     fn judge(&mut self) -> Result<(), Reply> {
         let Some(mut overrun) = self.attempt()? else { return Ok(()) };
+        if self.change.is_exempt {
+            return Ok(());
+        }
         // Freed memory that the allocator still holds must not cause a refusal.
         give_back_memory();
         let allowance = self.budget.memory_bytes.saturating_sub(memory_in_use());
         if overrun.stop == Stop::MemoryLimit && overrun.cost.peak_bytes < allowance {
             let Some(again) = self.attempt()? else { return Ok(()) };
             overrun = again;
-        }
-        if self.change.is_exempt {
-            return Ok(());
         }
         let comparison = match self.change.subject {
             // The size of a zone was compared before its trial.
@@ -146,24 +147,32 @@ impl Trial<'_> {
     fn attempt(&mut self) -> Result<Option<Overrun>, Reply> {
         self.table = None;
         let in_use_bytes = memory_in_use();
-        let allowance = self.budget.memory_bytes.saturating_sub(in_use_bytes);
+        // An exempt change is still built as far as this node can, to find out whether it is servable.
+        let budget_bytes = if self.change.is_exempt { u64::MAX } else { self.budget.memory_bytes };
+        let allowance = budget_bytes.saturating_sub(in_use_bytes);
         let overrun = |stop, cost| Ok(Some(Overrun { stop, in_use_bytes, cost }));
         let load = self.load();
         let table = match load.result {
             Ok(table) => Arc::clone(self.table.insert(table?)),
             Err(stop) => return overrun(stop, load.cost),
         };
-        if load.cost.peak_bytes > allowance {
-            return overrun(Stop::MemoryLimit, load.cost);
+        let cost = match self.change.subject {
+            Subject::Configuration | Subject::Keys(_) => {
+                spare_signatures::growth(&self.change.before, &self.change.next)
+            }
+            _ => load.cost,
+        };
+        if cost.peak_bytes > allowance {
+            return overrun(Stop::MemoryLimit, cost);
         }
         let limits = Limits {
-            memory_bytes: allowance - load.cost.retained_bytes,
-            cpu: self.budget.cpu.saturating_sub(load.cost.cpu),
+            memory_bytes: allowance - cost.retained_bytes,
+            cpu: self.budget.cpu.saturating_sub(cost.cpu),
         };
         let build = run(limits, || self.build(&table));
         match build.result {
             Ok(built) => built.map(|()| None).map_err(|error| self.unservable(&error)),
-            Err(stop) => overrun(stop, load.cost.then(build.cost)),
+            Err(stop) => overrun(stop, cost.then(build.cost)),
         }
     }
 

@@ -143,6 +143,18 @@ fn only_a_return_to_a_state_that_was_served_is_a_rollback() {
 }
 
 #[test]
+fn spare_signatures_count_for_each_new_name_of_a_signed_zone() {
+    let signed = |count| {
+        let dnssec = Arc::new([("g.example".parse().unwrap(), Default::default())].into());
+        State { dnssec, ..applied(&[&(zone("g.example", 0) + &pools(count))]) }
+    };
+    let bytes = |before: &State, next: &State| spare_signatures::growth(before, next).peak_bytes;
+    let one = bytes(&State::default(), &signed(1));
+    assert!(one > 0);
+    assert_eq!((bytes(&signed(10), &signed(30)), bytes(&signed(30), &signed(10))), (20 * one, 0));
+}
+
+#[test]
 fn the_estimate_for_transfers_is_close_to_the_measured_peak() {
     for records in [3_000, 4_500] {
         let state = applied(&[&zone("g.example", records)]);

@@ -1,0 +1,52 @@
+//! Estimates the signatures that nodes make in advance, for the answers of every region of a pool.
+//!
+//! They are made in the background after a change is served, so no build shows their memory. It grows with steered
+//! names times regions.
+
+use gslb_budget::{Cost, Share};
+use gslb_model::{DnsName, Endpoint, Pool, PoolId, Target};
+use gslb_state::State;
+use std::collections::{HashMap, HashSet};
+
+/// The memory of one stored signature: its hash, the signature, and the slack of a hash table.
+const SIGNATURE_BYTES: u64 = 180;
+
+/// Returns the memory of the spare signatures that `next` needs beyond those of `before`.
+pub(super) fn growth(before: &State, next: &State) -> Cost {
+    let mut cost = Cost::default();
+    let mut answers = [HashMap::new(), HashMap::new()];
+    for apex in next.dnssec.keys() {
+        let [known, new] = &mut answers;
+        let signatures = count(next, apex, new).saturating_sub(count(before, apex, known));
+        let bytes = signatures * SIGNATURE_BYTES;
+        if bytes > 0 {
+            let share = Share { bytes: bytes as i64, ..Share::default() };
+            cost.objects.insert(format!("signatures of steered names in {apex}"), share);
+            cost.retained_bytes += bytes;
+        }
+    }
+    Cost { peak_bytes: cost.retained_bytes, ..cost }
+}
+
+/// Counts the spare signatures of one zone. `answers` caches the number of answers of each pool.
+fn count<'s>(state: &'s State, apex: &'s DnsName, answers: &mut HashMap<&'s PoolId, u64>) -> u64 {
+    let Some(signed) = state.dnssec.get(apex) else { return 0 };
+    let changes_algorithm =
+        signed.rollover.as_ref().is_some_and(|roll| roll.changes_algorithm(signed));
+    let per_name = state.config.steered_names_in(apex).map(|name| {
+        let pool = || state.config.pools.get(&name.pool).map_or(0, |pool| answers_of(pool));
+        *answers.entry(&name.pool).or_insert_with(pool)
+    });
+    per_name.sum::<u64>() * (1 + u64::from(changes_algorithm))
+}
+
+/// Counts one answer for each region and record type.
+fn answers_of(pool: &Pool) -> u64 {
+    let is_ipv4 = |endpoint: &Endpoint| match endpoint.target {
+        Target::Address(address) => Some(address.is_ipv4()),
+        Target::Alias(_) => None,
+    };
+    let answers: HashSet<_> =
+        pool.endpoints.iter().map(|endpoint| (&endpoint.region, is_ipv4(endpoint))).collect();
+    answers.len() as u64
+}
