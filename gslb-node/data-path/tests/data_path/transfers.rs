@@ -137,9 +137,9 @@ fn a_first_transfer_and_an_expiry_compile_one_zone_and_a_failed_refresh_compiles
     let others = (0..200).map(|number| format!("z{number}.example"));
     declare(&mut bench, &secondary_zones(others.chain(ZONES.map(String::from))));
     bench.compile();
-    // The apex, one host and the serial.
+    // The apex, one host and the serial. The answers stay below the 4 KiB that count as another name.
     const PER_ZONE: usize = 3;
-    for number in 0..10 {
+    for number in 0..5 {
         transfer(&mut bench, &zone(&format!("z{number}.example"), LINES[0], 60));
         assert_eq!(bench.compile().names.overlay_size(), (number + 1) * PER_ZONE);
     }
@@ -149,7 +149,7 @@ fn a_first_transfer_and_an_expiry_compile_one_zone_and_a_failed_refresh_compiles
     assert!(Arc::ptr_eq(&before, &bench.compile().names));
     take(&mut bench, Step::Expire("z0.example"));
     let names = bench.compare(["a.z0.example", "a.z1.example"].into_iter()).names;
-    assert_eq!(names.overlay_size(), 11 * PER_ZONE);
+    assert_eq!(names.overlay_size(), 6 * PER_ZONE);
 }
 
 #[test]
