@@ -19,7 +19,7 @@ fn shrink_budget(cluster: &mut Cluster, node: usize) {
     let context = fs::read_to_string(cluster.operator.context()).unwrap();
     for asked in &cluster.nodes {
         let mut fields: toml::Table = context.parse().unwrap();
-        fields["servers"] = vec![asked.api()].into();
+        fields["servers"] = vec![format!("https://{}", asked.api())].into();
         let only_asked = cluster.operator.context().with_file_name("one-node.toml");
         fs::write(&only_asked, fields.to_string()).unwrap();
         Operator::new(&only_asked).until("the budget", "status", |status| {
