@@ -64,7 +64,7 @@ fn signed_endpoint_leaves_members_and_observers_at_once() {
 fn drain_overtakes_a_build_and_two_deaths_end_it() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     // Signing this takes 500,000 signatures: far longer than the test lets it run.
-    cluster.apply(&with_large_pool(4_000, 250));
+    cluster.apply(&with_large_pool(4_000, 125));
     let builds = |node: &Node| node.log().matches("building a large change parts=[Keys]").count();
     let is_unsigned =
         |node: &Node| Query::new("shop.example.", "DNSKEY").ask(node.dns()).answers.is_empty();
