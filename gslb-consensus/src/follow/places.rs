@@ -9,6 +9,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -25,6 +26,9 @@ use gslb_state::places::PlaceData;
 pub const PLACE_FILE_BYTES_MAX: u64 = 1 << 30;
 
 const EDITIONS_KEPT: usize = 2;
+
+/// A file that belongs to no edition is kept this long: its rollout may not be committed yet.
+const UPLOAD_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug)]
 pub struct PlaceStore {
@@ -204,6 +208,7 @@ impl PlaceStore {
     /// Takes down that this is the newest edition, and removes what neither it nor the last one needs.
     fn keep(&self, lines: Vec<String>) -> io::Result<()> {
         let mut editions = self.editions();
+        let previous = editions.concat();
         if editions.first() != Some(&lines) {
             editions.insert(0, lines);
             editions.truncate(EDITIONS_KEPT);
@@ -216,6 +221,11 @@ impl PlaceStore {
             let name = entry.file_name().to_string_lossy().into_owned();
             let hash = name.strip_suffix(".part").unwrap_or(&name);
             if hash.len() != 64 || wanted.contains(&hash) {
+                continue;
+            }
+            let age = entry.metadata()?.modified()?.elapsed().unwrap_or_default();
+            let was_in_use = previous.iter().any(|line| line.starts_with(hash));
+            if !was_in_use && age < UPLOAD_LIFETIME {
                 continue;
             }
             if entry.file_type()?.is_dir() {
@@ -315,5 +325,20 @@ mod tests {
         }
         let there: Vec<bool> = lines.iter().map(|line| store.root.join(line).exists()).collect();
         assert_eq!(there, [false, true, true]);
+    }
+
+    #[test]
+    fn an_uploaded_file_is_kept_until_its_rollout_is_overdue() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = PlaceStore::new(dir.path());
+        let written = store.folder().unwrap().join("upload");
+        fs::write(&written, "new").unwrap();
+        let uploaded = store.take(&written, "city.mmdb").unwrap();
+        store.keep(vec!["other/city.mmdb".to_owned()]).unwrap();
+        assert!(store.contains(&uploaded));
+        let directory = File::open(store.root.join(hex(&uploaded.sha256))).unwrap();
+        directory.set_modified(std::time::SystemTime::now() - UPLOAD_LIFETIME).unwrap();
+        store.keep(vec!["other/city.mmdb".to_owned()]).unwrap();
+        assert!(!store.contains(&uploaded));
     }
 }
