@@ -3,7 +3,7 @@
 use crate::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use crate::traffic::{self, gives};
 use gslb_tests::client::Query;
-use gslb_tests::cluster::Cluster;
+use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::name_server::{Maker, NameServer};
 use gslb_tests::operator::{Operator, Said, list};
 use gslb_tests::{programs, tree};
@@ -66,7 +66,8 @@ fn the_smallest_member_limits_applies_and_previews_but_no_rollback_or_drain() {
     let added = Query::new("host-7.shop.example.", "A");
     operator.run(&format!("apply --wait {FORCE} -f"), &[&large]);
     cluster.wait_for_answer(&[0, 1, 2], &added, |answer| answer.rcode == "NOERROR");
-    let smaller = cluster.apply(&traffic::file(&[]));
+    let smaller = cluster.write("smaller.toml", traffic::file(&[]));
+    let smaller = operator.run("apply --json --confirm-removal 1000 -f", &[&smaller]).json();
     operator.run("undo --wait", &[smaller["revision"].as_str().unwrap()]);
     cluster.wait_for_answer(&[0, 1, 2], &added, |answer| answer.rcode == "NOERROR");
     operator.run("record set one.shop.example TXT more", &[]);
@@ -76,8 +77,11 @@ fn the_smallest_member_limits_applies_and_previews_but_no_rollback_or_drain() {
 
 #[test]
 fn signing_a_zone_is_tried_and_a_rollover_that_costs_no_more_passes() {
-    let mut cluster = traffic::cluster(1);
-    cluster.apply(&with_records(300));
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    // A rollover can start only once caches have forgotten the unsigned zone.
+    let short_lived = zone(1, &records(300)).replace(" 60", " 1");
+    cluster
+        .apply(&format!("[[zones]]\nname = \"shop.example\"\nrecords = '''\n{short_lived}'''\n"));
     shrink_budget(&mut cluster, 0);
     let operator = &cluster.operator;
     for line in ["--reason CHG-1 --plan", "--reason CHG-1"] {
@@ -86,6 +90,7 @@ fn signing_a_zone_is_tried_and_a_rollover_that_costs_no_more_passes() {
     }
     operator.run(&format!("dnssec enable shop.example --wait {FORCE}"), &[]);
     operator.wait_for("audit --json", "CHG-1 (with --override-safety)");
+    operator.retry("dnssec ds shop.example", &[]);
     let second_algorithm = "dnssec roll shop.example --algorithm ed25519 --reason CHG-2";
     assert_refused(&operator.attempt(second_algorithm, &[]), &[]);
     operator.run("dnssec roll shop.example --reason CHG-3", &[]);
@@ -112,18 +117,16 @@ fn a_refused_latency_table_shows_in_status() {
     let mut cluster = traffic::cluster(1);
     cluster.apply(&traffic::file(&[]).replace("kind = \"proximity\"", "kind = \"latency\""));
     shrink_budget(&mut cluster, 0);
-    for (region, rtt_us) in [("fra", 200_000), ("iad", 20_000)] {
-        let line = |network: usize| {
-            // Every other network is slow, so that none can stand for its neighbours.
-            let rtt_us = if network.is_multiple_of(2) { rtt_us } else { 220_000 - rtt_us };
-            format!("10.{}.{}.1 {rtt_us}\n", 1 + network / 250, network % 250).repeat(40)
-        };
-        let log = cluster.write("rtt.log", (0..1_000).map(line).collect::<String>());
-        let mut report = Command::new(programs::gslbctl());
-        report.arg("--context").arg(cluster.operator.context());
-        report.args(["latency", "report", "--region", region]).stdin(fs::File::open(log).unwrap());
-        assert_eq!(Said::of(&report.output().unwrap()).code, 0);
-    }
+    // Neighbours differ, so that each network needs its own row.
+    let line = |network: usize| {
+        let rtt_us = 300_000 + network % 2 * 300_000;
+        format!("10.{}.{}.1 {rtt_us}\n", 1 + network / 250, network % 250).repeat(20)
+    };
+    let log = cluster.write("rtt.log", (0..2_000).map(line).collect::<String>());
+    let mut report = Command::new(programs::gslbctl());
+    report.arg("--context").arg(cluster.operator.context());
+    report.args(["latency", "report", "--region", "fra"]).stdin(fs::File::open(log).unwrap());
+    assert_eq!(Said::of(&report.output().unwrap()).code, 0);
     let status =
         cluster.operator.wait_for("status --json", "the new latency table exceeds the budget");
     assert!(status.contains("over_budget"), "{status}");

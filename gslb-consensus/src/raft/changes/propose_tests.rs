@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::raft::test_cluster::{TestCluster, until, write};
 use crate::raft::*;
-use gslb_state::command::PassTime;
+use gslb_state::command::{PassTime, PutConfig};
 use gslb_state::{Command, RefusalCode, Reply};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -29,6 +29,35 @@ async fn a_retry_of_what_has_applied_is_told_so_although_it_would_be_refused_now
     assert_eq!(one.propose(command.clone(), origin).await.unwrap(), first);
     let other = one.propose(command, Origin::new("bob")).await.unwrap();
     assert!(matches!(other, Reply::Refused { code: RefusalCode::Conflict, .. }), "{other:?}");
+    one.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_commands_are_committed_while_a_configuration_is_tried() {
+    let lab = TestCluster::new();
+    let (started, mut has_started) = tokio::sync::mpsc::unbounded_channel();
+    let gate: Gate = Arc::new(move |_, proposal| {
+        if matches!(proposal.command, Command::PutConfig(_)) {
+            let (finish, finished) = std::sync::mpsc::channel::<()>();
+            started.send(finish).unwrap();
+            let _ = finished.recv();
+        }
+        Ok(())
+    });
+    let one = lab.start_with(1, Some(gate)).unwrap();
+    write(&one).await;
+    let put = Command::PutConfig(PutConfig::new(gslb_model::Config::default()));
+    let meanwhile = async {
+        let _finish = has_started.recv().await.unwrap();
+        one.propose(Command::PassTime(PassTime {}), Origin::new("bob")).await
+    };
+    let replies = tokio::join!(meanwhile, one.propose(put, Origin::new("ann")));
+    let (Ok(Reply::Done { revision: first, .. }), Ok(Reply::Done { revision: second, .. })) =
+        replies
+    else {
+        panic!("{replies:?}")
+    };
+    assert!(first < second);
     one.shutdown().await;
 }
 

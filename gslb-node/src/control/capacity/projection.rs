@@ -7,7 +7,6 @@ use gslb_state::drill::{Condition, Drill, StartDrill, Test};
 use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::task::spawn_blocking;
 
 /// A state in which a drill of that number has its region out.
 pub(crate) fn without(now: &State, id: u64, region: &RegionId, pool: Option<&PoolId>) -> State {
@@ -64,10 +63,10 @@ pub(crate) async fn check_abort_shares(
 /// The shares by what would be decided, every class of a name alike.
 async fn decided_shares(api: &Api, state: State) -> Result<BTreeMap<String, u16>> {
     let places = api.parts.local.places();
-    let compiled = spawn_blocking(move || Compiler::new(0).compile(&state, &places)).await;
+    let compile = move || Compiler::new(0).compile(&state, &places);
+    let compiled = api.within_memory("computing the effect of the drill", compile).await?;
     let failed =
         |why: String| ApiError::internal(format!("cannot compute the effect of the drill: {why}"));
-    let compiled = compiled.map_err(|error| failed(error.to_string()))?;
     Ok(compiled.map_err(|fault| failed(fault.to_string()))?.shares())
 }
 

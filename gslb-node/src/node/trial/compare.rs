@@ -8,6 +8,7 @@ use gslb_budget::{Cost, Limits, Stop, run};
 use gslb_data_path::compile::{Compiler, Published, ZoneKeys};
 use gslb_model::Config;
 use gslb_state::State;
+use postcard::experimental::serialized_size;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ pub(super) struct Comparison {
 /// A build from scratch.
 pub(super) struct FullBuild {
     pub(super) cost: Cost,
-    /// The memory of the serving set and the GeoIP data; a lower bound if the build was stopped.
+    /// The memory of the serving set and the GeoIP and latency data; a lower bound if the build was stopped.
     pub(super) served_bytes: u64,
     pub(super) stop: Option<Stop>,
 }
@@ -85,14 +86,16 @@ impl Trial<'_> {
             Err(stop) => (Some(stop), built.cost.peak_bytes),
         };
         let spare = spare_signatures::growth(&State::default(), state);
-        let served_bytes = bytes + spare.retained_bytes + table.memory_bytes() as u64;
+        let latency_bytes = serialized_size(&state.latency.measured).unwrap_or(0);
+        let served_bytes =
+            bytes + spare.retained_bytes + (table.memory_bytes() + latency_bytes) as u64;
         FullBuild { served_bytes, cost: built.cost.then(spare), stop }
     }
 
     /// Judges by the size of the input, for a node that has no room for a second copy of either state.
     fn fits_without_growing(&self, table: &Arc<PlaceTable>) -> bool {
         let (before, next) = (&self.change.before, &self.change.next);
-        let size = |config: &Config| postcard::experimental::serialized_size(config).ok();
+        let size = |config: &Config| serialized_size(config).ok();
         let is_no_larger = match self.change.subject {
             Subject::Configuration => {
                 size(&next.config) <= size(&before.config)

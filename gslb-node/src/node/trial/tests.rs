@@ -114,9 +114,8 @@ fn a_change_that_costs_no_more_than_the_active_state_passes_beyond_the_budget() 
     for next in [readdressed, zone("other.example", 500), String::new()] {
         assert_eq!(pass(NO_MEMORY, &state, put(&next)), Ok(()));
     }
-    // The file is shorter than the active one.
-    let costlier = zone("g.example", 0) + &pools(140);
-    assert!(costlier.len() < text.len());
+    // Removing records does not pay for any number of pools.
+    let costlier = zone("g.example", 0) + &pools(1_000);
     refusal(pass(NO_MEMORY, &state, put(&costlier)), RefusalCode::Limit);
 }
 

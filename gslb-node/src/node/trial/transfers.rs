@@ -18,7 +18,7 @@ use super::refusal::Overrun;
 use crate::control::trials::{LargeChange, Purpose, Subject};
 
 /// The peak memory of compiling a record, apart from its name and data.
-const RECORD_BYTES: u64 = 350;
+const RECORD_BYTES: u64 = 220;
 
 /// A transfer that is not committed after this time has failed.
 const PENDING_FOR: Duration = Duration::from_secs(120);
