@@ -61,6 +61,7 @@ mod tests {
     use super::*;
     use gslb_api::PendingBuilds;
     use gslb_state::Revision;
+    use gslb_state::feed::PlaceFile;
     use gslb_state::places::Rollout;
     use std::sync::Arc;
 
@@ -99,7 +100,8 @@ mod tests {
 
     #[test]
     fn geoip_files_are_activated_at_the_timeout_only_if_a_member_has_loaded_them() {
-        let rollout = Rollout { index: 7, ..Rollout::default() };
+        let file = PlaceFile { sha256: [1; 32], bytes: 1, name: "city.mmdb".to_owned() };
+        let rollout = Rollout { index: 7, files: vec![file], ..Rollout::default() };
         let loaded = |next| {
             let mut report = member(7, None);
             report.places.next = next;

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The longest that one step of a workload may take.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(300);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often the peak memory of a running `gslbctl` is read.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -75,19 +75,29 @@ impl Lab {
 
     /// Runs `gslbctl`, which must succeed, and discards its output.
     pub(super) fn gslbctl(&mut self, line: &str, more: &[&str]) {
+        self.gslbctl_reading(Stdio::null(), line, more);
+    }
+
+    /// Does the same with this standard input.
+    pub(super) fn gslbctl_reading(&mut self, input: Stdio, line: &str, more: &[&str]) {
         let (operator, errors) = (&self.cluster.operator, self.cluster.folder().join("errors"));
         let mut command = Command::new(&operator.program);
         command.arg("--context").arg(operator.context()).args(line.split_whitespace()).args(more);
-        command.stdout(Stdio::null()).stderr(File::create(&errors).unwrap());
+        command.stdin(input).stdout(Stdio::null()).stderr(File::create(&errors).unwrap());
         let mut child = command.spawn().expect("gslbctl starts");
+        let deadline = Instant::now() + TIMEOUT;
         let status = loop {
+            if Instant::now() > deadline {
+                child.kill().unwrap();
+            }
             if let Some(status) = child.try_wait().unwrap() {
                 break status;
             }
             self.gslbctl_mib = self.gslbctl_mib.max(peak_mib(child.id()).unwrap_or(0.0));
             std::thread::park_timeout(POLL_INTERVAL);
         };
-        assert!(status.success(), "gslbctl {line}: {:.2000}", fs::read_to_string(errors).unwrap());
+        let errors = fs::read_to_string(errors).unwrap();
+        assert!(status.success(), "gslbctl {line}: {status}: {errors:.2000}");
     }
 
     /// Applies a traffic file and waits until it is served.

@@ -84,7 +84,7 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
         options.only.is_empty() || options.only.iter().any(|name| name == limit.name)
     };
     for Limit { name, size, workload } in LIMITS.iter().filter(is_chosen) {
-        let size = (size / options.scale as usize).max(10);
+        let size = (size / options.scale as usize).max(20);
         let measure = || [size / 10, size].map(|size| Lab::measure(|lab| workload(lab, size)));
         let Ok([small, large]) = catch_unwind(measure) else {
             writeln!(table, "{name:<29} {size:>9}  FAILED").unwrap();

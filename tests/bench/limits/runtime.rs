@@ -4,6 +4,7 @@ use super::files::{ZONE, repeat, services, steered};
 use super::lab::{Lab, TIMEOUT};
 use super::updater;
 use gslb_tests::wait;
+use std::fs::File;
 use std::net::Ipv4Addr;
 
 /// Adds names with DNS updates of `per_update` names each, and waits until the last one is served.
@@ -44,10 +45,12 @@ pub(super) fn measured_networks(lab: &mut Lab, count: usize) {
         let connections = repeat(networks.len(), |n| {
             let network = networks.start + n;
             let client = Ipv4Addr::from_bits((11 << 24) + (network << 8) as u32 + 1);
-            format!("{client} {}\n", 300_000 + network * 7_919 % 200_000).repeat(10)
+            // The first network needs enough connections to make a table by itself.
+            let connections = if network == 0 { 400 } else { 10 };
+            format!("{client} {}\n", 300_000 + network * 7_919 % 200_000).repeat(connections)
         });
-        let log = lab.cluster.write("rtt.log", connections);
-        lab.gslbctl("latency report --region", &[region, &log]);
+        let log = File::open(lab.cluster.write("rtt.log", connections)).unwrap();
+        lab.gslbctl_reading(log.into(), "latency report --region", &[region]);
     };
     let wait_for_table = |lab: &Lab, networks: usize| {
         wait::until_within(TIMEOUT, "the latency table", || {
