@@ -89,6 +89,11 @@ impl BuildLane {
         self.request();
     }
 
+    /// Returns whether the next build will start without the overlay.
+    pub(super) fn has_compacted_names(&self) -> bool {
+        self.compacted.is_some()
+    }
+
     /// Starts a build if one is needed and none is running.
     pub(super) fn start(
         &mut self,

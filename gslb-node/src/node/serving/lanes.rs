@@ -363,7 +363,12 @@ impl Running {
         let is_large = took > LARGE_BUILD || !Arc::ptr_eq(&old.state.config, &active.state.config);
         self.pace.reset();
         self.upkeep.published(active);
-        self.upkeep.activated(active, is_large);
+        if is_large {
+            self.upkeep.release_memory();
+        }
+        if !self.builds.has_compacted_names() {
+            self.upkeep.schedule_compaction(active);
+        }
         // Freeing a large set takes a while.
         tokio::spawn(aside(move || drop((attempt, old_compiler, old))));
     }

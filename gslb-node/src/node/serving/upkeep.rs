@@ -59,9 +59,13 @@ impl Upkeep {
         self.presign();
     }
 
-    /// Schedules the work that follows a new structure.
-    pub(super) fn activated(&mut self, compiled: &Compiled, is_large: bool) {
-        self.has_free_memory |= is_large;
+    /// Returns memory to the system once the previous set has been freed.
+    pub(super) fn release_memory(&mut self) {
+        self.has_free_memory = true;
+    }
+
+    /// Schedules compiling all names together, if the set has an overlay.
+    pub(super) fn schedule_compaction(&mut self, compiled: &Compiled) {
         let names = &compiled.published.names;
         let delay =
             if names.overlay_size() > names.overlay_limit() { Duration::ZERO } else { QUIET };
