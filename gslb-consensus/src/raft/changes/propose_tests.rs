@@ -46,7 +46,7 @@ async fn other_commands_are_committed_while_a_configuration_is_tried() {
     });
     let one = lab.start_with(1, Some(gate)).unwrap();
     write(&one).await;
-    let put = Command::PutConfig(PutConfig::new(gslb_model::Config::default()));
+    let put = Command::PutConfig(PutConfig::new(Arc::default()));
     let meanwhile = async {
         let _finish = has_started.recv().await.unwrap();
         one.propose(Command::PassTime(PassTime {}), Origin::new("bob")).await
