@@ -117,10 +117,9 @@ fn a_refused_latency_table_shows_in_status() {
     let mut cluster = traffic::cluster(1);
     cluster.apply(&traffic::file(&[]).replace("kind = \"proximity\"", "kind = \"latency\""));
     shrink_budget(&mut cluster, 0);
-    // Neighbours differ, so that each network needs its own row.
+    // These networks have no location, so each needs its own row.
     let line = |network: usize| {
-        let rtt_us = 300_000 + network % 2 * 300_000;
-        format!("10.{}.{}.1 {rtt_us}\n", 1 + network / 250, network % 250).repeat(20)
+        format!("10.{}.{}.1 300000\n", 200 + network / 250, network % 250).repeat(20)
     };
     let log = cluster.write("rtt.log", (0..2_000).map(line).collect::<String>());
     let mut report = Command::new(programs::gslbctl());
