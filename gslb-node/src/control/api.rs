@@ -42,7 +42,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::ops::Deref;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::Instant;
@@ -139,8 +139,8 @@ pub struct Shared {
     pub(super) roll: Heartbeats,
     pub(super) rates: Rates,
     pub(super) mending: AuditRepair,
-    /// Set when a GeoIP file is uploaded while this node lacks the active rollout.
-    pub(super) is_repairing_rollout: AtomicBool,
+    /// The log index of the active rollout, if this node lacked its files when one was uploaded; otherwise 0.
+    pub(super) rollout_in_repair: AtomicU64,
     pub(super) gathered: Gathered,
     pub(super) last_probes: LastProbes,
     pub(super) alike: Alike,
@@ -178,7 +178,7 @@ impl Api {
             roll: Heartbeats::default(),
             rates: Rates::default(),
             mending: AuditRepair::default(),
-            is_repairing_rollout: AtomicBool::new(false),
+            rollout_in_repair: AtomicU64::new(0),
             gathered: Gathered::default(),
             last_probes: LastProbes::default(),
             alike: Alike::default(),

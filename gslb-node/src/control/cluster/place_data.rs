@@ -64,7 +64,10 @@ pub(crate) async fn upload(
         file.write_all(&piece).await.map_err(disk)?;
     }
     file.flush().await.map_err(disk)?;
-    let is_repair = api.parts.local.lacks_rollout(&api.parts.cluster.state());
+    let state = api.parts.cluster.state();
+    if api.parts.local.lacks_rollout(&state) {
+        api.rollout_in_repair.store(state.places.active.index, Ordering::Relaxed);
+    }
     let limits = api.budget().exploring_limits();
     let take = move || {
         let path = written.path().to_owned();
@@ -76,7 +79,6 @@ pub(crate) async fn upload(
         store.take(&path, &name).map_err(ApiError::bad_request)
     };
     let taken = spawn_blocking(take).await.map_err(ApiError::internal)??;
-    api.is_repairing_rollout.fetch_or(is_repair, Ordering::Relaxed);
     Ok(Json(line(&taken)))
 }
 
@@ -96,7 +98,7 @@ pub(crate) fn repaired_rollout(
         && files.iter().map(line).eq(request.files.iter().cloned())
         && files.iter().all(|file| api.parts.places.contains(file))
         && may_roll_out(api, operator).is_ok()
-        && api.is_repairing_rollout.swap(false, Ordering::Relaxed);
+        && api.rollout_in_repair.swap(0, Ordering::Relaxed) == state.places.active.index;
     is_repair.then(|| {
         let change = format!("supply the missing GeoIP files {}", names(files));
         tracing::info!(by = operator.who.name, change, "repaired the active rollout");
