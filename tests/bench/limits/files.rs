@@ -97,9 +97,9 @@ pub(super) fn static_records(lab: &mut Lab, count: usize) {
 }
 
 pub(super) fn file_bytes(lab: &mut Lab, bytes: usize) {
-    // As long as `gslbctl` writes it when it sends the file.
+    // 2 % remain for the rest of the file, and for escapes that `gslbctl` adds when it sends it.
     let line = |n| format!("t{n:07}.{ZONE}. 60 IN TXT \"{n:0200}\"\n");
-    let count = bytes.saturating_sub(1_000) / line(0).len();
+    let count = bytes / 100 * 98 / line(0).len();
     apply_and_export(lab, &zone(ZONE, &repeat(count, line)));
 }
 
@@ -123,8 +123,8 @@ pub(super) fn import_bytes(lab: &mut Lab, bytes: usize) {
              \"Value\": \"{value}\"\n                }}\n            ]\n        }}"
         )
     };
-    let host =
-        |n| rrset(&format!("h{n:07}."), "AAAA", "2001:db8:1111:2222:3333:4444:5555:1") + ",\n";
+    // Padded, so that 256 MiB of them stay within the limits of a traffic file.
+    let host = |n| format!("{:300},\n", rrset(&format!("h{n:07}."), "A", "192.0.2.1"));
     let hosts = repeat(bytes.saturating_sub(1_000) / host(0).len(), host);
     let soa = rrset("", "SOA", "ns.example.net. host.example.net. 1 7200 900 86400 60");
     let ns = rrset("", "NS", "ns.example.net.");
