@@ -24,7 +24,7 @@ pub struct SignedAnswers {
 /// The RRSIG records of one answer.
 #[derive(Clone, Debug)]
 pub(super) struct AnswerSignatures {
-    answer: AnswerId,
+    pub(super) answer: AnswerId,
     count: u16,
     records: Arc<[u8]>,
 }
@@ -36,7 +36,14 @@ pub(super) struct Interim {
     /// The signatures of [`StandIns::previous`].
     pub(super) previous: Arc<SignedAnswers>,
     /// One signed answer for each group in [`StandIns::unsigned`].
-    pub(super) signed_first: Box<[AnswerSignatures]>,
+    pub(super) signed_first: Box<[SignedAnswer]>,
+}
+
+/// A single signed answer. It can outlive several changes of the other answers.
+#[derive(Clone, Debug)]
+pub(super) struct SignedAnswer {
+    pub(super) bodies: Arc<AnswerBodies>,
+    pub(super) signatures: AnswerSignatures,
 }
 
 impl SignedAnswers {
@@ -66,8 +73,8 @@ impl SignedAnswers {
                 Some((stand_ins.previous.get(id)?, previous.of(id)?))
             }
             StandIn::Unsigned(group) => {
-                let signatures = signed_first.get(group)?;
-                Some((stand_ins.current.get(signatures.answer)?, signatures.bytes()))
+                let SignedAnswer { bodies, signatures } = signed_first.get(group)?;
+                Some((bodies.get(signatures.answer)?, signatures.bytes()))
             }
         }
     }
@@ -78,7 +85,12 @@ impl SignedAnswers {
         let found = match stand_ins.get(answer)? {
             StandIn::Identical(id) => previous.find(id),
             StandIn::Similar(_) => None,
-            StandIn::Unsigned(group) => signed_first.get(group).filter(|set| set.answer == answer),
+            StandIn::Unsigned(group) => {
+                let SignedAnswer { bodies, signatures } = signed_first.get(group)?;
+                let is_same =
+                    Arc::ptr_eq(bodies, &stand_ins.current) && signatures.answer == answer;
+                is_same.then_some(signatures)
+            }
         };
         found.map(|signatures| AnswerSignatures { answer, ..signatures.clone() })
     }

@@ -13,9 +13,9 @@
 use super::answer_bodies::AnswerBodies;
 use super::answer_source::AnswerSource;
 use super::published::Steered;
-use super::signed_answers::{AnswerSignatures, Interim, SignedAnswers};
+use super::signed_answers::{AnswerSignatures, Interim, SignedAnswer, SignedAnswers};
 use super::signing::{Signer, ZoneKeys};
-use super::stand_ins::StandIns;
+use super::stand_ins::{Plan, StandIns};
 use super::steered_ids::SteeredIds;
 use super::zone::{ZoneFault, text};
 use gslb_model::DnsName;
@@ -79,6 +79,8 @@ struct Entry {
 struct Work {
     current: Steered,
     stand_ins: Arc<StandIns>,
+    /// One signed answer for each group in [`StandIns::unsigned`], as far as there is one.
+    signed_first: Vec<Option<SignedAnswer>>,
     /// `None` while the name is outdated.
     interim: Option<Arc<SignedAnswers>>,
     /// The signatures of the first answers in [`StandIns::choices`].
@@ -101,7 +103,7 @@ impl SignedNames {
         let known = LazyCell::new(|| known.collect::<HashMap<_, _>>());
         let has_same_key =
             |apex| Arc::ptr_eq(keys, &self.keys) || keys.get(apex) == self.keys.get(apex);
-        let mut planned: HashMap<_, Arc<StandIns>> = HashMap::new();
+        let mut planned: HashMap<_, Plan> = HashMap::new();
         let mut entries: Vec<Entry> = Vec::new();
         for (owner, id, original) in owners(state, ids).take_while(|_| !keys.is_empty()) {
             let Some(apex) = state.config.zone_of(&owner.0).map(|zone| &zone.name) else {
@@ -115,15 +117,17 @@ impl SignedNames {
             let old = old.or_else(|| known.get(&owner).copied());
             let entry = match old.filter(|old| old.apex == *apex && has_same_key(apex)) {
                 None => Entry::new(signer, owner, apex, id, slot)?,
-                Some(old) => old.updated(id, slot, || {
-                    let pair = (Arc::as_ptr(&old.bodies), Arc::as_ptr(&slot.bodies));
-                    let stand_ins = planned.entry(pair).or_insert_with(|| {
-                        let name = original.and_then(|name| state.config.names.get(name));
-                        let source = name.and_then(|name| AnswerSource::of_name(state, name));
-                        Arc::new(StandIns::new(&old.bodies, &slot.bodies, source.as_ref()))
-                    });
-                    Arc::clone(stand_ins)
-                }),
+                Some(old) => {
+                    let (planned, bodies) = (&mut planned, &slot.bodies);
+                    old.updated(id, slot, move || {
+                        let pair = (Arc::as_ptr(&old.bodies), Arc::as_ptr(bodies));
+                        planned.entry(pair).or_insert_with(|| {
+                            let name = original.and_then(|name| state.config.names.get(name));
+                            let source = name.and_then(|name| AnswerSource::of_name(state, name));
+                            Plan::new(&old.bodies, bodies, source.as_ref())
+                        })
+                    })
+                }
             };
             *slot = entry.served.clone();
             entries.push(entry);
@@ -229,7 +233,12 @@ impl Entry {
     }
 
     /// Returns this entry for the `current` answers, without making any signature.
-    fn updated(&self, id: usize, current: &Steered, plan: impl FnOnce() -> Arc<StandIns>) -> Self {
+    fn updated<'p>(
+        &self,
+        id: usize,
+        current: &Steered,
+        plan: impl FnOnce() -> &'p mut Plan,
+    ) -> Self {
         let mut entry = Self { id, ..self.clone() };
         if Arc::ptr_eq(&self.bodies, &current.bodies) {
             return Self {
@@ -242,11 +251,25 @@ impl Entry {
             Some(work) if Arc::ptr_eq(&work.current.bodies, &current.bodies) => {
                 Work { current: current.clone(), ..*work }
             }
-            _ => {
-                let stand_ins = plan();
-                let is_covered = stand_ins.unsigned.is_empty();
-                let interim = is_covered.then(|| self.interim(&stand_ins, Vec::new()));
-                Work { current: current.clone(), stand_ins, interim, done: Vec::new() }
+            earlier => {
+                let plan = plan();
+                // When endpoints fail one after the other, most names can keep the answer that they signed first.
+                let mut signed_first = vec![None; plan.stand_ins.unsigned.len()];
+                for answer in earlier.into_iter().flat_map(|work| work.signed_first).flatten() {
+                    let group = plan.group_for(&answer.bodies, answer.signatures.answer);
+                    if let Some(slot) = group.and_then(|group| signed_first.get_mut(group)) {
+                        *slot = Some(answer);
+                    }
+                }
+                let stand_ins = Arc::clone(&plan.stand_ins);
+                let interim = self.interim(&stand_ins, &signed_first);
+                Work {
+                    current: current.clone(),
+                    stand_ins,
+                    signed_first,
+                    interim,
+                    done: Vec::new(),
+                }
             }
         };
         if let Some(interim) = &work.interim {
@@ -255,16 +278,17 @@ impl Entry {
         Self { work: Some(Box::new(work)), ..entry }
     }
 
+    /// Returns `None` if a group still lacks a signed answer.
     fn interim(
         &self,
         stand_ins: &Arc<StandIns>,
-        signed_first: Vec<AnswerSignatures>,
-    ) -> Arc<SignedAnswers> {
-        Arc::new(SignedAnswers::interim(Interim {
+        signed_first: &[Option<SignedAnswer>],
+    ) -> Option<Arc<SignedAnswers>> {
+        Some(Arc::new(SignedAnswers::interim(Interim {
+            signed_first: signed_first.iter().cloned().collect::<Option<_>>()?,
             stand_ins: Arc::clone(stand_ins),
             previous: Arc::clone(&self.signatures),
-            signed_first: signed_first.into(),
-        }))
+        })))
     }
 
     fn advance(&mut self, signer: Signer<'_>, budget: &mut usize) -> Result<(), ZoneFault> {
@@ -273,11 +297,12 @@ impl Entry {
         geo::checkpoint::begin("steered name", &owner);
         let name = owner.wire();
         let result = if work.interim.is_none() {
-            work.sign_first(signer, name, budget).map(|signed_first| {
-                let interim = self.interim(&work.stand_ins, signed_first);
-                self.served = with_signatures(&work.current, &interim);
-                work.interim = Some(interim);
-            })
+            let result = work.sign_first(signer, name, budget);
+            work.interim = self.interim(&work.stand_ins, &work.signed_first);
+            if let Some(interim) = &work.interim {
+                self.served = with_signatures(&work.current, interim);
+            }
+            result
         } else {
             work.sign_rest(signer, name, budget)
         };
@@ -296,18 +321,26 @@ impl Entry {
 impl Work {
     /// Signs one answer of each group that has no stand-in. Names choose different ones, to spread their traffic.
     fn sign_first(
-        &self,
+        &mut self,
         signer: Signer<'_>,
         name: &[u8],
         budget: &mut usize,
-    ) -> Result<Vec<AnswerSignatures>, ZoneFault> {
-        let groups = &self.stand_ins.unsigned;
-        *budget = budget.saturating_sub(groups.len());
-        let spread = self.current.key as usize;
-        let chosen = groups.iter().filter_map(|group| group.get(spread % group.len()));
-        let sign = |answer: &_| AnswerSignatures::new(signer, name, &self.current.bodies, *answer);
-        let results: Vec<_> = chosen.map(sign).collect();
-        results.into_iter().collect()
+    ) -> Result<(), ZoneFault> {
+        let (bodies, spread) = (&self.current.bodies, self.current.key as usize);
+        let mut result = Ok(());
+        for (group, slot) in self.stand_ins.unsigned.iter().zip(&mut self.signed_first) {
+            let Some(answer) = group.get(spread % group.len()).filter(|_| slot.is_none()) else {
+                continue;
+            };
+            *budget = budget.saturating_sub(1);
+            match AnswerSignatures::new(signer, name, bodies, *answer) {
+                Ok(signatures) => {
+                    *slot = Some(SignedAnswer { bodies: Arc::clone(bodies), signatures })
+                }
+                Err(error) => result = Err(error),
+            }
+        }
+        result
     }
 
     fn sign_rest(

@@ -33,22 +33,32 @@ pub(super) enum StandIn {
     Unsigned(usize),
 }
 
+/// The stand-ins for one change, with the means to find more for a single name.
+pub(super) struct Plan {
+    pub(super) stand_ins: Arc<StandIns>,
+    roles: Roles,
+    /// Indexes into [`StandIns::unsigned`].
+    groups: BTreeMap<Kind, usize>,
+    /// The results of [`Self::group_for`], by the address of the bodies.
+    fits: HashMap<(usize, AnswerId), Option<usize>>,
+}
+
 /// The properties of an endpoint that its replacement must share.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Role<'s> {
-    region: &'s RegionId,
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Role {
+    region: RegionId,
     state: EndpointState,
     /// Endpoints of weight 0 are answered only if there are no others.
     is_weighted: bool,
 }
 
 /// The roles of the endpoints behind each RDATA. Several endpoints may share an address.
-type Roles<'s> = HashMap<Vec<u8>, Vec<Role<'s>>>;
+type Roles = HashMap<Vec<u8>, Vec<Role>>;
 
 /// Answers are interchangeable if they have the same record type and endpoint roles.
-type Kind<'s> = (u16, BTreeSet<Role<'s>>);
+type Kind = (u16, BTreeSet<Role>);
 
-impl StandIns {
+impl Plan {
     /// Compares two sets of answers. Without a `source`, only answers with the same records replace each other.
     pub(super) fn new(
         previous: &Arc<AnswerBodies>,
@@ -60,7 +70,7 @@ impl StandIns {
             source.filter(|source| !source.policy.as_deref().is_some_and(Policy::is_sticky));
         let roles = source.map(roles).unwrap_or_default();
         let mut by_records = HashMap::new();
-        let mut by_kind: BTreeMap<Kind<'_>, Vec<AnswerId>> = BTreeMap::new();
+        let mut by_kind: BTreeMap<Kind, Vec<AnswerId>> = BTreeMap::new();
         for (id, (rtype, ttl), mut rdatas) in previous.rrsets() {
             if let Some(kind) = kind(&roles, rtype, &rdatas) {
                 by_kind.entry(kind).or_default().push(id);
@@ -69,7 +79,7 @@ impl StandIns {
             by_records.insert((rtype, rdatas), (id, ttl));
         }
         let (mut choices, mut unsigned) = (Vec::new(), Vec::<Vec<AnswerId>>::new());
-        let mut groups: BTreeMap<Kind<'_>, usize> = BTreeMap::new();
+        let mut groups: BTreeMap<Kind, usize> = BTreeMap::new();
         for (id, (rtype, ttl), mut rdatas) in current.rrsets() {
             let kind = kind(&roles, rtype, &rdatas);
             // Rotating through the candidates spreads the traffic over all of them.
@@ -92,16 +102,31 @@ impl StandIns {
             choices.push((id, choice));
         }
         let (previous, current) = (Arc::clone(previous), Arc::clone(current));
-        Self { previous, current, choices: choices.into(), unsigned }
+        let stand_ins = Arc::new(StandIns { previous, current, choices: choices.into(), unsigned });
+        Self { stand_ins, roles, groups, fits: HashMap::new() }
     }
 
+    /// Returns the group of [`StandIns::unsigned`] for which an answer of any earlier `bodies` can stand in.
+    pub(super) fn group_for(
+        &mut self,
+        bodies: &Arc<AnswerBodies>,
+        answer: AnswerId,
+    ) -> Option<usize> {
+        *self.fits.entry((Arc::as_ptr(bodies).addr(), answer)).or_insert_with(|| {
+            let (_, (rtype, _), rdatas) = bodies.rrset(answer)?;
+            self.groups.get(&kind(&self.roles, rtype, &rdatas)?).copied()
+        })
+    }
+}
+
+impl StandIns {
     pub(super) fn get(&self, answer: AnswerId) -> Option<StandIn> {
         let position = self.choices.binary_search_by_key(&answer, |(id, _)| *id).ok()?;
         self.choices.get(position).map(|(_, choice)| *choice)
     }
 }
 
-fn roles(source: &AnswerSource) -> Roles<'_> {
+fn roles(source: &AnswerSource) -> Roles {
     let mut roles = Roles::new();
     for view in [&source.view].into_iter().chain(&source.fallback) {
         for (endpoint, state) in view.pool.endpoints.iter().zip(&view.states) {
@@ -110,8 +135,11 @@ fn roles(source: &AnswerSource) -> Roles<'_> {
                 Target::Address(IpAddr::V6(address)) => address.octets().to_vec(),
                 Target::Alias(name) => name.wire().to_vec(),
             };
-            let role =
-                Role { region: &endpoint.region, state: *state, is_weighted: endpoint.weight > 0 };
+            let role = Role {
+                region: endpoint.region.clone(),
+                state: *state,
+                is_weighted: endpoint.weight > 0,
+            };
             roles.entry(rdata).or_default().push(role);
         }
     }
@@ -119,10 +147,10 @@ fn roles(source: &AnswerSource) -> Roles<'_> {
 }
 
 /// Returns `None` if a record does not belong to an endpoint of the pool.
-fn kind<'s>(roles: &Roles<'s>, rtype: u16, rdatas: &[&[u8]]) -> Option<Kind<'s>> {
+fn kind(roles: &Roles, rtype: u16, rdatas: &[&[u8]]) -> Option<Kind> {
     let mut all = BTreeSet::new();
     for rdata in rdatas {
-        all.extend(roles.get(*rdata)?);
+        all.extend(roles.get(*rdata)?.iter().cloned());
     }
     Some((rtype, all))
 }

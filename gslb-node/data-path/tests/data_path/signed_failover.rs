@@ -171,6 +171,24 @@ fn failed_region_needs_one_signature_per_name() {
 }
 
 #[test]
+fn further_failures_need_signatures_only_for_the_names_that_they_affect() {
+    let mut zone = Zone::new(40);
+    // Every signed subset has one of these endpoints.
+    zone.set_health("fra", 1..=8, false);
+    assert_eq!(zone.sign(SigningLimit::Outdated), NAMES);
+    let returns_it = |n: &usize| zone.answered(&format!("n{n}")).contains(&(1, 9));
+    let affected = (0..NAMES).filter(returns_it).count();
+    assert!((1..NAMES).contains(&affected));
+    zone.set_health("fra", 9..=9, false);
+    assert_eq!(zone.sign(SigningLimit::Outdated), affected);
+    for n in 0..NAMES {
+        assert!(zone.answered(&format!("n{n}")).is_subset(&hosts(1, 10..=40)));
+    }
+    zone.sign(SigningLimit::All);
+    assert_eq!(zone.answered("n0"), hosts(1, 10..=40));
+}
+
+#[test]
 fn busiest_name_is_signed_first_and_others_stay_in_their_region() {
     let mut zone = Zone::new(3);
     zone.set_health("fra", 1..=1, false);
