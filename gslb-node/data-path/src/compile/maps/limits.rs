@@ -15,6 +15,10 @@ const MISSES_MAX: usize = 2;
 const DISTANCE_WORK: usize = 4;
 const RULES_WORK: usize = 16;
 
+/// With more locations than this, as in a city database, each range costs a cache miss and ends a run of the table.
+const CACHED_LOCATIONS: usize = 65_536;
+const UNCACHED_RANGE_WORK: usize = 6;
+
 #[derive(Clone, Copy, Debug)]
 pub(in crate::compile) struct TableLimits {
     pub(in crate::compile) tables: usize,
@@ -72,7 +76,10 @@ impl Budget {
         };
         let (v4, v6) = places.ranges();
         let clients = places.places().len() + set.networks;
-        let work = v4 + v6 + clients * set.classifier.filters().map(work).sum::<usize>();
+        let range_work =
+            if places.places().len() > CACHED_LOCATIONS { UNCACHED_RANGE_WORK } else { 1 };
+        let work =
+            (v4 + v6) * range_work + clients * set.classifier.filters().map(work).sum::<usize>();
         if work > self.left.work && !self.is_first {
             return false;
         }
