@@ -65,6 +65,11 @@ impl PlaceRollout {
             let loaded = self.load(&state).await;
             self.progress.finish_geoip();
             let is_whole = loaded.is_ok();
+            if !is_whole {
+                self.tables.send_if_modified(|tables| {
+                    !std::mem::replace(&mut tables.has_load_failed, true)
+                });
+            }
             if let Err(why) = &loaded
                 && told.as_ref() != Some(why)
             {

@@ -13,6 +13,8 @@ pub(super) struct PlaceTables {
     rolled_out: Vec<RolledOut>,
     /// Loaded by the trial of a rollout, and not in use yet.
     pub(super) tried: Option<RolledOut>,
+    /// Whether rolled-out files could not be fetched or loaded at some time since the start.
+    pub(super) has_load_failed: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -24,7 +26,7 @@ pub(super) struct RolledOut {
 
 impl PlaceTables {
     pub(super) fn new(own: PlaceTable) -> Self {
-        Self { own: Arc::new(own), rolled_out: Vec::new(), tried: None }
+        Self { own: Arc::new(own), rolled_out: Vec::new(), tried: None, has_load_failed: false }
     }
 
     /// What a state is answered by. As long as its data is not loaded, that is what was used before.

@@ -34,6 +34,8 @@ use crate::telemetry::Metrics;
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(3_600);
 /// The delay before a build is retried that lacked a thread or signatures.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How long the first build waits for rolled-out GeoIP files.
+const GEOIP_WAIT: Duration = Duration::from_secs(30);
 /// A longer build has used memory that is worth returning to the system.
 const LARGE_BUILD: Duration = Duration::from_millis(100);
 
@@ -72,6 +74,8 @@ struct Running {
     fed_zones: watch::Receiver<Bytes>,
     /// The time of the next build that no input causes.
     rebuild_at: Option<Instant>,
+    /// The end of the wait for GeoIP files before the first build.
+    first_build_by: Instant,
     /// Whether the time or the state has changed since the keys were last compared with both.
     must_check_keys: bool,
 }
@@ -200,6 +204,7 @@ impl Running {
             corrections: lanes.compiling.keys.clock().corrections(),
             fed_zones: lanes.signatures.store.zones(),
             rebuild_at: None,
+            first_build_by: Instant::now() + GEOIP_WAIT,
             must_check_keys: false,
             lanes,
         }
@@ -255,6 +260,12 @@ impl Running {
 
     fn start_build(&mut self, latest: &Inputs) {
         let lanes = &self.lanes;
+        // At the start, DNS stays closed until the GeoIP files are loaded: a set with other data would be wasted.
+        let is_loading = !latest.has_geoip_files && !lanes.sources.tables.borrow().has_load_failed;
+        if is_loading && lanes.active.state.index == 0 && Instant::now() < self.first_build_by {
+            self.rebuild_at = Some(self.first_build_by);
+            return;
+        }
         if !self.builds.is_running()
             && std::mem::take(&mut self.must_check_keys)
             && !lanes.is_observer()
