@@ -99,6 +99,8 @@ impl<'b> Worker<'b> {
             }
             Work::Latency => {
                 self.cluster.operator.run("latency rollback --reason benchmark", &[]);
+                // The leader checks for a rollback every two seconds, and makes a table only after it has seen one.
+                std::thread::park_timeout(Duration::from_millis(2_500));
                 self.report_latency(12);
             }
             Work::Geoip => {

@@ -2,6 +2,7 @@
 
 use super::answer_source::{AnswerSource, Group};
 use super::built_names::BuiltNames;
+use super::changed_pools::ChangedPools;
 use super::decisions::{self, Decided, ONE_CLASS};
 use super::inputs::Inputs;
 use super::known_tables::KnownTables;
@@ -62,6 +63,15 @@ pub struct Compiler {
     /// What the signed zones are signed with.
     keys: Arc<ZoneKeys>,
     signed: SignedNames,
+    last: Option<Arc<LastUpdate>>,
+}
+
+/// The inputs of the last update, and its unsigned result for the declared names.
+#[derive(Debug)]
+struct LastUpdate {
+    state: State,
+    places: Arc<PlaceTable>,
+    steered: Vec<Steered>,
 }
 
 #[derive(Clone, Debug)]
@@ -175,6 +185,34 @@ impl Compiler {
             }
             self.maps.add(missing.into_iter().map(MissingMap::build).collect());
         }
+        let mut steered = self.declared_names(state, laid)?;
+        add_copies(&ids, &mut steered);
+        self.signed.update(state, &self.keys, &ids, &mut steered).map_err(CompileFault::Zone)?;
+        let regions: Vec<Box<str>> = self.regions.iter().map(|r| r.as_str().into()).collect();
+        Ok(Published {
+            revision: Revision { history: state.history, index: state.index },
+            names,
+            steered,
+            maps: self.maps.tables().to_vec(),
+            regions: regions.into(),
+            draw_key: draw_key(state),
+        })
+    }
+
+    /// Decides the answers of the declared names and of their records by region.
+    fn declared_names(
+        &mut self,
+        state: &State,
+        places: Arc<PlaceTable>,
+    ) -> Result<Vec<Steered>, CompileFault> {
+        let last = self.last.as_deref().filter(|last| Arc::ptr_eq(&last.places, &places));
+        let changed = last.and_then(|last| ChangedPools::between(&last.state, state));
+        let is_unchanged = |pool: &PoolId, policy: &Option<PolicyId>| {
+            changed.as_ref().is_some_and(|changed| !changed.contains(pool, policy.as_ref()))
+        };
+        let kept = |name: &SteeredName, id: usize| {
+            last?.steered.get(id).filter(|_| is_unchanged(&name.pool, &name.policy)).cloned()
+        };
         let mut build = Build {
             state,
             regions: self.regions.iter().zip(0..).collect(),
@@ -190,23 +228,20 @@ impl Compiler {
         };
         let mut steered = Vec::with_capacity(state.config.names.len());
         for name in state.config.names.values() {
-            steered.push(build.steered(name)?);
+            steered.push(kept(name, steered.len()).map_or_else(|| build.steered(name), Ok)?);
         }
         for (name, rtype, data) in state.config.region_records() {
-            steered.push(build.records(name, RecordsOf { rtype, data })?);
+            let built = || build.records(name, RecordsOf { rtype, data });
+            steered.push(kept(name, steered.len()).map_or_else(built, Ok)?);
         }
-        (self.tables, self.records) = (build.tables, build.records);
-        add_copies(&ids, &mut steered);
-        self.signed.update(state, &self.keys, &ids, &mut steered).map_err(CompileFault::Zone)?;
-        let regions: Vec<Box<str>> = self.regions.iter().map(|r| r.as_str().into()).collect();
-        Ok(Published {
-            revision: Revision { history: state.history, index: state.index },
-            names,
-            steered,
-            maps: self.maps.tables().to_vec(),
-            regions: regions.into(),
-            draw_key: draw_key(state),
-        })
+        let Build { tables, records, .. } = build;
+        self.tables.retain(|(pool, policy, ..), _| is_unchanged(pool, policy));
+        self.tables.extend(tables);
+        self.records.retain(|_, (name, _)| is_unchanged(&name.pool, &name.policy));
+        self.records.extend(records);
+        let last = LastUpdate { state: state.clone(), places, steered: steered.clone() };
+        self.last = Some(Arc::new(last));
+        Ok(steered)
     }
 
     /// Signs names of the backlog, and updates `published`, which must be the result of the last [`Self::update`].

@@ -26,6 +26,7 @@ mod blended_rows;
 pub mod bodies;
 pub mod built_names;
 mod chain;
+mod changed_pools;
 mod changes;
 mod compiler;
 mod cost;

@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// How long a reply waits for a summary.
-const TIMEOUT: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A late summary cannot be cancelled, so this limits the threads that late summaries occupy.
 const CONCURRENT_MAX: usize = 4;
