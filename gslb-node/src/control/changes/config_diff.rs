@@ -55,7 +55,7 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
 
 /// Compares one kind of object. `lines_of` tells the lines of one that is declared now, and of a zone that is new,
 /// whose records nobody has seen yet.
-fn compare<K: Ord + ToString, V: PartialEq>(
+fn compare<K: Ord + ToString, V: Eq>(
     kind: &str,
     old: &BTreeMap<K, Arc<V>>,
     new: &BTreeMap<K, Arc<V>>,
