@@ -1,8 +1,9 @@
 //! All parts of a running node.
 
 use bytes::Bytes;
-use gslb_consensus::follow::PlaceFileStore;
+use gslb_consensus::follow::{PlaceFileStore, PlaceStore};
 use gslb_consensus::raft::Cluster;
+use gslb_consensus::trail::Trail;
 use gslb_identity::Identity;
 use gslb_model::limits::TIMEOUT_MS_MAX;
 use gslb_state::{ProbingNodes, State};
@@ -75,6 +76,33 @@ pub struct RunningNode {
     removed: watch::Sender<bool>,
 }
 
+/// The parts of the API that only exist once the data directory is open.
+struct ApiSources {
+    cluster: Cluster,
+    identity: Arc<Identity>,
+    trail: Trail,
+    places: PlaceStore,
+}
+
+impl ApiSources {
+    fn into_api(self, config: &NodeConfig, local: &Arc<LocalStatus>, lanes: &Lanes) -> Api {
+        let Self { cluster, identity, trail, places } = self;
+        Api::new(ApiParts {
+            cluster,
+            identity,
+            served: lanes.outputs.served.subscribe(),
+            pending: lanes.outputs.pending.subscribe(),
+            local: Arc::clone(local) as _,
+            dns: config.dns.listen.clone(),
+            when_stale: config.dns.when_stale,
+            trail,
+            places,
+            loads: LoadHistory::new(&config.data.join("load")),
+            query_log: local.dns.logs.searchable.clone(),
+        })
+    }
+}
+
 impl RunningNode {
     /// Starts the log, and every part but DNS, which opens once there is something to answer by.
     ///
@@ -128,19 +156,8 @@ impl RunningNode {
             measures: Arc::default(),
             heartbeats: Arc::default(),
         });
-        let api = Api::new(ApiParts {
-            cluster,
-            identity,
-            served: lanes.outputs.served.subscribe(),
-            pending: lanes.outputs.pending.subscribe(),
-            local: Arc::clone(&local) as _,
-            dns: config.dns.listen.clone(),
-            when_stale: config.dns.when_stale,
-            trail,
-            places: rollout.store.clone(),
-            loads: LoadHistory::new(&config.data.join("load")),
-            query_log: local.dns.logs.searchable.clone(),
-        });
+        let sources = ApiSources { cluster, identity, trail, places: rollout.store.clone() };
+        let api = sources.into_api(&config, &local, &lanes);
         let _ = slot.set(api.clone());
         let mut node = Self::idle(config, api, local);
         node.wait_for_state(alone.lost.clone());

@@ -72,7 +72,7 @@ fn measure(runtime: &Runtime, options: &Options, work: Work) -> [Vec<f64>; 2] {
             scope.spawn(move || query(node, seen, is_running));
         }
         park_timeout(QUIET);
-        let working = scope.spawn(|| while is_working.load(Ordering::Relaxed) && worker.round() {});
+        let working = scope.spawn(|| worker.repeat_while(&is_working));
         let down_at = take_down(runtime, &api, &servers);
         is_working.store(false, Ordering::Relaxed);
         let worked = working.join();

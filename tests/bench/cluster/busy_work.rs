@@ -9,6 +9,7 @@ use gslb_tests::cluster::Cluster;
 use gslb_tests::{tree, wait};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
@@ -88,8 +89,16 @@ impl<'b> Worker<'b> {
         worker
     }
 
+    pub(crate) fn repeat_while(&mut self, is_wanted: &AtomicBool) {
+        while self.round() {
+            if !is_wanted.load(Ordering::Relaxed) {
+                return;
+            }
+        }
+    }
+
     /// Makes one large change and waits until it is served. Returns whether there is another one.
-    pub(crate) fn round(&mut self) -> bool {
+    fn round(&mut self) -> bool {
         self.round += 1;
         match self.work {
             Work::Nothing | Work::Signing => return false,
@@ -163,7 +172,7 @@ impl<'b> Worker<'b> {
             let query = Query::new(&format!("z{zone}.example."), "SOA");
             wait::until_within(TIMEOUT, "a transferred zone", || {
                 let answer = query.ask(self.cluster.nodes[0].dns());
-                if answer.rcode == "NOERROR" { Ok(()) } else { Err(answer) }
+                if answer.rcode == "NOERROR" { Ok(()) } else { Err(answer.rcode) }
             });
         }
     }

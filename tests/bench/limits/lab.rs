@@ -114,7 +114,7 @@ impl Lab {
     pub(super) fn wait_for(&self, name: &str, rtype: &str) {
         wait::until_within(TIMEOUT, name, || match Query::new(name, rtype).send(self.dns()) {
             Ok(response) if !response.answers.is_empty() => Ok(()),
-            other => Err(other),
+            other => Err(format!("{other:?}")),
         });
     }
 }

@@ -91,7 +91,7 @@ mod tests {
     const FILE: &str = r#"
         regions = [{ id = "r0" }, { id = "r1" }, { id = "r2" }]
         monitors = [{ id = "m", kind = "tcp", port = 80 }]
-        policies = [{ id = "spare", filters = [{ kind = "weighted" }], all_down = { pool = "p2" } }]
+        policies = [{ id = "spare", filters = [{ kind = "weighted" }], all_down = "fallback", fallback_pool = "p2" }]
         names = [
             { name = "a.g.example", pool = "p0", policy = "spare" },
             { name = "b.g.example", pool = "p1" },
@@ -142,18 +142,17 @@ mod tests {
         let tried = |command| before.tried(command).unwrap_or_else(|_| before.clone());
         match change {
             0 => agree(&mut state, &[&endpoint], is_on),
-            1 => drop(Arc::make_mut(&mut state.disputed).insert(endpoint.parse().unwrap())),
-            2 => drop(
-                Arc::make_mut(&mut state.server_shares).insert(endpoint.parse().unwrap(), target),
-            ),
-            3 => {
-                drop(Arc::make_mut(&mut state.load_shedding).insert(region.clone(), target.into()))
+            1 => _ = Arc::make_mut(&mut state.disputed).insert(endpoint.parse().unwrap()),
+            2 => {
+                _ = Arc::make_mut(&mut state.server_shares)
+                    .insert(endpoint.parse().unwrap(), target)
             }
-            4 => drop(Arc::make_mut(&mut state.awaiting_failback).insert(pair, 1)),
-            5 => drop(
-                Arc::make_mut(&mut state.slow_starts)
-                    .insert(pair, SlowStart { keep: target.into(), ahead: Vec::new() }),
-            ),
+            3 => _ = Arc::make_mut(&mut state.load_shedding).insert(region.clone(), target.into()),
+            4 => _ = Arc::make_mut(&mut state.awaiting_failback).insert(pair, 1),
+            5 => {
+                let start = SlowStart { keep: target.into(), ahead: Vec::new() };
+                Arc::make_mut(&mut state.slow_starts).insert(pair, start);
+            }
             6 => return tried(Command::SetWeight(weight(None))),
             7 => return tried(Command::SetWeight(weight(Some(pool)))),
             8 => return tried(drain(OverrideTarget::Region(region.clone()))),

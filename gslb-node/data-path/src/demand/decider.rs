@@ -43,7 +43,7 @@ pub(super) struct Decider {
 
 /// An [`Outcome`] that borrows nothing.
 enum PoolOutcome {
-    Regions(PoolRegions),
+    Regions(Box<PoolRegions>),
     Addresses,
     Nothing,
 }
@@ -80,14 +80,14 @@ impl Decider {
             (Outcome::Regions(RegionDecider { view, policy, stages, serving }), all_down) => {
                 let Families { v4, v6, alias } = view.pool.families(None);
                 let kinds = [(Kind::V4, v4), (Kind::V6, v6), (Kind::Alias, alias)].into_iter();
-                PoolOutcome::Regions(PoolRegions {
+                PoolOutcome::Regions(Box::new(PoolRegions {
                     view: view.clone(),
                     policy: policy.and(answer_source.policy.clone()),
                     stages,
                     serving,
                     kinds: kinds.filter_map(|(kind, has)| has.then_some(kind)).collect(),
                     is_fallback: all_down == Some(AllDownAnswer::Fallback),
-                })
+                }))
             }
             (Outcome::Addresses(_), _) => PoolOutcome::Addresses,
             (Outcome::Nodata | Outcome::Servfail, _) => PoolOutcome::Nothing,

@@ -92,23 +92,25 @@ fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
              shows the progress"
         ));
     }
-    if report.served < at
-        && report.halted.is_none()
-        && !report.is_stranger
-        && !has_failed_build(report)
-    {
-        let served = report.served;
-        let advice = match &report.pending {
-            Some(pending) if pending.traffic_served >= at => {
-                "It is building a large change; its health, drains and weights are current"
-            }
-            _ => "If this persists, check its log and its network to the leader",
-        };
-        told.push(format!(
-            "node {name} is behind: it serves revision {served}, the cluster is at {at}. {advice}"
-        ));
-    }
+    told.extend(behind(report, at));
     told
+}
+
+/// Reports a node that does not serve the revision `at`, unless another warning gives the reason.
+fn behind(report: &NodeReport, at: Revision) -> Option<String> {
+    let is_explained = report.halted.is_some() || report.is_stranger || has_failed_build(report);
+    let NodeReport { name, served, .. } = report;
+    let advice = match &report.pending {
+        Some(pending) if pending.traffic_served >= at => {
+            "It is building a large change; its health, drains and weights are current"
+        }
+        _ => "If this persists, check its log and its network to the leader",
+    };
+    (*served < at && !is_explained).then(|| {
+        format!(
+            "node {name} is behind: it serves revision {served}, the cluster is at {at}. {advice}"
+        )
+    })
 }
 
 fn old_signatures(report: &NodeReport) -> Option<String> {

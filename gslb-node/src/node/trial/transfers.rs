@@ -68,7 +68,7 @@ impl Trials {
         if !is_exempt && growth_bytes > 0 {
             self.admit(&change, apex, growth_bytes)?;
         }
-        self.check(&change).inspect_err(|_| drop(lock(&self.transfers.pending).remove(apex)))
+        self.check(&change).inspect_err(|_| _ = lock(&self.transfers.pending).remove(apex))
     }
 
     /// Refuses a transfer after which all secondary zones could not be compiled together within the budget.
