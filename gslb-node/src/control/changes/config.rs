@@ -133,7 +133,8 @@ pub(crate) async fn replace(
     notes.extend(withheld_notes(&before, &put, &operator.who.grant));
     let is_preview = params.dry_run || params.plan;
     // Whoever was told what is lost, or overrules safety, is not held up by it.
-    let rule = max_removal(&before).filter(|_| !(params.confirmed || params.override_safety));
+    let is_exempt = params.confirmed || params.override_safety || api.ends_fallback(&proposal);
+    let rule = max_removal(&before).filter(|_| !is_exempt);
     let is_asked = is_preview || rule.is_some();
     let removal = if is_asked { api.removal(&before, &put.config).await } else { None };
     let barred = rule.zip(removal.as_ref()).filter(|(_, removal)| removal.is_grave());

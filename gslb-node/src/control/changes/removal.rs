@@ -1,12 +1,12 @@
 //! What a new configuration would take from clients: names, and how much they are asked for.
 
 use crate::control::{Api, ApiError};
-use gslb_api::{Removal, RemovedName};
+use gslb_api::{Removal, RemovedName, ServingPart};
 use gslb_data_path::compile::Steered;
 use gslb_model::zone::Records;
 use gslb_model::{Config, DnsName, differing};
 use gslb_state::safety::Rule;
-use gslb_state::{RefusalCode, SafetyRule, State};
+use gslb_state::{Command, Proposal, RefusalCode, SafetyRule, State};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -15,6 +15,12 @@ use tokio::task::spawn_blocking;
 const TOLD: usize = 100;
 
 impl Api {
+    /// Returns whether a proposal takes back a configuration that has killed this node, which never served its names.
+    pub(crate) fn ends_fallback(&self, proposal: &Proposal) -> bool {
+        matches!(proposal.command, Command::Revert(_))
+            && self.parts.pending.borrow().failed.contains(&ServingPart::Configuration)
+    }
+
     /// What a configuration would remove of that of a state; none: nothing is.
     pub(crate) async fn removal(&self, state: &Arc<State>, next: &Arc<Config>) -> Option<Removal> {
         let (state, next) = (Arc::clone(state), Arc::clone(next));
