@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 /// This part of each limit is left to the rest of the process while measured work runs.
 const RESERVED_PERCENT: u64 = 10;
+/// The least that is left. Thread stacks and hash tables grow by megabytes between two readings of the headroom.
+const RESERVED_MIN_BYTES: u64 = 24 << 20;
 
 /// Returns the contents of a file, or an empty string if it cannot be read.
 type Read<'r> = &'r dyn Fn(&Path) -> String;
@@ -47,8 +49,8 @@ impl Usage {
 /// Returns how many more bytes this process can allocate without coming close to any limit.
 pub(crate) fn headroom() -> u64 {
     let usage = Usage::now();
-    let below =
-        |limit: u64, used: u64| (limit - limit / 100 * RESERVED_PERCENT).saturating_sub(used);
+    let reserved = |limit: u64| (limit / 100 * RESERVED_PERCENT).max(RESERVED_MIN_BYTES);
+    let below = |limit: u64, used: u64| limit.saturating_sub(reserved(limit)).saturating_sub(used);
     let rlimit = |resource, used| Some(below(getrlimit(resource).current?, used));
     let available = meminfo(&read_file("/proc/meminfo".as_ref()), "MemAvailable:");
     let headrooms = [
