@@ -174,18 +174,20 @@ fn failed_region_needs_one_signature_per_name() {
 fn further_failures_need_signatures_only_for_the_names_that_they_affect() {
     let mut zone = Zone::new(40);
     // Every signed subset has one of these endpoints.
-    zone.set_health("fra", 1..=8, false);
+    zone.set_health("fra", 1..=9, false);
     assert_eq!(zone.sign(SigningLimit::Outdated), NAMES);
-    let returns_it = |n: &usize| zone.answered(&format!("n{n}")).contains(&(1, 9));
+    let (net, host) = zone.answered("n0").pop_first().unwrap();
+    let returns_it = |n: &usize| zone.answered(&format!("n{n}")).contains(&(net, host));
     let affected = (0..NAMES).filter(returns_it).count();
-    assert!((1..NAMES).contains(&affected));
-    zone.set_health("fra", 9..=9, false);
+    assert!(affected < NAMES);
+    zone.set_health("fra", host..=host, false);
     assert_eq!(zone.sign(SigningLimit::Outdated), affected);
+    let healthy = &hosts(1, 10..=40) - &hosts(1, host..=host);
     for n in 0..NAMES {
-        assert!(zone.answered(&format!("n{n}")).is_subset(&hosts(1, 10..=40)));
+        assert!(zone.answered(&format!("n{n}")).is_subset(&healthy));
     }
     zone.sign(SigningLimit::All);
-    assert_eq!(zone.answered("n0"), hosts(1, 10..=40));
+    assert_eq!(zone.answered("n0"), healthy);
 }
 
 #[test]

@@ -436,9 +436,9 @@ async fn the_shapes_of_v1_keep_their_fields() {
     assert_eq!(keys(&status), expected);
     let expected = "api heard heard_ms_ago id leads member name raft report seat";
     assert_eq!(keys(&status["nodes"][0]), expected);
-    let expected = "answers audit_missing backup_failed certificate clocks_apart_s disk dns halted id \
-                    is_stranger leader name places quorum_age_ms reads_generation revision role sealed \
-                    served space stray term uptime_ms version ways";
+    let expected = "answers audit_missing backup_failed budget building certificate clocks_apart_s disk dns \
+                    halted id is_stranger leader name places quorum_age_ms reads_generation revision \
+                    role sealed served space stray term uptime_ms version ways";
     let (_, node) = lab.ask("GET", "/v1/node", "").await;
     assert_eq!(keys(&node), expected);
     assert_eq!(keys(&status["nodes"][0]["report"]), expected);
