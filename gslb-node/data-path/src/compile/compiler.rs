@@ -1,15 +1,10 @@
 //! From the agreed state and the place data to the serving set, building anew only what changed.
 
-use super::answer_source::{AnswerSource, Group};
 use super::built_names::BuiltNames;
-use super::changed_pools::ChangedPools;
-use super::decisions::{self, Decided, ONE_CLASS};
+use super::declared_names::{DeclaredNames, resolved_names};
 use super::inputs::Inputs;
-use super::known_tables::KnownTables;
-use super::maps::{Classes, Map, Maps, MissingMap, TableLimits};
-use super::pool_view::PoolView;
+use super::maps::{Map, Maps, MissingMap, TableLimits};
 use super::published::{Published, Revision, Steered};
-use super::region_records::RecordsOf;
 use super::signed_answers::sign_ahead;
 use super::signed_names::{SignedNames, SigningBacklog, SigningLimit};
 use super::signing::{ZoneKey, ZoneKeys};
@@ -18,9 +13,9 @@ use super::table::TableFault;
 use super::zone::ZoneFault;
 use geo::{OverlayError, PlacePatch, PlaceTable};
 use gslb_model::limits::ANSWERS_MAX;
-use gslb_model::{DnsName, PolicyId, PoolId, RegionId, SteeredName};
+use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -55,23 +50,13 @@ pub struct Compiler {
     pub(super) table_limits: TableLimits,
     /// Place data that may come next, with the maps of it.
     next_places: Option<(LaidPlaces, Maps)>,
-    tables: Tables,
-    records: RecordTables,
+    declared: DeclaredNames,
     names: Option<BuiltNames>,
     /// Those of a state that was tried and may come next.
     tried_names: Option<BuiltNames>,
     /// What the signed zones are signed with.
     keys: Arc<ZoneKeys>,
     signed: SignedNames,
-    last: Option<Arc<LastUpdate>>,
-}
-
-/// The inputs of the last update, and its unsigned result for the declared names.
-#[derive(Debug)]
-struct LastUpdate {
-    state: State,
-    places: Arc<PlaceTable>,
-    steered: Vec<Steered>,
 }
 
 #[derive(Clone, Debug)]
@@ -80,19 +65,6 @@ struct LaidPlaces {
     patches: Arc<Vec<gslb_model::PlacePatch>>,
     laid: Arc<PlaceTable>,
 }
-
-#[derive(Clone, Debug)]
-struct BuiltTable {
-    answer_source: AnswerSource,
-    classes: Classes,
-    decided: Decided,
-}
-
-/// Tables by pool, policy, TTL, and whether aliases are resolved: names that agree in these share one.
-type Tables = HashMap<(PoolId, Option<PolicyId>, u32, bool), BuiltTable>;
-
-/// Tables of records that names have by region, with what they were built of.
-type RecordTables = HashMap<(DnsName, u16), (Arc<SteeredName>, BuiltTable)>;
 
 impl Compiler {
     /// A compiler that has nothing to keep. `seed` guards the hash of names: it should not be known outside.
@@ -185,7 +157,7 @@ impl Compiler {
             }
             self.maps.add(missing.into_iter().map(MissingMap::build).collect());
         }
-        let mut steered = self.declared_names(state, laid)?;
+        let mut steered = self.declared.update(state, laid, &self.regions, &self.maps)?;
         add_copies(&ids, &mut steered);
         self.signed.update(state, &self.keys, &ids, &mut steered).map_err(CompileFault::Zone)?;
         let regions: Vec<Box<str>> = self.regions.iter().map(|r| r.as_str().into()).collect();
@@ -197,51 +169,6 @@ impl Compiler {
             regions: regions.into(),
             draw_key: draw_key(state),
         })
-    }
-
-    /// Decides the answers of the declared names and of their records by region.
-    fn declared_names(
-        &mut self,
-        state: &State,
-        places: Arc<PlaceTable>,
-    ) -> Result<Vec<Steered>, CompileFault> {
-        let last = self.last.as_deref().filter(|last| Arc::ptr_eq(&last.places, &places));
-        let changed = last.and_then(|last| ChangedPools::between(&last.state, state));
-        let is_unchanged = |pool: &PoolId, policy: &Option<PolicyId>| {
-            changed.as_ref().is_some_and(|changed| !changed.contains(pool, policy.as_ref()))
-        };
-        let kept = |name: &SteeredName, id: usize| {
-            last?.steered.get(id).filter(|_| is_unchanged(&name.pool, &name.policy)).cloned()
-        };
-        let mut build = Build {
-            state,
-            regions: self.regions.iter().zip(0..).collect(),
-            maps: &self.maps,
-            old_tables: &self.tables,
-            tables: Tables::new(),
-            old_records: &self.records,
-            records: RecordTables::new(),
-            views: HashMap::new(),
-            resolved: resolved_names(state),
-            answered: HashMap::new(),
-            known_tables: KnownTables::default(),
-        };
-        let mut steered = Vec::with_capacity(state.config.names.len());
-        for name in state.config.names.values() {
-            steered.push(kept(name, steered.len()).map_or_else(|| build.steered(name), Ok)?);
-        }
-        for (name, rtype, data) in state.config.region_records() {
-            let built = || build.records(name, RecordsOf { rtype, data });
-            steered.push(kept(name, steered.len()).map_or_else(built, Ok)?);
-        }
-        let Build { tables, records, .. } = build;
-        self.tables.retain(|(pool, policy, ..), _| is_unchanged(pool, policy));
-        self.tables.extend(tables);
-        self.records.retain(|_, (name, _)| is_unchanged(&name.pool, &name.policy));
-        self.records.extend(records);
-        let last = LastUpdate { state: state.clone(), places, steered: steered.clone() };
-        self.last = Some(Arc::new(last));
-        Ok(steered)
     }
 
     /// Signs names of the backlog, and updates `published`, which must be the result of the last [`Self::update`].
@@ -276,12 +203,7 @@ impl Compiler {
             copies.filter_map(|copy| Some((copy.name, *declared.get(copy.of.0 as usize)?)));
         for (owner, name) in state.config.names.iter().chain(copies) {
             let Some((apex, key)) = signing_key(state, &self.keys, owner) else { continue };
-            let is_resolved = resolved.contains(&name.name);
-            let built = [name.ttl, name.ttl_min()].into_iter().find_map(|ttl| {
-                let by = (name.pool.clone(), name.policy.clone(), ttl, is_resolved);
-                self.tables.get(&by).map(|built| (&built.answer_source, ttl))
-            });
-            if let Some((source, ttl)) = built {
+            if let Some((source, ttl)) = self.declared.source(name, resolved.contains(&name.name)) {
                 let most = source.policy.as_ref().map_or(ANSWERS_MAX, |of| of.max_answers);
                 sign_ahead((apex, owner.wire()), key, &source.view, usize::from(most), ttl);
             }
@@ -368,10 +290,6 @@ fn signing_key<'s>(
     Some((zone.wire(), keys.get(zone)?.as_ref()?))
 }
 
-fn resolved_names(state: &State) -> HashSet<&DnsName> {
-    state.config.resolved_names().into_iter().map(|name| &name.name).collect()
-}
-
 fn draw_key(state: &State) -> u64 {
     u64::from(state.history).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
@@ -389,133 +307,4 @@ fn overlay(patches: &[gslb_model::PlacePatch]) -> Vec<(geo::Prefix, PlacePatch)>
         (p.prefix, patch)
     };
     patches.iter().map(patch).collect()
-}
-
-/// One compilation: what is there already, and what is being collected.
-struct Build<'a> {
-    state: &'a State,
-    regions: HashMap<&'a RegionId, u16>,
-    maps: &'a Maps,
-    old_tables: &'a Tables,
-    tables: Tables,
-    old_records: &'a RecordTables,
-    records: RecordTables,
-    views: HashMap<(PoolId, bool), Arc<PoolView>>,
-    /// The names that are answered with the addresses behind aliases.
-    resolved: HashSet<&'a DnsName>,
-    /// What is decided for names by pool, policy and TTLs: there may be very many names, and few of these.
-    answered: HashMap<AnsweredBy<'a>, Answered>,
-    known_tables: KnownTables,
-}
-
-/// With both TTLs, and whether aliases are resolved.
-type AnsweredBy<'a> = (Group<'a>, (u32, u32), bool);
-
-type Source = (Option<u16>, Classes, AnswerSource);
-
-fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
-    if answer_source.view.is_unsettled { name.ttl_min() } else { name.ttl }
-}
-
-/// The map of names, and what is decided by it.
-type Answered = (Option<u16>, Decided);
-
-impl<'a> Build<'a> {
-    fn steered(&mut self, name: &'a SteeredName) -> Result<Steered, CompileFault> {
-        let is_resolved = self.resolved.contains(&name.name);
-        let by = ((&name.pool, name.policy.as_ref()), (name.ttl, name.ttl_min()), is_resolved);
-        let (map, (table, bodies)) = match self.answered.get(&by) {
-            Some(known) => known.clone(),
-            None => {
-                let answered = self.answered(name)?;
-                self.answered.entry(by).or_insert(answered).clone()
-            }
-        };
-        let key = Steered::key_of(name.name.wire());
-        Ok(Steered { map, table, bodies, key, signed: None })
-    }
-
-    /// The records of one type that a name has by region.
-    fn records(
-        &mut self,
-        name: &Arc<SteeredName>,
-        records: RecordsOf<'_>,
-    ) -> Result<Steered, CompileFault> {
-        let (map, classes, answer_source) = self.source(name)?;
-        let by = (name.name.clone(), records.rtype);
-        let fits = |(of, t): &&(Arc<SteeredName>, BuiltTable)| {
-            t.answer_source == answer_source && t.classes.are_like(&classes) && *of == *name
-        };
-        let decided = match self.old_records.get(&by).filter(fits) {
-            Some((_, old)) => old.decided.clone(),
-            None => {
-                let ttl = ttl_of(name, &answer_source);
-                let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
-                let known = &mut self.known_tables;
-                decisions::table(&answer_source, ttl, &classes, index, known, Some(records))
-                    .map_err(|fault| CompileFault::Table(name.name.clone(), fault))?
-            }
-        };
-        let (table, bodies) = decided.clone();
-        let built = BuiltTable { answer_source, classes, decided };
-        // Clients are counted by the addresses that they ask for.
-        let key = Steered::key_of(name.name.wire()) ^ u64::from(records.rtype);
-        self.records.insert(by, (Arc::clone(name), built));
-        Ok(Steered { map, table, bodies, key, signed: None })
-    }
-
-    fn answered(&mut self, name: &SteeredName) -> Result<Answered, CompileFault> {
-        let (map, classes, answer_source) = self.source(name)?;
-        let decided = self.decided(name, answer_source, &classes);
-        let decided = decided.map_err(|fault| CompileFault::Table(name.name.clone(), fault))?;
-        Ok((map, decided))
-    }
-
-    /// The number of the map by which clients of a name are told apart, its classes, and what the name is answered from.
-    fn source(&mut self, name: &SteeredName) -> Result<Source, CompileFault> {
-        super::cost::begin_answers(&name.pool, name.policy.as_ref());
-        let empty = || CompileFault::Table(name.name.clone(), TableFault::EmptyRow);
-        let pool = self.state.config.pools.get(&name.pool).ok_or_else(empty)?;
-        let policy =
-            name.policy.as_ref().and_then(|id| self.state.config.policies.get(id)).cloned();
-        let one_class = || Classes::Listed { map: None, classes: Arc::clone(&ONE_CLASS) };
-        let classes = self.maps.of(name).cloned().unwrap_or_else(one_class);
-        let is_resolved = self.resolved.contains(&name.name);
-        let views = &mut self.views;
-        let answer_source = AnswerSource::new(self.state, pool, policy.as_ref(), |pool| {
-            let view = views.entry((pool.id.clone(), is_resolved));
-            let new = || Arc::new(PoolView::of(self.state, pool, is_resolved));
-            Arc::clone(view.or_insert_with(new))
-        });
-        Ok((classes.map(), classes, answer_source))
-    }
-
-    /// What is decided by an answer source: in this compilation already, in the last one if that holds, or now.
-    fn decided(
-        &mut self,
-        name: &SteeredName,
-        answer_source: AnswerSource,
-        classes: &Classes,
-    ) -> Result<Decided, TableFault> {
-        let ttl = ttl_of(name, &answer_source);
-        let is_resolved = self.resolved.contains(&name.name);
-        let key = (name.pool.clone(), name.policy.clone(), ttl, is_resolved);
-        if let Some(known) = self.tables.get(&key) {
-            return Ok(known.decided.clone());
-        }
-        let fits =
-            |t: &&BuiltTable| t.answer_source == answer_source && t.classes.are_like(classes);
-        let decided = match self.old_tables.get(&key).filter(fits) {
-            Some(old) => old.decided.clone(),
-            None => {
-                let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
-                let known = &mut self.known_tables;
-                decisions::table(&answer_source, ttl, classes, index, known, None)?
-            }
-        };
-        let built =
-            BuiltTable { answer_source, classes: classes.clone(), decided: decided.clone() };
-        self.tables.insert(key, built);
-        Ok(decided)
-    }
 }

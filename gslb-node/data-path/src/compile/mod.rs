@@ -31,6 +31,7 @@ mod changes;
 mod compiler;
 mod cost;
 mod decisions;
+mod declared_names;
 mod denials;
 pub mod explain;
 mod inputs;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// How a steered name is answered; its [`SteeredId`](super::SteeredId) is its index.
 #[derive(Clone, Debug)]
 pub struct Steered {
-    /// What tells the clients apart: an index into [`Published::maps`]. `None`: all clients are of
+    /// The index of the map in [`Published::maps`] that classifies clients. With `None`, all clients are in
     /// class 0 and the scope is 0, unless the table [ranks regions for each query](Table::ranked).
     pub map: Option<u16>,
     pub table: Arc<Table>,

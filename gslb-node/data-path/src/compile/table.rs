@@ -152,7 +152,7 @@ impl Table {
         row.filter(|row| !row.is_empty())
     }
 
-    /// Returns what decides for each query if the table has no rows.
+    /// Returns the per-query ranking of a table that has no rows.
     pub fn ranked(&self) -> Option<&Ranked> {
         self.ranked.as_deref()
     }

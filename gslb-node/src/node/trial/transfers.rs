@@ -23,7 +23,7 @@ const RECORD_BYTES: u64 = 220;
 /// A transfer that is not committed after this time has failed.
 const PENDING_FOR: Duration = Duration::from_secs(120);
 
-/// What the leader remembers between transfers.
+/// The leader's record of admitted and forced transfers.
 #[derive(Default)]
 pub(super) struct Transfers {
     /// Admitted transfers that may not be in the state yet: several zones are transferred at the same time.
