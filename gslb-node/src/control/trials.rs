@@ -11,7 +11,7 @@ use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
 use gslb_model::latency;
 use gslb_state::dnssec::ChangeAlgorithm;
-use gslb_state::history::Past;
+use gslb_state::history::{AppliedConfig, Past};
 use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -77,8 +77,7 @@ impl LargeChange {
         purpose: Purpose,
     ) -> Result<Option<Self>, Reply> {
         let next = before.tried(proposal)?;
-        let is_rollback =
-            matches!(&proposal.command, Command::Revert(revert) if was_served(before, revert.to));
+        let is_rollback = matches!(&proposal.command, Command::Revert(revert) if replacing_apply(before, revert.to).is_some());
         Ok((!Arc::ptr_eq(&before.config, &next.config)).then(|| Self {
             subject: Subject::Configuration,
             before: before.clone(),
@@ -89,21 +88,33 @@ impl LargeChange {
     }
 }
 
-/// Returns whether an earlier configuration was served with the GeoIP data and the signed zones of this state.
-fn was_served(state: &State, past: Past) -> bool {
+/// Returns the apply that replaced the configuration which `past` restores, or `None` if `past` is no rollback.
+fn replacing_apply(state: &State, past: Past) -> Option<&AppliedConfig> {
     let applied = &state.applied;
-    let replaced_by = match past {
+    match past {
         Past::At(revision) => applied.iter().find(|later| later.revision > revision),
         // Undoing an older apply alone gives a configuration that never existed.
         Past::Undo(revision) => {
             let newest = [applied.iter().next_back(), applied.newest_standing()];
             newest.into_iter().flatten().find(|newest| newest.revision == revision)
         }
+    }
+}
+
+/// Returns a warning if a rollback restores a configuration that was served with other GeoIP data or fewer signed zones.
+pub(crate) fn rollback_warning(state: &State, past: Past) -> Option<String> {
+    let replaced_ms = replacing_apply(state, past)?.at_ms;
+    let cause = if state.places.active.at_ms > replaced_ms {
+        "the GeoIP data has changed"
+    } else if state.dnssec.values().any(|signed| signed.since_ms > replaced_ms) {
+        "a zone was signed"
+    } else {
+        return None;
     };
-    replaced_by.is_some_and(|later| {
-        state.places.active.at_ms <= later.at_ms
-            && state.dnssec.values().all(|signed| signed.since_ms <= later.at_ms)
-    })
+    Some(format!(
+        "{cause} since this configuration was served, so it may need more memory now. The budget does not apply to a \
+         rollback: check gslbctl status afterwards"
+    ))
 }
 
 /// The smallest budgets among the members, with the nodes that have them.

@@ -4,6 +4,7 @@ use super::config::{self, expected, replace};
 use super::config_diff::diff;
 use crate::control::cluster::names::span_words;
 use crate::control::http::off_requests::off_requests;
+use crate::control::trials::rollback_warning;
 use crate::control::{Api, ApiError, Operator, Params, Result, Who, now_ms};
 use axum::extract::Path;
 use axum::{Extension, Json};
@@ -108,7 +109,8 @@ async fn revert(
     let expect = expected(params.expect.as_deref(), &state)?;
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
     let command = Command::Revert(Revert { to, expect, reason, overrules });
-    let notes = notes(&state, to);
+    let mut notes = notes(&state, to);
+    notes.extend(rollback_warning(&state, to));
     // Undoing a drain or a weight must not wait for a large file that is being read.
     let turn = match state.undoes_one_change(&command) {
         true => None,

@@ -2,12 +2,14 @@
 
 use gslb_model::document;
 use gslb_state::command::{PutConfig, SetOverride};
+use gslb_state::dnssec::SignedZone;
 use gslb_state::history::Past;
 use gslb_state::{Command, Generation, NodeRecord, Proposal, Revert};
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use super::*;
+use crate::control::trials::rollback_warning;
 use crate::node::zone_keys::Keyring;
 use crate::probe::declared;
 
@@ -128,17 +130,30 @@ fn the_time_budget_stops_a_build() {
 }
 
 #[test]
-fn only_a_return_to_a_state_that_was_served_is_a_rollback() {
-    let (large, other) = (zone("large.example", 1_000), zone("other.example", 0));
-    let mut state = applied(&[&large, "", &other]);
-    let revisions: Vec<_> = state.applied.iter().map(|applied| applied.revision).collect();
-    let restore = revert(Past::At(revisions[0]));
-    assert_eq!(pass(NO_MEMORY, &state, &restore), Ok(()));
+fn undoing_an_older_apply_alone_is_no_rollback() {
+    let state = applied(&[&zone("large.example", 1_000), "", &zone("other.example", 0)]);
+    let removal = state.applied.iter().nth(1).unwrap().revision;
     // Both zones were never served together.
-    refusal(pass(NO_MEMORY, &state, revert(Past::Undo(revisions[1]))), RefusalCode::Limit);
-    // Nor was the large one with this GeoIP data.
-    Arc::make_mut(&mut state.places).active.at_ms = state.time_ms;
-    refusal(pass(NO_MEMORY, &state, restore), RefusalCode::Limit);
+    refusal(pass(NO_MEMORY, &state, revert(Past::Undo(removal))), RefusalCode::Limit);
+}
+
+#[test]
+fn a_rollback_passes_with_a_warning_after_a_geoip_rollout_or_a_new_key() {
+    let state = applied(&[&zone("large.example", 1_000), &zone("other.example", 0)]);
+    let revisions: Vec<_> = state.applied.iter().map(|applied| applied.revision).collect();
+    let later = State { time_ms: state.time_ms + 1_000, ..state.clone() };
+    let (mut rolled_out, mut signed) = (later.clone(), later.clone());
+    Arc::make_mut(&mut rolled_out.places).active.at_ms = later.time_ms;
+    let key = SignedZone { since_ms: later.time_ms, ..SignedZone::default() };
+    signed.dnssec = Arc::new([("other.example".parse().unwrap(), key)].into());
+    for past in [Past::At(revisions[0]), Past::Undo(revisions[1])] {
+        for state in [&state, &rolled_out, &signed] {
+            assert_eq!(pass(NO_MEMORY, state, revert(past)), Ok(()));
+        }
+        assert_eq!(rollback_warning(&state, past), None);
+        assert!(rollback_warning(&rolled_out, past).unwrap().contains("GeoIP data"));
+        assert!(rollback_warning(&signed, past).unwrap().contains("a zone was signed"));
+    }
 }
 
 #[test]
