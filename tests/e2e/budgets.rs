@@ -113,7 +113,7 @@ fn a_geoip_rollout_is_tried_and_its_rollback_is_not() {
 }
 
 #[test]
-fn a_refused_latency_table_shows_in_status() {
+fn a_refused_latency_table_shows_in_status_and_an_admin_can_force_it() {
     let mut cluster = traffic::cluster(1);
     cluster.apply(&traffic::file(&[]).replace("kind = \"proximity\"", "kind = \"latency\""));
     shrink_budget(&mut cluster, 0);
@@ -128,7 +128,19 @@ fn a_refused_latency_table_shows_in_status() {
     assert_eq!(Said::of(&report.output().unwrap()).code, 0);
     let status =
         cluster.operator.wait_for("status --json", "the new latency table exceeds the budget");
-    assert!(status.contains("over_budget"), "{status}");
+    assert!(status.contains("over_budget") && status.contains("latency resume"), "{status}");
+
+    let (admin, force) = (&cluster.operator, format!("latency resume {FORCE}"));
+    let directory = cluster.folder().join("on-call");
+    admin.run("token add on-call --role operator --out", &[directory.to_str().unwrap()]);
+    let refused = Operator::new(&directory.join("ctl.toml")).attempt(&force, &[]);
+    assert!(refused.code == 1 && refused.err.contains("admin"), "{refused:?}");
+    admin.run(&force, &[]);
+    admin.until("the forced table", "latency status", |status| {
+        status["measured"]["reporting"][0] == "fra"
+    });
+    admin.wait_for("audit --json", "CHG-1 (with --override-safety)");
+    assert!(!admin.json("status").to_string().contains("over_budget"));
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::control::peers::heartbeats::Heartbeats;
 use crate::control::peers::round_trips::RoundTrips;
 use crate::control::reads::clients::LastAnswers;
 use crate::control::transfers::Transfers;
-use crate::control::trials::{LargeChange, Refusals};
+use crate::control::trials::{LargeChange, LatencyOverride, Refusals};
 use crate::hosts::HostNames;
 use crate::query_log::QueryLog;
 use crate::telemetry::LoadHistory;
@@ -151,6 +151,7 @@ pub struct Shared {
     pub(crate) host_names: Arc<HostNames>,
     pub(crate) transfers: Transfers,
     pub(crate) refusals: Refusals,
+    pub(crate) latency_override: LatencyOverride,
     pub(super) throttle: Throttle,
     /// For what takes a node long: one of each caller at a time.
     pub(super) queues: Queues<String>,
@@ -189,6 +190,7 @@ impl Api {
             host_names: Arc::default(),
             transfers: Transfers::default(),
             refusals: Refusals::default(),
+            latency_override: LatencyOverride::default(),
             throttle: Throttle::default(),
             queues: Queues::default(),
             large: Arc::default(),

@@ -27,6 +27,8 @@ const REPORTED_FOR: Duration = Duration::from_secs(900);
 const REPORTED_MAX: usize = 5;
 
 const FAILED: &str = "the trial of the change failed, and nothing was changed: see the node's log";
+const FORCE_LATENCY: &str =
+    "; an admin can force it with gslbctl latency resume --override-safety and --reason";
 
 pub struct LargeChange {
     pub subject: Subject,
@@ -195,6 +197,22 @@ impl Refusals {
     }
 }
 
+/// The time at which an admin overrode the budget for the next latency table.
+#[derive(Default)]
+pub(crate) struct LatencyOverride(Mutex<Option<Instant>>);
+
+impl LatencyOverride {
+    pub(crate) fn grant(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Returns whether there is an override, and removes it. An override expires, since its node may have stopped leading.
+    pub(crate) fn take(&self) -> bool {
+        let granted = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        granted.is_some_and(|at| at.elapsed() < RETRY_AFTER)
+    }
+}
+
 pub(crate) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     let reports = super::cluster::names::heard_reports(nodes);
     reports.flat_map(|report| report.refused_changes.clone()).collect()
@@ -279,13 +297,22 @@ impl Api {
     }
 
     /// Tries a new latency table, and returns whether it may be proposed.
-    pub(crate) async fn try_latency(&self, measured: &Arc<latency::Measured>) -> bool {
+    pub(crate) async fn try_latency(
+        &self,
+        measured: &Arc<latency::Measured>,
+        is_exempt: bool,
+    ) -> bool {
         let before = State::clone(&self.parts.cluster.state());
         let mut next = before.clone();
         Arc::make_mut(&mut next.latency).measured = Arc::clone(measured);
         let (subject, purpose) = (Subject::Latency, Purpose::Commit);
-        let result =
-            self.try_change(LargeChange { subject, before, next, purpose, is_exempt: false }).await;
+        let mut result =
+            self.try_change(LargeChange { subject, before, next, purpose, is_exempt }).await;
+        if let Err(error) = &mut result
+            && error.body.code == RefusalCode::Limit.as_str()
+        {
+            error.body.message.push_str(FORCE_LATENCY);
+        }
         self.refusals.record(Subject::Latency, result)
     }
 

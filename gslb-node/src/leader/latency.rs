@@ -78,8 +78,9 @@ pub(super) async fn follow(api: &Api) {
         let every = Duration::from_millis(EVERY_MS);
         let is_new = unix_ms().saturating_sub(latency.at_ms) < EVERY_MS;
         let is_early = is_new || looked.is_some_and(|at| at.elapsed() < every);
+        let is_forced = api.latency_override.take();
         let is_refused = api.refusals.is_recent(&Subject::Latency);
-        if (is_refused || (!latency.measured.is_empty() && is_early)) && !is_due {
+        if (is_refused || (!latency.measured.is_empty() && is_early)) && !(is_due || is_forced) {
             continue;
         }
         (looked, is_due) = (Some(Instant::now()), false);
@@ -93,7 +94,7 @@ pub(super) async fn follow(api: &Api) {
             measured.differs(&before).then(|| Arc::new(measured))
         };
         if let Ok(Some(measured)) = spawn_blocking(work).await
-            && api.try_latency(&measured).await
+            && api.try_latency(&measured, is_forced).await
         {
             put(api, &measured).await;
         }

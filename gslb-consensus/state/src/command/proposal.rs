@@ -236,6 +236,7 @@ impl Command {
             Self::SetZoneSigning(set) => Some(&mut set.reason),
             Self::HideNames(hide) => Some(&mut hide.reason),
             Self::Retransfer(again) => Some(&mut again.reason),
+            Self::ForceLatency(force) => Some(&mut force.reason),
             _ => None,
         }
     }

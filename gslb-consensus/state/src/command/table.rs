@@ -177,6 +177,7 @@ commands! {
     194 = Retransfer(secondary_zones::Retransfer): OPERATING own final reason;
     // Deleted records cannot be brought back.
     200 = SetAuditRetention(audit_retention::SetAuditRetention): ADMINISTRATION cluster final reason;
+    201 = ForceLatency(latency::ForceLatency): ADMINISTRATION cluster final reason;
 }
 
 impl Command {

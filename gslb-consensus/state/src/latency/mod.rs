@@ -4,12 +4,15 @@
 //! PutMeasured: new table -> next                                every 10 minutes at most, by the leader
 //! UseMeasured: measured -> before, next -> measured             once the nodes have built what they need for it
 //! HoldLatency: before -> measured, and no new table is taken    until an operator lets them come again
+//! ForceLatency: ends a rollback                                 and the next table may exceed the budget
 //! ```
 
+mod force_latency;
 mod hold_latency;
 mod put_measured;
 mod use_measured;
 
+pub use force_latency::ForceLatency;
 pub use hold_latency::HoldLatency;
 pub use put_measured::PutMeasured;
 pub use use_measured::UseMeasured;

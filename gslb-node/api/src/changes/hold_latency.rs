@@ -2,7 +2,7 @@
 
 use super::{Asked, RequestError, Result};
 use gslb_state::Command;
-use gslb_state::latency::HoldLatency;
+use gslb_state::latency::{ForceLatency, HoldLatency};
 use serde::{Deserialize, Serialize};
 
 /// Whether the table of measured round trips stays as it was before the last one.
@@ -14,11 +14,20 @@ pub struct HoldLatencyRequest {
     /// Why; required to roll back.
     #[serde(default)]
     pub reason: String,
+    /// Admins only, without `rolled_back`: accept the next table even if it exceeds the budget for large changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_safety: bool,
 }
 
 impl HoldLatencyRequest {
     pub(super) fn command(self, _: &Asked<'_>) -> Result<Command> {
-        let Self { rolled_back: is_held, reason } = self;
+        let Self { rolled_back: is_held, reason, override_safety } = self;
+        if override_safety && is_held {
+            return Err(RequestError::bad("`override_safety`: a rollback needs no override"));
+        }
+        if override_safety {
+            return Ok(Command::ForceLatency(ForceLatency { reason }));
+        }
         if is_held && reason.trim().is_empty() {
             return Err(RequestError::bad("`reason` is missing: why are round trips rolled back?"));
         }

@@ -243,6 +243,7 @@ impl ChangeRequest {
             Self::ZoneSigning(request) => Some(request.override_safety),
             Self::HideNames(request) => Some(request.override_safety),
             Self::Retransfer(request) => Some(request.override_safety),
+            Self::HoldLatency(request) if request.override_safety => Some(true),
             _ => None,
         }
     }

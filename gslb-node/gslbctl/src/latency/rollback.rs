@@ -24,25 +24,36 @@ pub struct Rollback {
 
 impl Rollback {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
-        let hold = HoldLatencyRequest { rolled_back: true, reason: self.reason };
+        let hold =
+            HoldLatencyRequest { rolled_back: true, reason: self.reason, override_safety: false };
         session.change(&ChangeRequest::HoldLatency(hold), &self.how).await
     }
 }
 
 /// Take new measurements again after a rollback.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  gslbctl latency resume")]
+#[command(after_help = "\
+With --override-safety, the leader makes a new table at once and accepts it even if it exceeds the \
+budget for large changes. This needs no earlier rollback.
+
+Examples:
+  gslbctl latency resume
+  gslbctl latency resume --override-safety --reason \"CHG-7\"")]
 pub struct Resume {
     /// Reason, for the audit trail.
     #[arg(long, default_value = "")]
     reason: String,
+    /// Ignore the budget for the next table (admins only; needs --reason).
+    #[arg(long, requires = "reason")]
+    override_safety: bool,
     #[command(flatten)]
     how: PlanOrWait,
 }
 
 impl Resume {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
-        let hold = HoldLatencyRequest { rolled_back: false, reason: self.reason };
-        session.change(&ChangeRequest::HoldLatency(hold), &self.how).await
+        let Self { reason, override_safety, how } = self;
+        let hold = HoldLatencyRequest { rolled_back: false, reason, override_safety };
+        session.change(&ChangeRequest::HoldLatency(hold), &how).await
     }
 }

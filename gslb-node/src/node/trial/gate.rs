@@ -29,6 +29,13 @@ impl Trials {
                 self.transfers.force_next(&again.zone);
                 Ok(())
             }
+            Command::ForceLatency(_) => {
+                state.tried(proposal)?;
+                if let Some(api) = self.api.get() {
+                    api.latency_override.grant();
+                }
+                Ok(())
+            }
             // Number 1 is the founder's, which records itself once it leads.
             Command::AddNode(_) | Command::AddObserver(_) if state.nodes.is_empty() => {
                 let what = "the first node is still starting: try again in a moment";

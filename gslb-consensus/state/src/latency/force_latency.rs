@@ -1,0 +1,49 @@
+//! Lets the next table of measured round trips exceed the budget for large changes.
+
+use crate::command::change::{Change, Sender};
+use crate::{Generation, Reply, State};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// Ends a rollback, and records the override in the audit trail. The leader acts on the override when it logs the command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForceLatency {
+    pub reason: String,
+}
+
+impl Change for ForceLatency {
+    fn summary(&self, _: Generation) -> String {
+        "accept the next latency table beyond the budget".to_owned()
+    }
+
+    fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
+        Default::default()
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        if state.latency.held.is_some() {
+            Arc::make_mut(&mut state.latency).held = None;
+        }
+        Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Command;
+    use crate::bench::Bench;
+    use crate::latency::Held;
+
+    #[test]
+    fn an_override_needs_no_rollback_and_ends_one() {
+        let mut bench = Bench::empty(Generation::NEWEST);
+        let force = Command::ForceLatency(ForceLatency { reason: "CHG-1".to_owned() });
+        assert_eq!(force.generation(), Generation::FIFTEENTH);
+        bench.done(force.clone());
+        let held = Held { by: "ann".to_owned(), reason: "INC-7".to_owned() };
+        Arc::make_mut(&mut bench.state.latency).held = Some(held);
+        bench.done(force);
+        assert_eq!(bench.state.latency.held, None);
+    }
+}
