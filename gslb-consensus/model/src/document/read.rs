@@ -18,7 +18,6 @@ use crate::region::Region;
 use crate::zone::read::{AliasLine, GenerateBudget, ZoneText};
 use crate::zone::{self, Primaries, Zone};
 use std::borrow::Cow;
-use std::cell::Cell;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -82,22 +81,26 @@ enum Rest<'a> {
 fn read_as(
     text: &str,
     file: Option<&str>,
-    all_sources: Sources<'_>,
+    sources: Sources<'_>,
     part_of: Option<Rest<'_>>,
 ) -> Result<Document, Faults> {
     if text.len() > limits::DOCUMENT_BYTES_MAX {
         let what = format!("the document is larger than {} bytes", limits::DOCUMENT_BYTES_MAX);
         return Err(Faults(vec![Fault::new("", what)]));
     }
-    let sources = &limited(all_sources, limits::DOCUMENT_BYTES_MAX - text.len());
     let reading = Reading::new(text, file);
     let table = reading.parse();
     let root = reading.fields(&table);
     let (mut config, mut warnings, mut aliases) = (Config::default(), Vec::new(), Vec::new());
     let zones = root.tables("zones", "name");
-    let mut budget = GenerateBudget::default();
+    let (mut budget, mut size) = (GenerateBudget::default(), ZonesSize::default());
     for fields in &zones {
-        let zone = read_zone(fields, sources, &mut budget, (&mut warnings, &mut aliases));
+        let sources = |path: &str| size.check().and_then(|()| sources(path));
+        let zone = read_zone(fields, &sources, &mut budget, (&mut warnings, &mut aliases));
+        if let Some((_, zone)) = &zone {
+            size.records += zone.records.len();
+            size.bytes += zone.records.packed().len();
+        }
         insert(&mut config.zones, fields, "name", zone);
     }
     for fields in root.tables("regions", "id") {
@@ -134,7 +137,7 @@ fn read_as(
         let whole = Whole::new(&config, (text, file), &table, &faults.0);
         let [of_all, of_new, told] = found.map(|found| {
             let mut found = whole.placed(found);
-            zone_lines::place(&mut found, &zones, all_sources);
+            zone_lines::place(&mut found, &zones, sources);
             found
         });
         faults.0.extend(of_all);
@@ -145,18 +148,21 @@ fn read_as(
     faults.or(Document { config, doubts, warnings })
 }
 
-/// Wraps `sources` so that the files of a document have at most `bytes` together. No file is read after one has exceeded that.
-fn limited(sources: Sources<'_>, bytes: usize) -> impl Fn(&str) -> Result<Vec<u8>, String> {
-    let left = Cell::new(Some(bytes));
-    move |path| {
-        let too_large = || {
-            let mib = limits::DOCUMENT_BYTES_MAX >> 20;
-            format!("a traffic file and the files that it names have at most {mib} MiB together")
-        };
-        let before = left.get().ok_or_else(too_large)?;
-        let content = sources(path)?;
-        left.set(before.checked_sub(content.len()));
-        left.get().map(|_| content).ok_or_else(too_large)
+/// The size of the zones that were read so far. The size of their files does not count: comments and signatures are dropped.
+#[derive(Default)]
+struct ZonesSize {
+    records: usize,
+    bytes: usize,
+}
+
+impl ZonesSize {
+    /// Returns an error if no configuration can hold these zones, so that no further zone file is read.
+    fn check(&self) -> Result<(), String> {
+        if self.records <= limits::RECORDS_MAX && self.bytes <= limits::CONFIG_BYTES_MAX {
+            return Ok(());
+        }
+        let (records, mib) = (limits::RECORDS_MAX, limits::CONFIG_BYTES_MAX >> 20);
+        Err(format!("not read, because the previous zones exceed {records} records or {mib} MiB"))
     }
 }
 
@@ -272,17 +278,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_file_is_read_once_the_files_are_too_large_together() {
-        let reads = Cell::new(0);
-        let sources = |path: &str| {
-            reads.set(reads.get() + 1);
-            Ok(path.as_bytes().to_vec())
-        };
-        let read = limited(&sources, 5);
-        assert!(read("abc").is_ok() && read("de").is_ok());
-        assert!(read("f").unwrap_err().contains("at most 64 MiB together"));
-        assert!(read("").is_err());
-        assert_eq!(reads.get(), 3);
+    fn the_files_of_a_document_may_be_larger_than_a_document() {
+        let mut file = b"@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.invalid.\n;".to_vec();
+        file.resize(limits::DOCUMENT_BYTES_MAX / 2 + 1, b'x');
+        let zone = |n| format!("[[zones]]\nname = \"z{n}.example\"\nfile = \"z\"\n");
+        let text: String = (0..2).map(zone).collect();
+        assert_eq!(read(&text, None, &|_| Ok(file.clone())).unwrap().zones.len(), 2);
+    }
+
+    #[test]
+    fn zone_files_are_read_until_the_zones_exceed_a_limit() {
+        let (records, bytes) = (limits::RECORDS_MAX, limits::CONFIG_BYTES_MAX);
+        ZonesSize { records, bytes }.check().unwrap();
+        ZonesSize { records: records + 1, bytes }.check().unwrap_err();
+        ZonesSize { records, bytes: bytes + 1 }.check().unwrap_err();
     }
 
     #[test]

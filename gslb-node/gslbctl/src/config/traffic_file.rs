@@ -11,8 +11,15 @@ use gslb_model::fault::{is_rest, lines};
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use gslb_model::{Config, DnsName, Fault};
 use std::collections::HashSet;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
+
+/// The limit of a traffic file applies to its decoded text. UTF-16 and the escapes of an export in JSON can each double the size.
+const ENCODED_BYTES_MAX: u64 = 4 * DOCUMENT_BYTES_MAX as u64;
+
+/// A zone file can be much larger than its records, which are sent without comments and signatures.
+const NAMED_FILE_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Debug)]
 pub(super) struct TrafficFile {
@@ -29,21 +36,26 @@ pub(super) struct TrafficFile {
 impl TrafficFile {
     /// Reads a traffic file with the files that it names, and checks it; `zone`: the one that it is for, and the rest.
     pub(super) fn read(file: &Path, zone: Option<(&Config, &DnsName)>) -> Result<Self> {
-        let max_bytes = DOCUMENT_BYTES_MAX as u64;
         let (shown, bytes) = if file == Path::new("-") {
-            ("standard input".to_owned(), read_stream(std::io::stdin(), max_bytes))
+            ("standard input".to_owned(), read_stream(std::io::stdin(), ENCODED_BYTES_MAX))
         } else {
-            (file.display().to_string(), read_file(file, max_bytes))
+            (file.display().to_string(), read_file(file, ENCODED_BYTES_MAX))
         };
-        let text = bytes
-            .map(text_of)
-            .map_err(|error| CtlError::Usage(format!("cannot read {shown}: {error}")))?;
+        let text = bytes.map(text_of).map_err(|error| {
+            let reason = match error.kind() {
+                ErrorKind::FileTooLarge => {
+                    format!("it is larger than the limit of {} MiB", DOCUMENT_BYTES_MAX >> 20)
+                }
+                _ => error.to_string(),
+            };
+            CtlError::Usage(format!("cannot read {shown}: {reason}"))
+        })?;
         let text = in_json(&text).unwrap_or(text);
         let exported = text.lines().find_map(|line| line.strip_prefix(EXPORTED));
         let exported = exported.map(|revision| revision.trim().to_owned());
         let folder = file.parent().unwrap_or(Path::new(""));
         let source = |name: &str| {
-            read_file(&folder.join(name), max_bytes).map_err(|error| error.to_string())
+            read_file(&folder.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
         };
         let read = match zone {
             Some(zone) => document::read_one_zone(&text, Some(&shown), &source, zone),
@@ -152,6 +164,24 @@ fn in_the_file(error: CtlError, doubts: &[Fault]) -> CtlError {
 mod tests {
     use super::*;
     use gslb_api::ErrorBody;
+
+    #[test]
+    fn a_zone_file_may_exceed_the_limit_of_a_traffic_file_but_not_its_own() {
+        let dir = tempfile::tempdir().unwrap();
+        let (file, zone) = (dir.path().join("traffic.toml"), dir.path().join("a.zone"));
+        std::fs::write(&file, "[[zones]]\nname = \"a.example\"\nfile = \"a.zone\"\n").unwrap();
+        let mut text = b"@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.invalid.\n;".to_vec();
+        text.resize(DOCUMENT_BYTES_MAX + 1, b'x');
+        std::fs::write(&zone, text).unwrap();
+        assert_eq!(TrafficFile::read(&file, None).unwrap().config.zones.len(), 1);
+        for (path, limit, expected) in
+            [(&zone, NAMED_FILE_BYTES_MAX, "1024 MiB"), (&file, ENCODED_BYTES_MAX, "64 MiB")]
+        {
+            std::fs::File::create(path).unwrap().set_len(limit + 1).unwrap();
+            let error = format!("{:?}", TrafficFile::read(&file, None).unwrap_err());
+            assert!(error.contains(expected), "{error}");
+        }
+    }
 
     #[test]
     fn what_was_exported_as_json_is_read_again() {

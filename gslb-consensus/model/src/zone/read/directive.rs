@@ -57,9 +57,15 @@ impl Reader<'_> {
                 "{file:?}: files can include each other at most {INCLUDES_MAX} deep"
             ));
         }
+        let too_large = "the included files exceed the maximum size of a configuration";
+        if self.room == 0 {
+            return Err(too_large.to_owned());
+        }
         let bytes = (self.sources)(&file).map_err(|error| format!("{file:?}: {error}"))?;
         let left = self.room.checked_sub(bytes.len().max(64));
-        self.room = left.ok_or("the included files exceed the maximum size of a configuration")?;
+        // After one file has exceeded the limit, no other is read.
+        self.room = left.unwrap_or(0);
+        left.ok_or(too_large)?;
         let outer = (self.origin.clone(), self.owner.clone(), self.owner_is_broken);
         self.origin = origin.unwrap_or_else(|| outer.0.clone());
         self.files.push(file);

@@ -347,3 +347,16 @@ fn generate_is_charged_to_one_budget_across_directives_includes_and_zones() {
     let wide = format!("$GENERATE 1-1 f 60 TXT {}", "${0,255}".repeat(5_000));
     assert!(zone(&wide).unwrap_err().to_string().contains("too long for a record"));
 }
+
+#[test]
+fn no_file_is_read_after_the_includes_of_a_zone_exceed_their_limit() {
+    let reads = std::cell::Cell::new(0);
+    let sources = |_: &str| {
+        reads.set(reads.get() + 1);
+        Ok(vec![0; crate::limits::DOCUMENT_BYTES_MAX + 1])
+    };
+    let text = ZoneText { bytes: b"$INCLUDE a\n$INCLUDE b\n", file: None, sources: &sources };
+    let read = read_all(&"example.org.".parse().unwrap(), &text, &mut GenerateBudget::default());
+    assert!(read.map(drop).unwrap_err().to_string().contains("the included files exceed"));
+    assert_eq!(reads.get(), 1);
+}
