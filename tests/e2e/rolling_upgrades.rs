@@ -5,6 +5,7 @@ use crate::traffic;
 use gslb_state::Generation;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::old::RELEASED;
+use gslb_tests::operator::Operator;
 use gslb_tests::programs::Programs;
 use gslb_tests::registers::only;
 use gslb_tests::{old, programs, wait};
@@ -172,6 +173,30 @@ fn nodes_are_upgraded_one_by_one_from_the_second_release() {
 #[test]
 fn nodes_are_upgraded_one_by_one_from_the_third_release() {
     upgrade_from(RELEASED[2]);
+}
+
+#[test]
+fn the_previous_gslbctl_saves_backups_until_they_need_the_new_format() {
+    let old = match old::release(RELEASED[2]) {
+        Ok(programs) => programs,
+        Err(why) => return programs::skip(RELEASED[2], &why),
+    };
+    let mut cluster = Cluster::form(&Setup { nodes: 1, programs: old.clone(), ..Setup::default() });
+    cluster.apply(&traffic::file(&[]));
+    cluster.nodes[0].program = Programs::built().node();
+    cluster.nodes[0].restart_with(str::to_owned);
+    let new = Operator::new(cluster.operator.context());
+    new.until("the generation to rise", "status", |status| {
+        status["generation"] == Generation::NEWEST.number()
+    });
+    let mut previous = new.clone();
+    previous.program = old.gslbctl();
+    let file = cluster.folder().join("lab.gslb").display().to_string();
+    previous.run("snapshot save", &[&file]);
+    new.run("audit retention --max-records 1000000 --reason CHG-1", &[]);
+    let refused = previous.attempt("snapshot save", &[&file]);
+    assert!(refused.code != 0 && refused.err.contains("the version that wrote it"), "{refused:?}");
+    new.run("snapshot inspect", &[&file]);
 }
 
 /// What is new is written at the end.

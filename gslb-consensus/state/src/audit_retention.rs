@@ -185,4 +185,16 @@ mod tests {
         let format = |generation| State { generation, ..State::default() }.encode()[0];
         assert_eq!([Generation::FOURTEENTH, Generation::FIFTEENTH].map(format), [12, 13]);
     }
+
+    #[test]
+    fn only_a_state_without_retention_goes_back_to_the_previous_format() {
+        let mut state = State { generation: Generation::FIFTEENTH, ..State::default() };
+        let previous = state.clone().in_previous_format_if_lossless();
+        assert_eq!(previous.generation, Generation::FOURTEENTH);
+        state.audit_retention.reached.through = 1;
+        assert_eq!(state.clone().in_previous_format_if_lossless(), state);
+        state.audit_retention =
+            AuditRetention { limits: Limits::NEW_CLUSTER, reached: Cutoff::default() };
+        assert_eq!(state.clone().in_previous_format_if_lossless(), state);
+    }
 }

@@ -13,6 +13,7 @@
 //! ```
 
 use super::format_3::StateV3;
+use crate::audit_retention::AuditRetention;
 use crate::command::codec::append;
 use crate::dnssec::SignedZone;
 use crate::history::AppliedConfigs;
@@ -91,6 +92,7 @@ impl State {
             bytes = append(&self.secondaries, append(&self.tsig_keys, bytes));
             bytes = append(&self.secondary_zones, append(&self.transfer_digests, bytes));
         }
+        // `in_previous_format_if_lossless` must check each of these fields.
         if format >= FORMAT_13 {
             bytes = append(&self.audit_retention, bytes);
         }
@@ -139,6 +141,18 @@ impl State {
             state.audit_retention = take(body)?;
         }
         known(whole(state, body)?)
+    }
+
+    /// Returns the state in generation 14 if it has nothing that only format 13 holds, so that b4a7068 can read a backup
+    /// of it. The leader raises the generation again after a restore.
+    #[must_use]
+    pub fn in_previous_format_if_lossless(mut self) -> Self {
+        if self.generation == Generation::FIFTEENTH
+            && self.audit_retention == AuditRetention::default()
+        {
+            self.generation = Generation::FOURTEENTH;
+        }
+        self
     }
 
     /// One field of the signed zones that have it, as it stands in a map of its own.

@@ -95,7 +95,7 @@ fn backup_of(identity: &Identity, state: &State) -> Result<Backup, BackupError> 
         history: state.history,
         index: state.index,
     };
-    let backup = Backup::new(about, state.clone());
+    let backup = Backup::new(about, state.clone().in_previous_format_if_lossless());
     match identity.cluster_key().map_err(|error| BackupError::Sealed(error.to_string()))? {
         Some(key) => backup.seal(&key),
         None => Ok(backup),
