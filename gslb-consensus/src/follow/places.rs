@@ -1,4 +1,4 @@
-//! Fetches place files by their hash from other nodes, and keeps the last two editions.
+//! Fetches place files by their hash from other nodes, and keeps the last two editions and all files that are still needed.
 //!
 //! ```text
 //! places/<sha256>/<name>     a file, whole and checked
@@ -139,11 +139,23 @@ impl PlaceStore {
         ask: AskPiece<'_>,
     ) -> Result<Vec<PathBuf>, String> {
         let paths = self.download(files, ask).await?;
+        self.add_edition(files, Vec::new()).await?;
+        Ok(paths)
+    }
+
+    /// Records `files` as the newest edition, and removes the files of older editions unless they are `needed`.
+    ///
+    /// # Errors
+    /// A name is invalid, or the disk fails.
+    pub async fn add_edition(
+        &self,
+        files: &[PlaceFile],
+        needed: Vec<PlaceFile>,
+    ) -> Result<(), String> {
         let lines = files.iter().map(line_of).collect::<Result<_, _>>()?;
         let store = self.clone();
-        let kept = spawn_blocking(move || store.keep(lines)).await;
-        kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
-        Ok(paths)
+        let kept = spawn_blocking(move || store.keep(lines, &needed)).await;
+        kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 
     /// Downloads the files that are missing and returns all paths. Unlike [`Self::fetch`], it removes no older files.
@@ -205,8 +217,8 @@ impl PlaceStore {
         }
     }
 
-    /// Takes down that this is the newest edition, and removes what neither it nor the last one needs.
-    fn keep(&self, lines: Vec<String>) -> io::Result<()> {
+    /// Records the newest edition, and removes the files that are not in it, in the previous edition or in `needed`.
+    fn keep(&self, lines: Vec<String>, needed: &[PlaceFile]) -> io::Result<()> {
         let mut editions = self.editions();
         let previous = editions.concat();
         if editions.first() != Some(&lines) {
@@ -220,7 +232,8 @@ impl PlaceStore {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
             let hash = name.strip_suffix(".part").unwrap_or(&name);
-            if hash.len() != 64 || wanted.contains(&hash) {
+            let is_needed = needed.iter().any(|file| hex(&file.sha256) == hash);
+            if hash.len() != 64 || wanted.contains(&hash) || is_needed {
                 continue;
             }
             let age = entry.metadata()?.modified()?.elapsed().unwrap_or_default();
@@ -319,7 +332,7 @@ mod tests {
             assert!(!part.exists(), "what is wrong is begun anew");
             fs::write(&part, text).unwrap();
             assert!(take_in(&part, &store.root.join(&line), named.sha256).unwrap());
-            store.keep(vec![line.clone()]).unwrap();
+            store.keep(vec![line.clone()], &[]).unwrap();
             assert_eq!(fs::read_to_string(&store.last()[0]).unwrap(), text);
             lines.push(line);
         }
@@ -334,11 +347,26 @@ mod tests {
         let written = store.folder().unwrap().join("upload");
         fs::write(&written, "new").unwrap();
         let uploaded = store.take(&written, "city.mmdb").unwrap();
-        store.keep(vec!["other/city.mmdb".to_owned()]).unwrap();
+        store.keep(vec!["other/city.mmdb".to_owned()], &[]).unwrap();
         assert!(store.contains(&uploaded));
         let directory = File::open(store.root.join(hex(&uploaded.sha256))).unwrap();
         directory.set_modified(std::time::SystemTime::now() - UPLOAD_LIFETIME).unwrap();
-        store.keep(vec!["other/city.mmdb".to_owned()]).unwrap();
+        store.keep(vec!["other/city.mmdb".to_owned()], &[]).unwrap();
         assert!(!store.contains(&uploaded));
+    }
+
+    #[tokio::test]
+    async fn needed_files_outlast_any_number_of_cancelled_rollouts() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = PlaceStore::new(dir.path());
+        let files = ["previous", "active", "first", "second", "third"].map(|content| {
+            let written = store.folder().unwrap().join("upload");
+            fs::write(&written, content).unwrap();
+            store.take(&written, "city.mmdb").unwrap()
+        });
+        for file in &files {
+            store.add_edition(std::slice::from_ref(file), files[..2].to_vec()).await.unwrap();
+        }
+        assert_eq!(files.map(|file| store.contains(&file)), [true, true, false, true, true]);
     }
 }

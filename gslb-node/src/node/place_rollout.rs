@@ -130,7 +130,8 @@ impl PlaceRollout {
             return Ok(());
         }
         let ask = |hash, from| piece_from_members(&self.cluster, hash, from);
-        let paths = self.store.fetch(files, &ask).await?;
+        let paths = self.store.download(files, &ask).await?;
+        self.store.add_edition(files, self.needed_files()).await?;
         let tried = self.tables.borrow().tried.clone().filter(|tried| tried.files == *files);
         if let Some(tried) = tried {
             self.tables.send_modify(|tables| tables.add(tried));
@@ -143,6 +144,13 @@ impl PlaceRollout {
         let loaded = RolledOut { files: files.clone(), paths, table };
         self.tables.send_modify(|tables| tables.add(loaded));
         Ok(())
+    }
+
+    /// Returns the files of the pending, the active and the previous rollout, and those that the node has fallen back to.
+    fn needed_files(&self) -> Vec<PlaceFile> {
+        let committed = self.cluster.state();
+        let served = self.fallback.filter(&committed);
+        committed.places.file_sets().chain(served.places.file_sets()).flatten().cloned().collect()
     }
 
     fn report(&self, state: &State, refused: Option<&String>) {
