@@ -4,13 +4,20 @@ use crate::control::cluster::place_data::may_roll_out;
 use crate::control::http::off_requests::off_requests;
 use crate::control::{Api, ApiError, Operator, Params, Result};
 use axum::Json;
-use axum::body::{Body as Upload, HttpBody as _, to_bytes};
-use geo::PlaceTable;
+use axum::body::{Body as Upload, HttpBody as _};
+use bytes::Bytes;
+use futures::StreamExt;
+use geo::{LoadError, PlaceTable};
 use gslb_api::{LookupParams, LookupReply, PlaceDiff, PlaceDiffParams};
 use gslb_consensus::follow::PLACE_FILE_BYTES_MAX;
 use gslb_data_path::compile::Compiler;
 use gslb_data_path::demand::place_diff;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use tempfile::TempDir;
+use tokio::fs::File;
+use tokio::io::AsyncWriteExt;
 
 const FAILED: &str = "cannot read the place data: see the node's log";
 
@@ -50,24 +57,86 @@ pub(crate) async fn diff(
         let what = format!("the files are larger than {} MiB together", PLACE_FILE_BYTES_MAX >> 20);
         return Err(ApiError::bad_request(what));
     }
-    let wrong_length = || ApiError::bad_request("the body is not as long as `lengths` says");
     if body.size_hint().exact().is_some_and(|length| length != total) {
         return Err(wrong_length());
     }
-    // The files are held in memory.
+    // One comparison at a time takes disk space and memory.
     let turn = api.queues.turn("place data diff".to_owned()).await;
-    let bytes = to_bytes(body, total as usize).await.ok().filter(|of| of.len() as u64 == total);
-    let bytes = bytes.ok_or_else(wrong_length)?;
+    let directory = api.parts.places.folder().and_then(TempDir::new_in).map_err(disk_error)?;
+    let paths = save_files(body, &lengths, directory.path()).await?;
     let node = api.clone();
     let compare = move || {
-        let (_turn, mut rest) = (turn, &*bytes);
-        let files =
-            lengths.iter().filter_map(|of| Some(("a file", rest.split_off(..*of as usize)?)));
-        let new = PlaceTable::from_bytes(&files.collect::<Vec<_>>());
-        let new = Arc::new(new.map_err(|error| ApiError::bad_request(error.to_string()))?);
+        let (_turn, _directory) = (turn, directory);
+        let invalid = |error: LoadError| ApiError::bad_request(format!("a file: {}", error.fault));
+        let new = Arc::new(PlaceTable::load(&paths).map_err(invalid)?);
         let (state, local) = (api.parts.cluster.state(), &api.parts.local);
         let new = Compiler::new(0).places(&state, &new).map_err(ApiError::internal)?;
         Ok(Json(place_diff(&state, &local.demand(), &local.places(), &new)))
     };
     node.within_memory("comparing these files", compare).await?
+}
+
+/// Streams a body into one file for each length, and returns their paths.
+async fn save_files(body: Upload, lengths: &[u32], directory: &Path) -> Result<Vec<PathBuf>> {
+    let (mut stream, mut rest, mut paths) = (body.into_data_stream(), Bytes::new(), Vec::new());
+    for length in lengths {
+        let path = directory.join(paths.len().to_string());
+        let mut file = File::create(&path).await.map_err(disk_error)?;
+        let mut left = *length as usize;
+        while left > 0 {
+            if rest.is_empty() {
+                rest = stream.next().await.ok_or_else(wrong_length)?.map_err(|_| wrong_length())?;
+            }
+            let piece = rest.split_to(left.min(rest.len()));
+            file.write_all(&piece).await.map_err(disk_error)?;
+            left -= piece.len();
+        }
+        file.flush().await.map_err(disk_error)?;
+        paths.push(path);
+    }
+    while rest.is_empty() {
+        let Some(piece) = stream.next().await else { return Ok(paths) };
+        rest = piece.map_err(|_| wrong_length())?;
+    }
+    Err(wrong_length())
+}
+
+fn wrong_length() -> ApiError {
+    ApiError::bad_request("the body is not as long as `lengths` says")
+}
+
+fn disk_error(error: io::Error) -> ApiError {
+    ApiError::internal(format!("cannot store the files: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::TestNode;
+    use std::fs;
+
+    #[tokio::test]
+    async fn a_body_is_split_into_files_and_must_match_their_lengths() {
+        let directory = tempfile::tempdir().unwrap();
+        let body = || {
+            let pieces = ["ab", "", "cde", "f"].map(Ok::<_, io::Error>);
+            Upload::from_stream(futures::stream::iter(pieces))
+        };
+        let paths = save_files(body(), &[3, 0, 3], directory.path()).await.unwrap();
+        let contents: Vec<_> = paths.iter().map(|path| fs::read_to_string(path).unwrap()).collect();
+        assert_eq!(contents, ["abc", "", "def"]);
+        for lengths in [[3, 1], [3, 2], [3, 4]] {
+            let error = save_files(body(), &lengths, directory.path()).await.unwrap_err();
+            assert_eq!(error.message(), wrong_length().message());
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_refused_diff_leaves_no_file() {
+        let node = TestNode::start().await;
+        let path = "/v1/place-data/diff?lengths=4";
+        let message = node.refused("POST", path, "junk", (400, "bad_request")).await;
+        assert!(message.starts_with("a file: is not a valid MaxMind DB file"), "{message}");
+        assert_eq!(fs::read_dir(node.api.parts.places.folder().unwrap()).unwrap().count(), 0);
+    }
 }
