@@ -164,3 +164,54 @@ fn a_refused_transfer_shows_in_status_and_an_admin_can_force_it() {
     cluster.operator.run(&format!("zone retransfer {apex} {FORCE}"), &[]);
     wait_for_serial(&cluster, apex, 3);
 }
+
+#[test]
+fn a_catalog_and_each_of_its_zones_are_tried_and_forced_separately() {
+    let Some(()) = programs::need(&["knotd", "dig"]) else { return };
+    let (mut cluster, catalog, member) = (with_key(1), "catalog.invalid", "member.example");
+    let mut primary = NameServer::new(Maker::Knot, &[catalog, member]);
+    primary.notify = vec![cluster.nodes[0].dns()];
+    primary.write_zone(catalog, &zone(1, "version TXT 2"));
+    primary.write_zone(member, &zone(1, &records(500)));
+    primary.start();
+    cluster.apply(&(declared(catalog, &primary) + "catalog = true\n"));
+    cluster.operator.until("the catalog", "zone list", |listed| listed["zones"][0]["serial"] == 1);
+    shrink_budget(&mut cluster, 0);
+
+    let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
+    let rcode = || Query::new("member.example.", "SOA").ask(node).rcode;
+    primary.write_zone(catalog, &zone(2, "version TXT 2\none.zones PTR member.example."));
+    operator.wait_for("status --json", "this catalog exceeds the budget");
+    assert_eq!(rcode(), "REFUSED");
+    operator.run(&format!("zone retransfer {catalog} {FORCE}"), &[]);
+    let status = operator.wait_for("status --json", "this zone exceeds the budget");
+    assert!(status.contains("zone member.example. ("), "{status}");
+    assert_ne!(rcode(), "NOERROR");
+    operator.run(&format!("zone retransfer {member} {FORCE}"), &[]);
+    wait_for_serial(&cluster, member, 1);
+}
+
+#[test]
+fn a_refused_scheduled_rollover_shows_in_status_and_an_admin_can_force_it() {
+    let Some(()) = programs::need_wrong_clock() else { return };
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let short_lived = zone(1, &records(2_000)).replace(" 60", " 1");
+    cluster
+        .apply(&format!("[[zones]]\nname = \"shop.example\"\nrecords = '''\n{short_lived}'''\n"));
+    cluster.operator.run("dnssec enable shop.example --wait --reason CHG-2", &[]);
+    cluster.operator.retry("dnssec ds shop.example", &[]);
+    cluster.operator.run("dnssec roll shop.example --every 30d --reason CHG-3", &[]);
+    // A rollover costs no more than the active state. Only a CPU budget that is too small to compare the two refuses it.
+    let clock = cluster.write("clock", "+31d");
+    cluster.nodes[0].clock = Some(clock.into());
+    cluster.nodes[0]
+        .restart_with(|text| format!("{text}\n[budget]\nmemory_mib = 1\ncpu = \"1ms\"\n"));
+
+    let operator = &cluster.operator;
+    let status =
+        operator.wait_for("status --json", "signing the zone shop.example. exceeds the budget");
+    assert!(status.contains("over_budget"), "{status}");
+    // The state would refuse this command if the scheduled rollover had started.
+    operator.run(&format!("dnssec roll shop.example {FORCE}"), &[]);
+    assert!(!operator.json("status").to_string().contains("over_budget"));
+}
