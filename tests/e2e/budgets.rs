@@ -49,6 +49,12 @@ fn assert_refused(said: &Said, texts: &[&str]) {
     assert!(said.code != 0 && has_all, "{said:?}");
 }
 
+fn wait_until_no_refusal(operator: &Operator) {
+    operator.until("the warning to end", "status", |status| {
+        !status.to_string().contains("over_budget")
+    });
+}
+
 #[test]
 fn the_smallest_member_limits_applies_and_previews_but_no_rollback_or_drain() {
     let mut cluster = traffic::cluster(3);
@@ -140,7 +146,7 @@ fn a_refused_latency_table_shows_in_status_and_an_admin_can_force_it() {
         status["measured"]["reporting"][0] == "fra"
     });
     admin.wait_for("audit --json", "CHG-1 (with --override-safety)");
-    assert!(!admin.json("status").to_string().contains("over_budget"));
+    wait_until_no_refusal(admin);
 }
 
 #[test]
@@ -175,7 +181,9 @@ fn a_catalog_and_each_of_its_zones_are_tried_and_forced_separately() {
     primary.write_zone(member, &zone(1, &records(500)));
     primary.start();
     cluster.apply(&(declared(catalog, &primary) + "catalog = true\n"));
-    cluster.operator.until("the catalog", "zone list", |listed| listed["zones"][0]["serial"] == 1);
+    cluster
+        .operator
+        .until("the catalog", "zone list", |listed| listed["zones"][0]["primary"]["serial"] == 1);
     shrink_budget(&mut cluster, 0);
 
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
@@ -213,5 +221,5 @@ fn a_refused_scheduled_rollover_shows_in_status_and_an_admin_can_force_it() {
     assert!(status.contains("over_budget"), "{status}");
     // The state would refuse this command if the scheduled rollover had started.
     operator.run(&format!("dnssec roll shop.example {FORCE}"), &[]);
-    assert!(!operator.json("status").to_string().contains("over_budget"));
+    wait_until_no_refusal(operator);
 }

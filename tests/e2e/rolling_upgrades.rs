@@ -190,7 +190,7 @@ fn the_previous_gslbctl_saves_backups_until_they_need_the_new_format() {
         status["generation"] == Generation::NEWEST.number()
     });
     let mut previous = new.clone();
-    previous.program = old.gslbctl();
+    previous.program = old.ctl();
     let file = cluster.folder().join("lab.gslb").display().to_string();
     previous.run("snapshot save", &[&file]);
     new.run("audit retention --max-records 1000000 --reason CHG-1", &[]);

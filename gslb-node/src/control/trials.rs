@@ -11,7 +11,7 @@ use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
 use gslb_model::latency;
 use gslb_state::dnssec::ChangeAlgorithm;
-use gslb_state::history::{AppliedConfig, Past};
+use gslb_state::history::{AppliedConfig, Past, Revert};
 use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -79,7 +79,11 @@ impl LargeChange {
         purpose: Purpose,
     ) -> Result<Option<Self>, Reply> {
         let next = before.tried(proposal)?;
-        let is_rollback = matches!(&proposal.command, Command::Revert(revert) if replacing_apply(before, revert.to).is_some());
+        let is_rollback = match &proposal.command {
+            Command::Revert(Revert { to: Past::At(_), .. }) => true,
+            Command::Revert(undo) => replacing_apply(before, undo.to).is_some(),
+            _ => false,
+        };
         Ok((!Arc::ptr_eq(&before.config, &next.config)).then(|| Self {
             subject: Subject::Configuration,
             before: before.clone(),
@@ -90,7 +94,7 @@ impl LargeChange {
     }
 }
 
-/// Returns the apply that replaced the configuration which `past` restores, or `None` if `past` is no rollback.
+/// Returns the apply that replaced the configuration which `past` restores, if that configuration was ever served.
 fn replacing_apply(state: &State, past: Past) -> Option<&AppliedConfig> {
     let applied = &state.applied;
     match past {
