@@ -4,9 +4,10 @@ use crate::traffic::{self, REGIONS, gives, www};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
-use gslb_tests::wait;
+use gslb_tests::{programs, wait};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::process::Command;
 
 /// Returns the usual traffic file, with names for one region whose endpoints do not fit into one answer.
 fn with_large_pool(names: usize, endpoints: usize) -> String {
@@ -94,4 +95,55 @@ fn drain_overtakes_a_build_and_two_deaths_end_it() {
         .operator
         .until("a clean status", "status", |status| !status.to_string().contains("died twice"));
     assert_eq!(builds(&cluster.nodes[0]), 2);
+}
+
+/// Returns the memory of a node as `ulimit -d` counts it, in KiB.
+fn data_kib(node: &mut Node) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", node.process().id())).unwrap();
+    let line = status.lines().find_map(|line| line.strip_prefix("VmData:")).unwrap();
+    line.split_whitespace().next().unwrap().parse().unwrap()
+}
+
+fn limit_data(node: &mut Node, kib: u64) {
+    let (id, limit) = (node.process().id().to_string(), format!("--data={}", kib << 10));
+    let status = Command::new("prlimit").args(["--pid", &id, "--core=0", &limit]).status();
+    assert!(status.unwrap().success());
+}
+
+#[test]
+fn an_observer_too_small_to_receive_a_zone_follows_drains_and_recovers_after_undo() {
+    let Some(()) = programs::need(&["prlimit"]) else { return };
+    let setup = Setup { nodes: 1, ..Setup::default() };
+    let mut cluster = Cluster::form(&setup);
+    cluster.apply(&traffic::file(&[]));
+    let mut observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
+    www().until(observer.dns(), gives(0));
+    wait::until_true("the stored state", || observer.folder.join("data/serving").exists());
+    let limit_kib = data_kib(&mut observer) + (24 << 10);
+    limit_data(&mut observer, limit_kib);
+
+    // The zone takes 19 MiB as it arrives, and as much again once it is decoded.
+    let records = format!("$GENERATE 1-70000 h$ 60 TXT {}\nwww-static", "x".repeat(250));
+    let large = cluster.write("large.toml", traffic::file(&[]).replace("www-static", &records));
+    let operator = &cluster.operator;
+    operator.run("apply -f", &[&large]);
+    wait::until_true("the fallback", || {
+        if observer.process().ended().is_some() {
+            observer.kill();
+            observer.start();
+            limit_data(&mut observer, limit_kib);
+        }
+        operator.attempt("status", &[]).out.contains("node o1 died twice")
+    });
+    assert!(observer.log().contains("skipping its large objects"), "{}", observer.log());
+    www().until(observer.dns(), gives(0));
+    assert_eq!(Query::new("h7.shop.example.", "TXT").ask(observer.dns()).rcode, "NXDOMAIN");
+    operator.run("drain fra --for 1h --reason test", &[]);
+    www().until(observer.dns(), gives(1));
+
+    operator.run("undo --confirm-removal 70000", &[]);
+    operator.run("record set later.shop.example TXT recovered", &[]);
+    let later = Query::new("later.shop.example.", "TXT");
+    later.until(observer.dns(), |answer| !answer.answers.is_empty());
+    operator.until("a clean status", "status", |status| !status.to_string().contains("died twice"));
 }

@@ -16,6 +16,8 @@ pub enum FollowError {
     CutOff,
     /// The state that it sends cannot be put together.
     Fault(FeedFault),
+    /// The stream is read without its large objects, which are now to be fetched.
+    Partial,
 }
 
 impl fmt::Display for FollowError {
@@ -26,6 +28,7 @@ impl fmt::Display for FollowError {
             Self::Unfit(why) => f.write_str(why),
             Self::CutOff => f.write_str("it is cut off from the quorum too"),
             Self::Fault(fault) => fault.fmt(f),
+            Self::Partial => f.write_str("the complete state is needed"),
         }
     }
 }

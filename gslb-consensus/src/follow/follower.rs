@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::broadcast::Probes;
+use super::deaths::{Attempt, Deaths};
 use super::dialer::Dialer;
 use super::error::FollowError;
 use super::round::Round;
@@ -37,6 +38,9 @@ const CUT_OFF_FOR: Duration = Duration::from_secs(15);
 
 /// Most nodes that the feed may have gone through before it comes here.
 const HOPS_MAX: usize = 2;
+
+/// A death counts once a change has more bytes than this.
+const LARGE_BYTES: usize = 256 << 10;
 
 /// What is known of the feed just now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -79,6 +83,7 @@ pub(crate) struct Follower {
     /// Whom to follow, best first.
     pub(crate) from: Vec<String>,
     pub(crate) assembly: Assembly,
+    pub(crate) deaths: Deaths,
     pub(crate) states: watch::Sender<Arc<State>>,
     pub(crate) kept: watch::Sender<Option<Arc<Serving>>>,
     pub(crate) following: Arc<watch::Sender<Following>>,
@@ -118,6 +123,10 @@ impl Follower {
         let mut anew = false;
         loop {
             let why = self.follow(at, anew, is_last_resort, &mut followed).await;
+            if why == FollowError::Partial {
+                tracing::info!(upstream = at, "fetching the complete state");
+                continue;
+            }
             let differs = match &why {
                 FollowError::Fault(FeedFault::Older { .. }) => false,
                 other => matches!(other, FollowError::Fault(_)),
@@ -159,6 +168,25 @@ impl Follower {
         state.nodes.iter().map(member).collect()
     }
 
+    /// Requests the feed. It begins with all objects if `anew` is set.
+    async fn open(&mut self, at: &str, anew: bool) -> Result<Stream, FollowError> {
+        let skips_large = self.deaths.skips_large();
+        let is_partial = self.assembly.serving().is_some_and(|done| done.state().is_partial);
+        let mut path = format!("/feed/v1/follow?versions={VERSIONS}");
+        if let Some(mark) = self.assembly.mark().filter(|_| !(anew || skips_large || is_partial)) {
+            path = format!("{path}&revision={}&sum={}", mark.revision, mark.sum);
+        }
+        self.assembly.restart();
+        self.assembly.skip_large(skips_large);
+        Ok(Stream {
+            response: self.dialer.get(at, &path).await?,
+            cutter: if skips_large { Frames::skipping_large() } else { Frames::default() },
+            deaths: (!skips_large).then(|| self.deaths.clone()),
+            received_bytes: 0,
+            attempt: None,
+        })
+    }
+
     /// Follows a node until that ends, and says why it ended.
     async fn follow(
         &mut self,
@@ -167,13 +195,8 @@ impl Follower {
         is_last_resort: bool,
         followed: &mut bool,
     ) -> FollowError {
-        let mut path = format!("/feed/v1/follow?versions={VERSIONS}");
-        if let Some(mark) = self.assembly.mark().filter(|_| !anew) {
-            path = format!("{path}&revision={}&sum={}", mark.revision, mark.sum);
-        }
-        self.assembly.restart();
-        let mut stream = match self.dialer.get(at, &path).await {
-            Ok(response) => Stream { response, cutter: Frames::default() },
+        let mut stream = match self.open(at, anew).await {
+            Ok(stream) => stream,
             Err(error) => return error,
         };
         let since = Instant::now();
@@ -191,6 +214,9 @@ impl Follower {
                     return FollowError::Unfit("it belongs to another cluster".to_owned());
                 }
                 Got::State(state) => {
+                    if state.is_partial && self.deaths.retries(state.config_index) {
+                        return FollowError::Partial;
+                    }
                     self.states.send_replace(state);
                     self.kept.send_replace(self.assembly.serving().cloned().map(Arc::new));
                 }
@@ -255,18 +281,35 @@ impl Follower {
 struct Stream {
     response: Response,
     cutter: Frames,
+    /// `None` while large objects are skipped.
+    deaths: Option<Deaths>,
+    /// The bytes since the last state or beat.
+    received_bytes: usize,
+    attempt: Option<Attempt>,
 }
 
 impl Stream {
     async fn next(&mut self, assembly: &mut Assembly) -> Result<Got, FollowError> {
         loop {
             match self.cutter.cut() {
-                Ok(Some(frame)) => return assembly.take(frame).map_err(FollowError::Fault),
+                Ok(Some(frame)) => {
+                    let got = assembly.take(frame).map_err(FollowError::Fault)?;
+                    if matches!(got, Got::State(_) | Got::Beat(_)) {
+                        (self.received_bytes, self.attempt) = (0, None);
+                    }
+                    return Ok(got);
+                }
                 Ok(None) => {}
                 Err(why) => return Err(FollowError::Lost(why)),
             }
             match timeout(SILENCE, self.response.chunk()).await {
-                Ok(Ok(Some(bytes))) => self.cutter.feed(&bytes),
+                Ok(Ok(Some(bytes))) => {
+                    self.received_bytes += bytes.len();
+                    if self.received_bytes > LARGE_BYTES && self.attempt.is_none() {
+                        self.attempt = self.deaths.as_ref().map(Deaths::attempt);
+                    }
+                    self.cutter.feed(&bytes);
+                }
                 Ok(Ok(None)) => {
                     return Err(FollowError::Lost("it closed the connection".to_owned()));
                 }

@@ -12,10 +12,12 @@
 //! A stream that cannot keep up gets all objects anew instead of a longer queue. Whoever follows is known
 //! by its certificate and must be recorded in the state; one that was removed is cut off within a second.
 //! A relay is an observer that feeds others: two hops behind a member at most, and never in a ring.
+//! An observer that a state has killed twice follows without the large objects: see `deaths`.
 
 mod broadcast;
 #[cfg(test)]
 mod broadcast_tests;
+mod deaths;
 mod dialer;
 mod error;
 mod follower;

@@ -98,6 +98,10 @@ fn admit(server: &FeedServer, peer: Option<&Peer>) -> Result<u64, Refusal> {
             "this node has no data yet, or is too many hops away from a member: follow a member";
         return Err((StatusCode::SERVICE_UNAVAILABLE, why.to_owned()));
     }
+    if server.hub.state().is_partial {
+        let why = "this observer has too little memory for the state: follow another node";
+        return Err((StatusCode::SERVICE_UNAVAILABLE, why.to_owned()));
+    }
     if !server.hub.state().observers.contains_key(id) {
         let why = format!("observer {id} does not exist in this cluster, or was removed");
         return Err((StatusCode::FORBIDDEN, why));

@@ -3,13 +3,16 @@
 //! ```text
 //! "GSLBSRV1" | frames: Begin, Objects .., Commit, as the feed has them | SHA-256 of all before
 //! ```
+//!
+//! A partial state has its own file, so that it is never taken for a complete one.
 
-use std::fs;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN, digest};
 
+use super::deaths::Deaths;
 use gslb_identity::write_atomic;
 use gslb_state::feed::{Assembly, Frame, Frames, Serving};
 
@@ -19,20 +22,38 @@ const MAGIC: &[u8; 8] = b"GSLBSRV1";
 /// Permission bits: it tells all of the traffic, if no secret.
 const MODE: u32 = 0o600;
 
+const CHUNK_BYTES: u64 = 64 << 10;
+
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
     path: PathBuf,
+    pub(crate) deaths: Deaths,
 }
 
 impl Store {
     pub(crate) fn new(data: &Path) -> Self {
-        Self { path: data.join("serving.gslb") }
+        Self { path: data.join("serving.gslb"), deaths: Deaths::default() }
+    }
+
+    /// Returns a store that counts deaths across restarts. The data directory must be locked.
+    pub(crate) fn counting_deaths(&self) -> Self {
+        let deaths = Deaths::open(&self.path.with_file_name("feed-deaths"));
+        Self { path: self.path.clone(), deaths }
+    }
+
+    fn partial_path(&self) -> PathBuf {
+        self.path.with_extension("partial")
     }
 
     /// The state that was stored; none if there is none, or none that is sound.
     ///
     /// What is damaged is laid aside under a name of its own, and the log says so.
     pub(crate) fn load(&self) -> io::Result<Option<Serving>> {
+        if self.deaths.has_failed() {
+            tracing::error!("the state has killed this observer twice: skipping its large objects");
+            return Ok(read_partial(&self.partial_path()).or_else(|| read_partial(&self.path)));
+        }
+        let _attempt = self.deaths.attempt();
         let bytes = match fs::read(&self.path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -55,8 +76,44 @@ impl Store {
 
     /// Stores a state, whole or not at all.
     pub(crate) fn save(&self, serving: &Serving) -> io::Result<()> {
-        write_atomic(&self.path, &encode(serving), MODE)
+        if serving.state().is_partial {
+            return write_atomic(&self.partial_path(), &encode(serving), MODE);
+        }
+        let attempt = self.deaths.attempt();
+        let bytes = encode(serving);
+        drop(attempt);
+        self.deaths.forget();
+        write_atomic(&self.path, &bytes, MODE)?;
+        let _ = fs::remove_file(self.partial_path());
+        Ok(())
     }
+}
+
+/// Reads a file in chunks, without its large objects. Returns `None` if it is missing or damaged.
+fn read_partial(path: &Path) -> Option<Serving> {
+    let mut file = File::open(path).ok()?;
+    let frame_bytes =
+        file.metadata().ok()?.len().checked_sub((MAGIC.len() + SHA256_OUTPUT_LEN) as u64)?;
+    let mut magic = [0; MAGIC.len()];
+    file.read_exact(&mut magic).ok()?;
+    if magic != *MAGIC {
+        return None;
+    }
+    let (mut cutter, mut assembly) = (Frames::skipping_large(), Assembly::default());
+    assembly.skip_large(true);
+    let (mut frames, mut hash) = (file.take(frame_bytes), Context::new(&SHA256));
+    hash.update(MAGIC);
+    let mut chunk = Vec::new();
+    while (&mut frames).take(CHUNK_BYTES).read_to_end(&mut chunk).ok()? > 0 {
+        hash.update(&chunk);
+        cutter.feed(&chunk);
+        chunk.clear();
+        while let Some(frame) = cutter.cut().ok()? {
+            assembly.take(frame).ok()?;
+        }
+    }
+    frames.into_inner().read_to_end(&mut chunk).ok()?;
+    assembly.serving().filter(|_| hash.finish().as_ref() == chunk.as_slice()).cloned()
 }
 
 fn encode(serving: &Serving) -> Vec<u8> {
@@ -130,5 +187,26 @@ mod tests {
         assert!(store.load().unwrap().is_none());
         store.save(&serving()).unwrap();
         assert_eq!(store.load().unwrap(), Some(serving()));
+    }
+
+    #[test]
+    fn after_two_deaths_the_state_is_loaded_and_stored_as_partial() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut store = Store::new(dir.path()).counting_deaths();
+        store.save(&serving()).unwrap();
+        for _ in 0..2 {
+            assert_eq!(store.load().unwrap(), Some(serving()));
+            std::mem::forget(store.deaths.attempt());
+            store = store.counting_deaths();
+        }
+        let partial = store.load().unwrap().unwrap();
+        assert_eq!(partial.state(), &State { is_partial: true, ..serving().state().clone() });
+        store.save(&partial).unwrap();
+        assert_eq!(read_partial(&store.partial_path()), Some(partial));
+        assert_eq!(Store::new(dir.path()).load().unwrap(), Some(serving()));
+
+        store.save(&serving()).unwrap();
+        assert!(!store.partial_path().exists());
+        assert_eq!(store.counting_deaths().load().unwrap(), Some(serving()));
     }
 }

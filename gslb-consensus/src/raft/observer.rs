@@ -137,7 +137,8 @@ impl Core {
     ) -> Result<JoinSet<()>, StartError> {
         let mut tasks = JoinSet::new();
         let Some(part) = &self.observer else { return Ok(tasks) };
-        let stored = in_place(|| part.store.load()).map_err(StartError::System)?;
+        let store = part.store.counting_deaths();
+        let stored = in_place(|| store.load()).map_err(StartError::System)?;
         if let Some(serving) = &stored {
             tracing::info!(revision = %serving.mark().revision, "a stored serving state");
             self.learn_addresses(serving.state());
@@ -146,10 +147,13 @@ impl Core {
         let kept = watch::Sender::new(None);
         let states = watch::Sender::new(self.view.state());
         let id = self.identity.node_id;
-        let keeper = Keeper::new(part.store.clone(), kept.subscribe(), stored.is_some(), id);
-        let core = Arc::clone(self);
+        let deaths = store.deaths.clone();
+        let keeper = Keeper::new(store, kept.subscribe(), stored.is_some(), id);
+        let (core, at_stop) = (Arc::clone(self), deaths.clone());
         tasks.spawn(async move {
             keeper.run(core.closed()).await;
+            // After an orderly stop the observer tries again, perhaps with more memory.
+            at_stop.forget();
             // The lock of the folder goes last.
             drop(folder);
         });
@@ -159,6 +163,7 @@ impl Core {
             dialer: Arc::clone(&part.dialer),
             from: part.from.clone(),
             assembly: stored.map_or_else(Assembly::default, Assembly::from),
+            deaths,
             states,
             kept,
             following: Arc::clone(&part.following),

@@ -112,6 +112,9 @@ pub struct State {
     pub transfer_digests: Arc<TransferDigests>,
     #[serde(skip)]
     pub secondary_zones: Arc<SecondaryZones>,
+    /// Whether an observer has skipped the large objects of the feed, such as zones. Snapshots do not store this.
+    #[serde(skip)]
+    pub is_partial: bool,
 }
 
 impl State {

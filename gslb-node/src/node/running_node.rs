@@ -409,6 +409,7 @@ impl RunningNode {
         if self.config.places_from_feed {
             self.tasks.spawn(place_feed::fetch(self.cluster(), fetched));
         }
+        self.tasks.spawn(self.local.fallback.clone().keep_traffic_in_file());
         self.tasks.spawn(observing::tell_demand(self.api.clone()));
         let anycast = self.local.anycast.get().map(Announcer::watch_own);
         self.tasks.spawn(observing::report(self.api.clone(), anycast));

@@ -76,12 +76,13 @@ pub enum Got {
 pub struct Assembly {
     done: Option<Serving>,
     pending: Option<Serving>,
+    skips_large: bool,
 }
 
 impl Assembly {
     /// Goes on from a state that was stored.
     pub fn from(serving: Serving) -> Self {
-        Self { done: Some(serving), pending: None }
+        Self { done: Some(serving), pending: None, skips_large: false }
     }
 
     pub fn mark(&self) -> Option<Mark> {
@@ -95,6 +96,11 @@ impl Assembly {
     /// Forgets what was not complete: a new stream begins.
     pub fn restart(&mut self) {
         self.pending = None;
+    }
+
+    /// Sets whether the next full state, and the changes that follow it, are [partial](State::is_partial).
+    pub fn skip_large(&mut self, skips_large: bool) {
+        self.skips_large = skips_large;
     }
 
     pub fn take(&mut self, frame: Frame) -> Result<Got, FeedFault> {
@@ -119,7 +125,7 @@ impl Assembly {
     fn begin(&mut self, from: Option<Revision>) -> Result<(), FeedFault> {
         let ours = self.mark().map(|mark| mark.revision);
         self.pending = Some(match from {
-            None => Serving::default(),
+            None => Serving::empty(self.skips_large),
             Some(from) if ours == Some(from) => self.done.clone().unwrap_or_default(),
             Some(from) => return Err(FeedFault::Gap { from, ours }),
         });

@@ -4,6 +4,7 @@
 //! length u32 (little endian) | Frame, as postcard writes it
 //! ```
 
+use super::difference::FRAME_BYTES;
 use super::mark::Mark;
 use super::object::{Key, Object};
 use crate::Revision;
@@ -13,6 +14,13 @@ use std::collections::BTreeMap;
 
 /// Longest frame: the largest zone with room to spare.
 pub(super) const FRAME_MAX: usize = 256 << 20;
+
+/// Only the last object of a frame reaches beyond this.
+const HEAD_BYTES: usize = 2 * FRAME_BYTES;
+/// The first bytes of a [`Frame::Objects`] that removes nothing.
+const PUT_PREFIX: [u8; 2] = [2, 0];
+/// The first byte of an [`Object::Pool`].
+const POOL_TAG: u8 = 3;
 
 /// A message of the feed. The order is part of the format: add at the end only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,14 +116,25 @@ pub struct Frames {
     bytes: Vec<u8>,
     /// Bytes at the front that were read already.
     read: usize,
+    skips_large: bool,
+    /// The bytes of a skipped object that have not arrived yet.
+    to_discard: usize,
 }
 
 impl Frames {
+    /// Returns a cutter that discards very large objects as they arrive, except for pools.
+    pub fn skipping_large() -> Self {
+        Self { skips_large: true, ..Self::default() }
+    }
+
     pub fn feed(&mut self, bytes: &[u8]) {
         if self.read > 0 {
             self.bytes.drain(..self.read);
             self.read = 0;
+            self.bytes.shrink_to(2 * HEAD_BYTES);
         }
+        let (discarded, bytes) = bytes.split_at(self.to_discard.min(bytes.len()));
+        self.to_discard -= discarded.len();
         self.bytes.extend_from_slice(bytes);
     }
 
@@ -130,6 +149,15 @@ impl Frames {
         if length > FRAME_MAX {
             return Err(format!("a frame of {length} bytes exceeds the limit"));
         }
+        if self.skips_large
+            && length > HEAD_BYTES
+            && let Some(put) = rest.get(..HEAD_BYTES).and_then(all_but_last)
+        {
+            let arrived = rest.len().min(length);
+            self.read += 4 + arrived;
+            self.to_discard = length - arrived;
+            return Ok(Some(Frame::Objects { gone: Vec::new(), put }));
+        }
         let Some(body) = rest.get(..length) else { return Ok(None) };
         let frame = match postcard::take_from_bytes(body) {
             Ok((frame, [])) => frame,
@@ -139,4 +167,17 @@ impl Frames {
         self.read += 4 + length;
         Ok(Some(frame))
     }
+}
+
+/// Decodes the objects before the last one from the head of a frame. Returns `None` if the whole frame is needed.
+fn all_but_last(head: &[u8]) -> Option<Vec<Object>> {
+    let (count, mut rest) =
+        postcard::take_from_bytes::<u32>(head.strip_prefix(&PUT_PREFIX)?).ok()?;
+    let mut put = Vec::new();
+    for _ in 1..count {
+        let (object, behind) = postcard::take_from_bytes::<Object>(rest).ok()?;
+        put.push(object);
+        rest = behind;
+    }
+    (*rest.first()? != POOL_TAG).then_some(put)
 }

@@ -189,6 +189,20 @@ impl Object {
         }
     }
 
+    /// Returns whether a partial state lacks this kind of object. Regions and pools stay: health and drains refer to them.
+    pub(super) fn is_large(&self) -> bool {
+        matches!(
+            self,
+            Self::Zone(_)
+                | Self::Policy(_)
+                | Self::Name(_)
+                | Self::Places(_)
+                | Self::Measured(_)
+                | Self::SingleRecords(..)
+                | Self::SecondaryZone(..)
+        )
+    }
+
     /// Its bytes; equal objects give equal bytes.
     pub fn encode(&self) -> Vec<u8> {
         // Only a value without a length of its own could fail, and there is none.

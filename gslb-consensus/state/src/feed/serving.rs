@@ -30,6 +30,10 @@ impl Serving {
         serving
     }
 
+    pub(super) fn empty(is_partial: bool) -> Self {
+        Self { state: State { is_partial, ..State::default() }, sum: Sum::default() }
+    }
+
     pub fn frames(&self) -> Vec<Frame> {
         all_of(&self.state, self.mark())
     }
@@ -52,6 +56,9 @@ impl Serving {
     }
 
     pub(super) fn put(&mut self, object: Object) {
+        if self.state.is_partial && object.is_large() {
+            return;
+        }
         if let Some(before) = Object::find(&self.state, &object.key()) {
             self.sum.remove(&before);
         }
@@ -72,6 +79,10 @@ impl Serving {
         self.state.index = mark.revision.index;
         self.state.config_index = mark.config_index;
         self.state.time_ms = mark.time_ms;
+        // The sum cannot be verified without all objects.
+        if self.state.is_partial {
+            self.sum = mark.sum;
+        }
     }
 }
 

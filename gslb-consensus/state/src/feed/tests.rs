@@ -307,3 +307,49 @@ fn the_newest_version_in_common_is_spoken() {
     sum.add(&Object::Member(1, member(1)));
     assert_eq!(sum.to_string().parse(), Ok(sum));
 }
+
+#[test]
+fn a_partial_state_follows_drains_and_skips_a_large_zone_as_it_arrives() {
+    let text = r#"
+        regions = [{ id = "fra" }]
+        pools = [{ id = "web", endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }] }]
+        [[zones]]
+        name = "g.example"
+        records = """
+@ 60 SOA ns h 1 2 3 4 5
+@ 60 NS ns
+ns 60 A 192.0.2.53
+$GENERATE 1-40000 host-$ 60 A 192.0.2.1
+"""
+    "#;
+    let mut sender = State { config: crate::bench::read(text), ..state(1, &[1]) };
+    let zone = Object::Zone(Arc::clone(sender.config.zones.values().next().unwrap()));
+    let pool = Object::Pool(Arc::clone(sender.config.pools.values().next().unwrap()));
+    assert_eq!(pool.encode()[0], 3, "the cutter recognizes a pool by this tag");
+
+    let put = vec![pool.clone(), zone];
+    let bytes = Frame::encode_all(&[Frame::Objects { gone: Vec::new(), put }]);
+    let (mut cutter, (head, tail)) = (Frames::skipping_large(), bytes.split_at(600 << 10));
+    cutter.feed(head);
+    assert_eq!(cutter.cut(), Ok(Some(Frame::Objects { gone: Vec::new(), put: vec![pool] })));
+    cutter.feed(&[tail, Frame::encode_all(&full(&sender)).as_slice()].concat());
+    let frames = std::iter::from_fn(|| cutter.cut().unwrap()).collect();
+    let mut assembly = Assembly::default();
+    assembly.skip_large(true);
+    let partial = take_all(&mut assembly, frames).unwrap().unwrap();
+    assert!(partial.is_partial && partial.config.zones.is_empty());
+    assert_eq!(partial.config.pools, sender.config.pools);
+
+    let before = sender.clone();
+    let (kind, changed) = (OverrideKind::Drain, Revision::default());
+    let (reason, owner) = (String::new(), String::new());
+    let drained = Override { kind, reason, owner, since_ms: 1, expires_ms: None, changed };
+    Arc::make_mut(&mut sender.overrides).insert(endpoint("f1"), drained);
+    sender.index += 1;
+    let partial = take_all(&mut assembly, delta(&before, &sender)).unwrap().unwrap();
+    assert_eq!((partial.is_partial, &partial.overrides), (true, &sender.overrides));
+
+    assembly.skip_large(false);
+    let complete = take_all(&mut assembly, full(&sender)).unwrap().unwrap();
+    assert_eq!(&*complete, Serving::of(&sender).state());
+}

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! serving          1, its revision and versions, then a state with the structure only
-//! serving-traffic  a state with the traffic state only, as it was before the last new configuration
+//! serving-traffic  a state with the traffic state only, as it was before the last new configuration or later
 //! ```
 //!
 //! Neither file is synced: an unreadable file only means that there is no state to fall back to.
@@ -28,6 +28,13 @@ pub(super) struct Header {
     /// The revision up to which every change was served.
     pub(super) revision: Revision,
     pub(super) versions: Versions,
+}
+
+impl Header {
+    /// Returns the header of a node that has served nothing.
+    pub(super) fn empty() -> Self {
+        Self { revision: Revision::default(), versions: Versions::new(&State::default()) }
+    }
 }
 
 pub(super) fn read_header(data: &Path) -> Option<Header> {

@@ -7,6 +7,9 @@
 //!
 //! All other parts, and the traffic state, follow the cluster as usual. The node tries again when a failed part is
 //! replaced, or after an orderly restart.
+//!
+//! An observer may die before any build, while it receives the state. Its follower then delivers a
+//! [partial](State::is_partial) state, and the missing parts come from the last state that worked too.
 
 mod files;
 mod journal;
@@ -16,7 +19,9 @@ mod tests;
 
 use gslb_api::ServingPart;
 use gslb_clock as clock;
-use gslb_data_path::compile::pending_change::{has_same_structure, with_zones_of};
+use gslb_data_path::compile::pending_change::{
+    has_same_structure, has_same_traffic, with_structure_of, with_zones_of,
+};
 use gslb_state::{Revision, State};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -47,6 +52,7 @@ struct Shared {
     /// The versions in the file. The lock is held while the file is written.
     stored: Mutex<Versions>,
     changed: Notify,
+    traffic_changed: Notify,
 }
 
 /// The last serving state that worked.
@@ -69,10 +75,7 @@ impl Fallback {
         let has_failures = journal.has_failures();
         let state = has_failures.then(|| files::read_state(data)).flatten().map(Arc::new);
         let header = files::read_header(data).filter(|_| !has_failures || state.is_some());
-        let header = header.unwrap_or_else(|| Header {
-            revision: Revision::default(),
-            versions: Versions::new(&State::default()),
-        });
+        let header = header.unwrap_or_else(Header::empty);
         if has_failures {
             let revision = header.revision;
             tracing::error!(%revision, "a change has killed this node twice: using the last state that worked");
@@ -84,6 +87,7 @@ impl Fallback {
             worked: Mutex::new(Worked { header, state }),
             stored: Mutex::new(header.versions),
             changed: Notify::new(),
+            traffic_changed: Notify::new(),
         }))
     }
 
@@ -93,9 +97,9 @@ impl Fallback {
         if active.is_empty() && next.is_empty() {
             return Arc::clone(committed);
         }
-        let worked = lock(&self.0.worked).state.get_or_insert_default().clone();
-        let mut state = State::clone(committed);
-        for part in active {
+        let worked = self.worked_state();
+        let mut state = State { is_partial: false, ..State::clone(committed) };
+        for part in active.into_iter().chain(committed.is_partial.then_some(ServingPart::Latency)) {
             match part {
                 ServingPart::Configuration | ServingPart::Records => {
                     state = with_zones_of(&state, &worked).state;
@@ -119,6 +123,19 @@ impl Fallback {
         Arc::new(state)
     }
 
+    /// Returns the last state that worked. The first call blocks if the state has to be read from its file.
+    fn worked_state(&self) -> Arc<State> {
+        let mut worked = lock(&self.0.worked);
+        let Worked { header, state } = &mut *worked;
+        Arc::clone(state.get_or_insert_with(|| {
+            let stored = files::read_state(&self.0.data);
+            if stored.is_none() {
+                *header = Header::empty();
+            }
+            Arc::new(stored.unwrap_or_default())
+        }))
+    }
+
     /// Lists the parts that [`Self::filter`] replaces or drops.
     pub(super) fn failed_parts(&self, committed: &State) -> BTreeSet<ServingPart> {
         &self.failed_in(committed) | &self.failed_next(committed)
@@ -130,13 +147,20 @@ impl Fallback {
     }
 
     fn failed_in(&self, state: &State) -> BTreeSet<ServingPart> {
-        if !self.0.has_failures {
+        if !self.0.has_failures && !state.is_partial {
             return BTreeSet::new();
         }
         let (versions, worked) = (Versions::new(state), lock(&self.0.worked).header.versions);
+        let skipped = match versions.differs(&worked, ServingPart::Configuration) {
+            true => ServingPart::Configuration,
+            false => ServingPart::Records,
+        };
         let journal = lock(&self.0.journal);
         let parts = journal.failed(&versions).map(|suspect| suspect.part);
-        parts.filter(|part| versions.differs(&worked, *part)).collect()
+        parts
+            .filter(|part| versions.differs(&worked, *part))
+            .chain(state.is_partial.then_some(skipped))
+            .collect()
     }
 
     /// Returns the failed parts among the GeoIP files and the latency table that wait for their activation.
@@ -169,10 +193,7 @@ impl Fallback {
         }
         // The new configuration drops the health and the drains of the endpoints that it removes.
         if let Some(state) = worked.state.filter(|_| is_suspect(ServingPart::Configuration)) {
-            let _stored = lock(&self.0.stored);
-            if let Err(error) = files::write_traffic(&self.0.data, &state) {
-                tracing::warn!(%error, "cannot store the health of the last state that worked");
-            }
+            self.store_traffic(&state);
         }
         if !suspects.is_empty() {
             lock(&self.0.journal).begin(&suspects);
@@ -208,6 +229,7 @@ impl Fallback {
         drop(worked);
         lock(&self.0.journal).acquit(&versions);
         self.0.changed.notify_one();
+        self.0.traffic_changed.notify_one();
     }
 
     /// Records a new traffic state for the structure that is served.
@@ -217,6 +239,7 @@ impl Fallback {
             && has_same_structure(known, state)
         {
             *known = Arc::clone(state);
+            self.0.traffic_changed.notify_one();
         }
     }
 
@@ -228,6 +251,30 @@ impl Fallback {
             let _ = aside(move || fallback.store(|stored, now| stored != now)).await;
             let took = clock::now().saturating_duration_since(began);
             sleep((took * REST_FACTOR).max(SHORTEST_REST)).await;
+        }
+    }
+
+    /// Writes the traffic state after it has changed. An observer needs this: it may die before [`Self::attempt`].
+    pub(super) async fn keep_traffic_in_file(self) {
+        let mut written: Option<State> = None;
+        loop {
+            self.0.traffic_changed.notified().await;
+            let Some(state) = lock(&self.0.worked).state.clone() else { continue };
+            if written.as_ref().is_some_and(|written| has_same_traffic(written, &state)) {
+                continue;
+            }
+            // A copy with the structure would keep an old configuration in memory.
+            written = Some(with_structure_of(&state, &State::default()).state);
+            let fallback = self.clone();
+            let _ = aside(move || fallback.store_traffic(&state)).await;
+            sleep(SHORTEST_REST).await;
+        }
+    }
+
+    fn store_traffic(&self, state: &State) {
+        let _stored = lock(&self.0.stored);
+        if let Err(error) = files::write_traffic(&self.0.data, state) {
+            tracing::warn!(%error, "cannot store the health of the last state that worked");
         }
     }
 

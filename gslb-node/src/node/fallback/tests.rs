@@ -119,3 +119,23 @@ fn damaged_files_count_as_missing() {
     assert_eq!(fallback.revision(), Revision::default());
     assert!(fallback.filter(&killer).config.pools.is_empty());
 }
+
+#[test]
+fn a_partial_state_gets_its_structure_from_the_stored_one() {
+    let worked = down(configured(OLD, 5), "f2");
+    let (data, fallback) = serving(&worked);
+    fallback.store(|_, _| true);
+    fallback.store_traffic(&worked);
+    let fallback = Fallback::open(data.path());
+    let partial = down(State { is_partial: true, ..without_f2(9) }, "f1");
+    assert_eq!(fallback.failed_parts(&partial), [ServingPart::Configuration].into());
+    let served = fallback.filter(&partial);
+    assert_eq!((served.config_index, served.index, served.is_partial), (5, 9, false));
+    for id in ["f1", "f2"] {
+        let (pool, endpoint) = served.config.endpoint(&id.parse().unwrap()).unwrap();
+        assert_eq!(served.endpoint_state(pool, endpoint).0, EndpointState::Sick, "{id}");
+    }
+    let grown = State { is_partial: true, ..configured(OLD, 5) };
+    assert_eq!(fallback.failed_parts(&grown), [ServingPart::Records].into());
+    assert!(fallback.failed_parts(&configured(OLD, 12)).is_empty());
+}

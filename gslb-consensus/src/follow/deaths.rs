@@ -1,0 +1,163 @@
+//! Counts the deaths of an observer while it receives, stores or loads a complete state.
+//!
+//! ```text
+//! death --> follow without the large objects --> learn the configuration's index --> fetch the complete state
+//!                        ^                                    ^                        |            | stored
+//!                        `--- stay until the index changes ---|------- death ----------'            v
+//!                                          `------------------'                              deaths forgotten
+//! ```
+//!
+//! The index arrives behind the objects, so it is unknown at the first death. The file `feed-deaths` is overwritten in
+//! place and not synced: it has to survive the process, not the machine.
+
+use std::fs::{File, OpenOptions};
+use std::io::Read as _;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+const FORMAT: u8 = 1;
+const FILE_BYTES: usize = 32;
+/// A single death may have another cause, such as an operator or another process.
+const DEATHS_MAX: u8 = 2;
+
+/// A shared handle. The default has no file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Deaths(Arc<Mutex<Journal>>);
+
+#[derive(Debug, Default)]
+struct Journal {
+    file: Option<File>,
+    record: Record,
+    skips_large: bool,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Record {
+    deaths: u8,
+    /// The number of attempts in progress.
+    running: u8,
+    /// The configuration that was fetched last after a death.
+    config_index: Option<u64>,
+}
+
+/// Marks work on a complete state as running until it is dropped.
+pub(super) struct Attempt(Deaths);
+
+impl Deaths {
+    /// Opens the file, and counts a death if the previous process did not finish an attempt.
+    pub(super) fn open(path: &Path) -> Self {
+        let mut options = OpenOptions::new();
+        let file = options.read(true).write(true).create(true).truncate(false).open(path);
+        let mut file =
+            file.inspect_err(|error| tracing::warn!(%error, "cannot open the feed journal")).ok();
+        let mut bytes = Vec::new();
+        file.iter_mut().for_each(|file| drop(file.read_to_end(&mut bytes)));
+        let mut record: Record = match bytes.split_first() {
+            Some((&FORMAT, body)) => postcard::from_bytes(body).unwrap_or_default(),
+            _ => Record::default(),
+        };
+        if record.running > 0 {
+            (record.deaths, record.running) = (record.deaths.saturating_add(1), 0);
+            tracing::warn!(
+                deaths = record.deaths,
+                "this observer died while it received, stored or loaded the state"
+            );
+        }
+        let journal = Journal { file, skips_large: record.deaths > 0, record };
+        journal.save();
+        Self(Arc::new(Mutex::new(journal)))
+    }
+
+    /// Returns whether complete states have killed this observer twice.
+    pub(super) fn has_failed(&self) -> bool {
+        self.lock().record.deaths >= DEATHS_MAX
+    }
+
+    /// Returns whether the next stream is to be read without its large objects.
+    pub(super) fn skips_large(&self) -> bool {
+        self.lock().skips_large
+    }
+
+    /// Returns whether to fetch the complete state with this configuration. One more death gives that state up.
+    pub(super) fn retries(&self, config_index: u64) -> bool {
+        let mut journal = self.lock();
+        let record = &mut journal.record;
+        if record.deaths >= DEATHS_MAX && record.config_index == Some(config_index) {
+            return false;
+        }
+        (record.deaths, record.config_index) = (DEATHS_MAX - 1, Some(config_index));
+        journal.skips_large = false;
+        journal.save();
+        true
+    }
+
+    pub(super) fn attempt(&self) -> Attempt {
+        self.change(|record| record.running = record.running.saturating_add(1));
+        Attempt(self.clone())
+    }
+
+    /// Forgets all deaths.
+    pub(crate) fn forget(&self) {
+        self.change(|record| (record.deaths, record.config_index) = (0, None));
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Record)) {
+        let mut journal = self.lock();
+        change(&mut journal.record);
+        journal.save();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Journal> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Journal {
+    fn save(&self) {
+        let Some(file) = &self.file else { return };
+        let mut bytes = vec![FORMAT];
+        bytes.extend(postcard::to_stdvec(&self.record).unwrap_or_default());
+        bytes.resize(FILE_BYTES, 0);
+        if let Err(error) = file.write_all_at(&bytes, 0) {
+            tracing::debug!(%error, "cannot write the feed journal");
+        }
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        self.0.change(|record| record.running = record.running.saturating_sub(1));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_configuration_is_given_up_at_the_second_death_until_it_is_replaced() {
+        let data = tempfile::tempdir().unwrap();
+        let path = data.path().join("feed-deaths");
+        let die = |deaths: &Deaths| {
+            std::mem::forget(deaths.attempt());
+            Deaths::open(&path)
+        };
+        drop(Deaths::open(&path).attempt());
+        assert!(!Deaths::open(&path).skips_large());
+
+        let deaths = die(&Deaths::open(&path));
+        assert!(deaths.skips_large() && !deaths.has_failed());
+        assert!(deaths.retries(7) && !deaths.skips_large());
+        let deaths = die(&deaths);
+        assert!(deaths.has_failed() && !deaths.retries(7) && deaths.skips_large());
+
+        assert!(deaths.retries(9));
+        let deaths = die(&deaths);
+        assert!(!deaths.retries(9));
+        deaths.forget();
+        assert!(!Deaths::open(&path).skips_large());
+    }
+}
