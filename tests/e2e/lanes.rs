@@ -147,3 +147,35 @@ fn an_observer_too_small_to_receive_a_zone_follows_drains_and_recovers_after_und
     later.until(observer.dns(), |answer| !answer.answers.is_empty());
     operator.until("a clean status", "status", |status| !status.to_string().contains("died twice"));
 }
+
+#[test]
+fn in_a_fallback_explain_uses_the_served_state_and_undo_passes_max_removal() {
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&traffic::file(&[]));
+    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    cluster.nodes[0].restart_with(|config| format!("{config}\n[budget]\ncpu = \"100ms\"\n"));
+    www().until(cluster.nodes[0].dns(), gives(0));
+    let builds = |node: &Node| node.log().matches("large change parts=[Configuration]").count();
+    let before = builds(&cluster.nodes[0]);
+    // Signing this takes 500,000 signatures: far longer than the test lets it run.
+    let large = cluster.write("large.toml", with_large_pool(4_000, 125));
+    cluster.operator.retry("apply --override-safety --reason CHG-2 -f", &[&large]);
+    for deaths in 1..=2 {
+        let node = &mut cluster.nodes[0];
+        wait::until_true("the build", || builds(node) == before + deaths);
+        node.kill();
+        node.start();
+    }
+    let operator = &cluster.operator;
+    operator.wait_for("status", "died twice while it built the configuration");
+
+    let explained = operator.json("explain n7.shop.example --client 192.0.2.1");
+    assert!(explained["decision"].is_null(), "{explained}");
+    assert!(explained["summary"].to_string().contains("last state that worked"), "{explained}");
+
+    let small = cluster.write("small.toml", traffic::file(&[]));
+    let refused = operator.attempt("apply -f", &[&small]);
+    assert!(refused.code == 1 && refused.err.contains("max-removal"), "{refused:?}");
+    operator.run("undo --wait --timeout 30s", &[]);
+    operator.until("a clean status", "status", |status| !status.to_string().contains("died twice"));
+}

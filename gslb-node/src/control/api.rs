@@ -56,6 +56,10 @@ pub trait LocalStatus: Send + Sync + 'static {
     fn answers(&self) -> BTreeMap<String, u64>;
     /// The share of each region in the answers of all names, per mille, and the revision by which.
     fn shares(&self) -> (Revision, BTreeMap<String, u16>);
+    /// Returns the committed state with the last working version of each part that has killed this node.
+    fn without_failed_parts(&self, committed: &Arc<State>) -> Arc<State> {
+        Arc::clone(committed)
+    }
     /// Returns how the serving set classifies the clients of a steered name.
     fn lookup(&self, name: &gslb_model::DnsName) -> Lookup;
     /// The endpoints that this node leaves out by its own probes alone, while it is cut off.

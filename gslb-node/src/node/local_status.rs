@@ -82,6 +82,10 @@ impl control::LocalStatus for LocalStatus {
         (published.revision, published.shares())
     }
 
+    fn without_failed_parts(&self, committed: &Arc<State>) -> Arc<State> {
+        self.fallback.filter(committed)
+    }
+
     fn lookup(&self, name: &gslb_model::DnsName) -> Lookup {
         self.publication.current().lookup(name)
     }

@@ -18,6 +18,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 const FAILED: &str = "cannot explain the answer: see the node's log";
+const IN_FALLBACK: &str = "; this node serves the last state that worked, so other nodes may answer \
+                           differently (see gslbctl status)";
 
 /// `GET /v1/explain`: why a client gets the answer that it gets.
 pub(crate) async fn explain(
@@ -37,8 +39,17 @@ pub(crate) async fn explain(
     let asks = resolver.unwrap_or(client);
     let country = api.parts.local.places().place_of(asks).0.country;
     let sites = api.sites_reached(&api.parts.cluster.state(), country).await;
+    let is_in_fallback = !api.parts.pending.borrow().failed.is_empty();
     let tell = move || tell(&api, name, client, resolver, rtype, without);
-    Ok(Json(ExplainReply { sites, ..off_requests(FAILED, tell).await? }))
+    let mut reply = ExplainReply { sites, ..off_requests(FAILED, tell).await? };
+    if is_in_fallback {
+        reply.summary.push_str(IN_FALLBACK);
+    }
+    Ok(Json(reply))
+}
+
+fn served_state(api: &Api) -> Arc<Agreed> {
+    api.parts.local.without_failed_parts(&api.parts.cluster.state())
 }
 
 /// The state with a region down, whatever its probes and operators say.
@@ -57,7 +68,7 @@ fn with_down(state: &Agreed, region: &RegionId) -> Arc<Agreed> {
 }
 
 fn region(api: &Api, text: &str) -> Result<RegionId> {
-    let state = api.parts.cluster.state();
+    let state = served_state(api);
     let found = state.config.regions.keys().find(|id| id.as_str() == text.trim());
     found.cloned().ok_or_else(|| ApiError::not_found(format!("there is no region {text}")))
 }
@@ -92,7 +103,7 @@ fn tell(
     rtype: String,
     out: Option<RegionId>,
 ) -> ExplainReply {
-    let (agreed, table) = (api.parts.cluster.state(), api.parts.local.places());
+    let (agreed, table) = (served_state(api), api.parts.local.places());
     let agreed = Arc::new(Agreed { config: agreed.served_config(), ..(*agreed).clone() });
     let state = without(&agreed, &api.parts.local.subtracted());
     let state = out.as_ref().map_or_else(|| Arc::clone(&state), |region| with_down(&state, region));
