@@ -1,6 +1,7 @@
 //! The memory limits of this process, and its distance from them.
 
 use rustix::process::{Resource, getrlimit};
+use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -46,21 +47,51 @@ impl Usage {
     }
 }
 
-/// Returns how many more bytes this process can allocate without coming close to any limit.
-pub(crate) fn headroom() -> u64 {
+/// One memory limit of this process, and the memory that counts against it.
+#[derive(Clone, Copy, Debug)]
+pub struct Room {
+    limit_bytes: u64,
+    used_bytes: u64,
+}
+
+impl Room {
+    fn reserved_bytes(self) -> u64 {
+        (self.limit_bytes / 100 * RESERVED_PERCENT).max(RESERVED_MIN_BYTES)
+    }
+
+    fn free_bytes(self) -> u64 {
+        self.limit_bytes.saturating_sub(self.reserved_bytes()).saturating_sub(self.used_bytes)
+    }
+}
+
+impl fmt::Display for Room {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [limit, used, reserved] = [self.limit_bytes, self.used_bytes, self.reserved_bytes()]
+            .map(|bytes| bytes as f64 / f64::from(1 << 20));
+        write!(f, "limit {limit:.1} MiB, {used:.1} MiB used, {reserved:.1} MiB reserved")
+    }
+}
+
+/// Returns the limit that this process is closest to.
+pub fn room() -> Room {
     let usage = Usage::now();
-    let reserved = |limit: u64| (limit / 100 * RESERVED_PERCENT).max(RESERVED_MIN_BYTES);
-    let below = |limit: u64, used: u64| limit.saturating_sub(reserved(limit)).saturating_sub(used);
+    let below = |limit_bytes, used_bytes| Room { limit_bytes, used_bytes };
     let rlimit = |resource, used| Some(below(getrlimit(resource).current?, used));
     let available = meminfo(&read_file("/proc/meminfo".as_ref()), "MemAvailable:");
-    let headrooms = [
+    let rooms = [
         available.map(|free| below(free + usage.anonymous, usage.anonymous)),
         tightest_cgroup(&read_file)
             .map(|cgroup| below(cgroup.limit, cgroup.used(&read_file).max(usage.anonymous))),
         rlimit(Resource::Data, usage.data),
         rlimit(Resource::As, usage.address_space),
     ];
-    headrooms.into_iter().flatten().min().unwrap_or(u64::MAX)
+    let tightest = rooms.into_iter().flatten().min_by_key(|room| room.free_bytes());
+    tightest.unwrap_or(Room { limit_bytes: u64::MAX, used_bytes: 0 })
+}
+
+/// Returns how many more bytes this process can allocate without coming close to any limit.
+pub(crate) fn headroom() -> u64 {
+    room().free_bytes()
 }
 
 /// Returns the number that follows `key` at the start of a line.
@@ -156,5 +187,16 @@ mod tests {
         let limit = memory_limit().unwrap();
         assert!((1..limit).contains(&Usage::now().anonymous));
         assert!((1..limit).contains(&headroom()));
+    }
+
+    #[test]
+    fn a_tenth_of_a_limit_is_reserved_and_at_least_24_mib() {
+        const MIB: u64 = 1 << 20;
+        let free = |limit_bytes, used_bytes| Room { limit_bytes, used_bytes }.free_bytes();
+        assert_eq!((free(24 * MIB, 0), free(24 * MIB + 1, 0)), (0, 1));
+        assert_eq!((free(100 * MIB, 76 * MIB), free(100 * MIB, 76 * MIB - 1)), (0, 1));
+        assert_eq!(free(1_000 * MIB, 100 * MIB), 800 * MIB);
+        let room = Room { limit_bytes: 100 * MIB, used_bytes: 60 * MIB };
+        assert_eq!(room.to_string(), "limit 100.0 MiB, 60.0 MiB used, 24.0 MiB reserved");
     }
 }

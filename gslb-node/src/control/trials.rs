@@ -332,8 +332,9 @@ impl Api {
         result.map_err(|_| {
             let (mib, node) = (cost.peak_bytes >> 20, &self.parts.identity.name);
             let message = format!(
-                "{what} takes at least {mib} MiB, more than node {node} has left; nothing was changed. Add memory, or \
-                 use a node that has more"
+                "{what} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
+                 memory, or use a node that has more",
+                gslb_budget::room()
             );
             ApiError::refused(RefusalCode::Limit, message)
         })

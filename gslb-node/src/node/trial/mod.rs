@@ -14,6 +14,7 @@
 //! The budget bounds the memory that a node already uses plus the peak of the build, because the active serving set
 //! stays in memory until the new one replaces it. Trials share no lock or queue, so no other change waits for one.
 
+mod causes;
 mod compare;
 mod gate;
 mod placeholder_keys;
@@ -140,7 +141,7 @@ impl Trial<'_> {
         if comparison.is_no_costlier {
             return Ok(());
         }
-        Err(overrun.refusal(&self.change.subject, &self.budget, &comparison))
+        Err(overrun.refusal(self.change, &self.budget, &comparison))
     }
 
     /// Loads and builds the change within the budget. Returns `None` if it fits.

@@ -1,14 +1,13 @@
 //! The message that refuses a change: its cost, the budget, the objects that cause the cost, and the remedy.
 
-use gslb_budget::{Cost, Share, Stop};
+use gslb_budget::{Cost, Share, Stop, room};
+use gslb_model::Config;
 use gslb_state::{RefusalCode, Reply};
-use std::cmp::Reverse;
 use std::time::Duration;
 
+use super::causes::{self, OBJECTS_NAMED};
 use super::compare::{Comparison, FullBuild};
-use crate::control::trials::{ClusterBudget, Subject};
-
-const OBJECTS_NAMED: usize = 4;
+use crate::control::trials::{ClusterBudget, LargeChange, Subject};
 
 /// A build that exceeded the budget.
 pub(super) struct Overrun {
@@ -21,16 +20,17 @@ pub(super) struct Overrun {
 impl Overrun {
     pub(super) fn refusal(
         &self,
-        subject: &Subject,
+        change: &LargeChange,
         budget: &ClusterBudget,
         comparison: &Comparison,
     ) -> Reply {
+        let subject = &change.subject;
         let mut sentences = vec![format!("{subject} exceeds the budget: {}", self.excess(budget))];
         if let (Some(active), Some(next)) = (&comparison.active, &comparison.next) {
             let (next, active) = (served(next), served(active));
             sentences.push(format!("Its serving data would take {next}, against {active} now"));
         }
-        let causes = self.causes(comparison);
+        let causes = self.causes(comparison, &change.next.config);
         if !causes.is_empty() {
             sentences.push(format!("Largest costs: {}", causes.join(", ")));
         }
@@ -42,11 +42,13 @@ impl Overrun {
     fn excess(&self, budget: &ClusterBudget) -> String {
         let (in_use, peak) = (size(self.in_use_bytes), size(self.cost.peak_bytes));
         let needs = format!("building it takes at least {peak} beside the {in_use} in use");
+        let allows = format!("{} allows {}", budget.memory_node, size(budget.memory_bytes));
         match self.stop {
-            Stop::MemoryLimit => {
-                format!("{needs}, and {} allows {}", budget.memory_node, size(budget.memory_bytes))
-            }
-            Stop::OutOfMemory => format!("{needs}, and the node that tried it had no more memory"),
+            Stop::MemoryLimit => format!("{needs}, and {allows}"),
+            Stop::OutOfMemory => format!(
+                "{needs}; {allows}, but the node that tried it had no more memory ({})",
+                room()
+            ),
             Stop::CpuLimit => format!(
                 "building it takes more than the {} of CPU time that {} allows",
                 seconds(budget.cpu),
@@ -56,7 +58,7 @@ impl Overrun {
     }
 
     /// Lists the objects whose cost grows most, compared with the active state if that was built.
-    fn causes(&self, comparison: &Comparison) -> Vec<String> {
+    fn causes(&self, comparison: &Comparison, config: &Config) -> Vec<String> {
         let cost = comparison.next.as_ref().map_or(&self.cost, |next| &next.cost);
         let active = comparison.next.as_ref().and(comparison.active.as_ref());
         let is_by_time = self.stop == Stop::CpuLimit;
@@ -69,13 +71,10 @@ impl Overrun {
             self.cost.objects.iter().filter(|(object, _)| !cost.objects.contains_key(*object));
         let growth = cost.objects.iter().chain(loaded).map(|(object, share)| {
             let before = active.and_then(|active| active.cost.objects.get(object));
-            (Reverse(amount(share).saturating_sub(before.map_or(0, amount))), object)
+            (object.as_str(), amount(share).saturating_sub(before.map_or(0, amount)))
         });
-        let mut growth: Vec<_> = growth.collect();
-        growth.sort_unstable();
-        let largest = growth.first().map_or(0, |(Reverse(amount), _)| *amount);
-        growth.retain(|(Reverse(amount), _)| *amount > largest / 1_000);
-        let line = |(Reverse(amount), object): &(Reverse<u64>, &String)| match is_by_time {
+        let growth = causes::ranked(growth, config);
+        let line = |(object, amount): &(String, u64)| match is_by_time {
             true => format!("{object} ({})", seconds(Duration::from_micros(*amount))),
             false => format!("{object} ({})", size(*amount)),
         };

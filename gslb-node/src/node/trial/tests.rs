@@ -192,3 +192,36 @@ fn parsing_a_file_announces_its_memory_before_it_takes_it() {
         assert!((measured..3 * measured).contains(&announced), "{announced} for {measured}");
     }
 }
+
+#[test]
+fn objects_of_similar_cost_are_one_cause() {
+    let mut text = zone("g.example", 0) + &pools(1);
+    for number in 1..50 {
+        writeln!(text, "[[names]]\nname = \"n{number}.g.example\"\npool = \"p0\"").unwrap();
+    }
+    let names = (0..30).map(|number| (format!("steered name n{number}.g.example."), 100));
+    let policies = (10..30).map(|number| (format!("policy y{number}"), 10));
+    let objects: Vec<(String, u64)> =
+        names.chain(policies).chain([("zone g.example.".to_owned(), 500)]).collect();
+    let objects = objects.iter().map(|(object, amount)| (object.as_str(), *amount));
+    let expected = [
+        ("signing the 50 steered names of pool p0 in zone g.example.".to_owned(), 3_000),
+        ("zone g.example.".to_owned(), 500),
+        ("the sum of 20 objects such as policy y10".to_owned(), 200),
+    ];
+    assert_eq!(causes::ranked(objects, &declared(&text)), expected);
+}
+
+#[test]
+fn a_stop_at_the_reserve_gives_the_budget_and_the_limit_of_the_node() {
+    let (before, next) = (State::default(), State::default());
+    let (subject, purpose) = (Subject::Configuration, Purpose::Commit);
+    let change = LargeChange { subject, before, next, purpose, is_exempt: false };
+    let budget = ClusterBudget::of("a", Budget { memory_bytes: 50 << 20, cpu_ms: 1_000 });
+    let overrun = Overrun { stop: Stop::OutOfMemory, in_use_bytes: 0, cost: Cost::default() };
+    let reply = overrun.refusal(&change, &budget, &Comparison::default());
+    let message = refusal(Err(reply), RefusalCode::Limit);
+    for part in ["node a allows 50.0 MiB", "no more memory (limit ", "MiB reserved)"] {
+        assert!(message.contains(part), "{message}");
+    }
+}
