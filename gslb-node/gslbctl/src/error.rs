@@ -6,7 +6,13 @@ use gslb_identity::IdentityError;
 use gslb_model::Fault;
 use gslb_model::fault::lines;
 use gslb_model::limits::FAULTS_MAX;
+use gslb_state::Revision;
 use std::fmt;
+
+/// The advice after a committed change that the nodes do not serve.
+pub(crate) const WAY_BACK: &str = "If it kills a node twice, that node restarts without it and gslbctl status \
+    reports this. To go back: gslbctl undo for a traffic file, gslbctl dnssec disable ZONE --force for keys, \
+    gslbctl geo rollback for GeoIP files";
 
 /// What a command, or a part of it, comes to.
 pub type Result<T, E = CtlError> = std::result::Result<T, E>;
@@ -23,6 +29,8 @@ pub enum CtlError {
     Faults(Vec<Fault>),
     /// No node could be reached: each with why not.
     Unreachable(Vec<(String, String)>),
+    /// A change is committed, but no node answered until the wait for it timed out.
+    Unconfirmed { revision: Revision, cause: Box<Self> },
     /// A node refused, or could not do it.
     Refused { status: u16, body: ErrorBody },
     /// A node said something that this version does not understand.
@@ -51,6 +59,11 @@ impl CtlError {
         matches!(self, Self::Refused { status: 404, body } if body.code == "not_found")
     }
 
+    /// Returns whether a node that is dying or starting causes this error.
+    pub(crate) fn is_temporary(&self) -> bool {
+        matches!(self, Self::Unreachable(_) | Self::Refused { status: 503, .. })
+    }
+
     /// Why nothing new comes, in a few words.
     pub(super) fn in_short(&self) -> String {
         if let Self::Unreachable(tried) = self {
@@ -69,6 +82,9 @@ impl CtlError {
             Self::File(_) => "file",
             Self::Faults(_) => "invalid",
             Self::Unreachable(_) => "unreachable",
+            Self::Unconfirmed { cause, .. } => {
+                return ErrorBody { message: self.to_string(), ..cause.body() };
+            }
             Self::Refused { body, .. } => return body.clone(),
             Self::Answer(_) => "answer",
             Self::Identity(_) => "identity",
@@ -107,6 +123,11 @@ impl fmt::Display for CtlError {
                 tried.iter().try_for_each(|(server, why)| write!(f, "\n  {server}: {why}"))?;
                 f.write_str("\nIs the node running, and is `servers` in the context file right?")
             }
+            Self::Unconfirmed { revision, cause } => write!(
+                f,
+                "the change was committed as revision {revision}, but the wait for it timed out: {}\n{WAY_BACK}",
+                cause.in_short()
+            ),
             Self::Refused { body, .. } => {
                 lines(&body.faults).iter().try_for_each(|line| writeln!(f, "{line}"))?;
                 f.write_str(&dated(&body.message))?;

@@ -15,7 +15,7 @@ pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES, quoted};
 pub(crate) use plan::tell as tell_plan;
 pub(crate) use routes::route;
 pub(crate) use wait::Wait;
-pub(crate) use wait::{tell as tell_wait, verdict};
+pub(crate) use wait::{retry_until, tell as tell_wait, verdict};
 
 use crate::print::Output;
 use crate::{CtlError, Result, Session};

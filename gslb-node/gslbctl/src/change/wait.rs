@@ -1,6 +1,7 @@
 //! Waiting until the nodes serve a change.
 
 use crate::client::Client;
+use crate::error::WAY_BACK;
 use crate::print::{Output, Tone};
 use crate::values::duration;
 use crate::{CtlError, Result};
@@ -9,6 +10,10 @@ use gslb_api::{NodeBehind, WaitParams, WaitReply};
 use gslb_model::document::units::parse_ms;
 use gslb_state::Revision;
 use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The pause between two requests while no node answers.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// Whether to wait until the nodes serve a change.
 #[derive(Debug, Default, Args)]
@@ -32,10 +37,38 @@ impl Wait {
         if !self.wait {
             return Ok(None);
         }
-        let ms = parse_ms(&self.timeout).unwrap_or_default();
-        let params = WaitParams { revision, timeout: self.timeout.clone() };
-        let within = Duration::from_millis(ms) + Duration::from_secs(10);
-        client.get_within("/v1/wait", &params, within).await.map(Some)
+        let (began, timeout_ms) = (Instant::now(), parse_ms(&self.timeout).unwrap_or_default());
+        let timeout = Duration::from_millis(timeout_ms);
+        let request = || async move {
+            let before_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+            let left_ms = timeout_ms.saturating_sub(before_ms);
+            let params = WaitParams { revision, timeout: format!("{left_ms}ms") };
+            let within = Duration::from_millis(left_ms) + Duration::from_secs(10);
+            let reply: Result<WaitReply> = client.get_within("/v1/wait", &params, within).await;
+            reply.map(|reply| WaitReply { waited_ms: reply.waited_ms + before_ms, ..reply })
+        };
+        retry_until(revision, timeout, request).await.map(Some)
+    }
+}
+
+/// Repeats a request about a committed change for up to `timeout` while no node answers: the change may have killed
+/// the node.
+pub(crate) async fn retry_until<T, F: Future<Output = Result<T>>>(
+    revision: Revision,
+    timeout: Duration,
+    request: impl Fn() -> F,
+) -> Result<T> {
+    let began = Instant::now();
+    loop {
+        let cause = match request().await {
+            Err(error) if error.is_temporary() => Box::new(error),
+            other => return other,
+        };
+        let left = timeout.saturating_sub(began.elapsed());
+        if left.is_zero() {
+            return Err(CtlError::Unconfirmed { revision, cause });
+        }
+        sleep(left.min(RETRY_DELAY)).await;
     }
 }
 
@@ -68,6 +101,9 @@ fn lines(reply: &WaitReply) -> Vec<String> {
         let silent = reply.silent.join(", ");
         lines.push(format!("unreachable for 5 s, may still give old answers: {silent}"));
     }
+    if !reply.done {
+        lines.push(format!("the change was committed as revision {}. {WAY_BACK}", reply.revision));
+    }
     lines
 }
 
@@ -79,6 +115,7 @@ pub(crate) fn verdict(reply: Option<&WaitReply>) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_api::ErrorBody;
 
     #[test]
     fn a_wait_names_who_is_missing_and_who_is_silent() {
@@ -90,15 +127,33 @@ mod tests {
             behind: vec![NodeBehind { name: "n2".into(), served: Some("1.41".into()) }],
             silent: vec!["n3".into()],
         };
+        let committed = format!("the change was committed as revision 1.42. {WAY_BACK}");
         let expected = [
             "not served after 10000 ms by n2 (serves 1.41)",
             "served by n1",
             "unreachable for 5 s, may still give old answers: n3",
+            committed.as_str(),
         ];
         assert_eq!(lines(&reply), expected);
         assert!(verdict(Some(&reply)).is_err());
         reply.done = true;
         assert_eq!(lines(&reply)[0], "served by n1 after 10000 ms");
         assert!(verdict(Some(&reply)).is_ok() && verdict(None).is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wait_outlasts_a_restart_and_reports_the_revision_at_its_timeout() {
+        let (revision, timeout) = (Revision { history: 1, index: 42 }, Duration::from_secs(10));
+        let down_for = |seconds| {
+            let back = Instant::now() + Duration::from_secs(seconds);
+            let down = || CtlError::Unreachable(vec![("n1".into(), "refused".into())]);
+            move || std::future::ready((Instant::now() >= back).then_some(()).ok_or_else(down))
+        };
+        assert!(retry_until(revision, timeout, down_for(10)).await.is_ok());
+        let error = retry_until(revision, timeout, down_for(11)).await.unwrap_err();
+        let ErrorBody { code, message, .. } = error.body();
+        assert_eq!((code.as_str(), error.exit_code()), ("unreachable", 1));
+        assert!(message.contains("committed as revision 1.42"), "{message}");
+        assert!(message.contains("gslbctl undo"), "{message}");
     }
 }

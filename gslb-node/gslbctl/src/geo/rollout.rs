@@ -1,7 +1,7 @@
 //! `gslbctl geo rollout`.
 
 use super::place_table;
-use crate::change::{Wait, tell_wait, verdict};
+use crate::change::{Wait, retry_until, tell_wait, verdict};
 use crate::client::Client;
 use crate::print::Output;
 use crate::values::duration;
@@ -14,6 +14,7 @@ use gslb_api::{
     ReadParams,
 };
 use gslb_model::document::units::parse_ms;
+use gslb_state::Revision;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -146,7 +147,7 @@ impl WaitForNodes {
         let files = ask.files.clone();
         let applied: Applied = client.change(&ChangeRequest::PlaceData(ask)).await?;
         if self.wait {
-            self.until_used(client, &files, session.output).await?;
+            self.until_used(client, applied.revision, &files, session.output).await?;
         }
         session.output.show(&applied, |o| {
             o.line(&format!("{}: agreed at revision {}", applied.change, applied.revision));
@@ -160,13 +161,16 @@ impl WaitForNodes {
     async fn until_used(
         &self,
         client: &Client,
+        revision: Revision,
         files: &[PlaceFileLine],
         output: Output,
     ) -> Result<()> {
         let within = Duration::from_millis(parse_ms(&self.timeout).unwrap_or_default());
-        let began = Instant::now();
+        let (began, params) = (Instant::now(), ReadParams::default());
         loop {
-            let now: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
+            let request = || client.get::<PlaceDataReply>("/v1/place-data", &params);
+            let now =
+                retry_until(revision, within.saturating_sub(began.elapsed()), request).await?;
             if is_served(&now, files) {
                 let wait = Wait { wait: true, timeout: self.timeout.clone() };
                 let served = wait.served(client, now.revision).await?;
