@@ -25,7 +25,7 @@ pub(super) fn ranked<'o>(
     let mut causes: Vec<_> = by_kind.into_values().flat_map(of_one_kind).collect();
     // A trial that was stopped has seen only some of the names.
     let mut counts: BTreeMap<(&DnsName, &PoolId), usize> = BTreeMap::new();
-    for (name, steered) in &config.names {
+    for (name, steered) in config.names.iter() {
         if let Some(zone) = config.zone_of(name) {
             *counts.entry((&zone.name, &steered.pool)).or_default() += 1;
         }
