@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// A condition on the records of a name.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Condition {
     pub name: DnsName,
     /// None: any.
@@ -32,20 +32,20 @@ impl Condition {
             with_hidden || clash(&state.config, zone, name, of.rtype).is_none()
         };
         let own = state.single_records.get(&(zone.name.clone(), name.clone()));
-        let own = own.iter().flat_map(|records| records.iter()).filter(counts);
-        let all = zone.records_of(name).chain(own).filter(|of| is_meant(of.rtype));
+        let own = own.iter().flat_map(|records| records.iter());
+        let own = own.filter(|of| is_meant(of.rtype)).filter(counts);
+        let mut all = zone.records_of(name).filter(|of| is_meant(of.rtype)).chain(own);
         // Clients know the serial that is served, not that of the file.
         let soa = state.serials.get(&zone.name).and_then(|now| zone.soa_rdata_with_serial(*now));
         let served = |of: RecordRef<'_>| match &soa {
             Some(soa) if of.rtype == rtype::SOA => soa.clone(),
             _ => of.rdata.to_vec(),
         };
-        let found: BTreeSet<Vec<u8>> = all.map(served).collect();
         // Its data is another for each client, so that no condition on it holds.
         let is_steered = steered_types(&state.config, name).into_iter().any(is_meant);
         let holds = match data {
-            Some(data) => found == *data,
-            None => is_steered || !found.is_empty(),
+            Some(data) => all.map(served).collect::<BTreeSet<_>>() == *data,
+            None => is_steered || all.next().is_some(),
         };
         let what = match rtype {
             Some(rtype) => format!("{} records", type_word(*rtype)),

@@ -10,6 +10,7 @@
 
 mod clash;
 mod condition;
+mod edited_name;
 mod served;
 mod served_zone;
 mod single_records;

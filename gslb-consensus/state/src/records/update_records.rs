@@ -2,6 +2,7 @@
 
 use super::Condition;
 use super::clash::{check_removal, clash, steered_wildcard};
+use super::edited_name::EditedName;
 use crate::command::change::{Change, Scope, Sender, both, or_none};
 use crate::config::ChangedObject;
 use crate::{Command, Generation, Reply, State};
@@ -10,7 +11,7 @@ use gslb_model::limits::{
     SINGLE_NAMES_MAX,
 };
 use gslb_model::record::rtype;
-use gslb_model::zone::{Records, RecordsBuilder, fault_of_digest, type_word, write};
+use gslb_model::zone::{Records, fault_of_digest, type_word, write};
 use gslb_model::{DnsName, RecordRef, Zone};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,9 +62,6 @@ impl Edit {
 /// How many names a summary tells.
 const TOLD: usize = 3;
 
-/// Bytes that a record takes in an answer beside its data.
-const RECORD_HEAD: usize = 12;
-
 impl Change for UpdateRecords {
     fn summary(&self, _: Generation) -> String {
         if self.edits.is_empty() {
@@ -98,27 +96,15 @@ impl Change for UpdateRecords {
         if self.edits.len() > RECORD_EDITS_MAX {
             refuse!(Limit, "one request changes at most {RECORD_EDITS_MAX} records");
         }
-        self.conditions.iter().try_for_each(|of| of.check(state, &zone, !self.is_dynamic))?;
+        let mut checked = BTreeSet::new();
+        for condition in self.conditions.iter().filter(|condition| checked.insert(*condition)) {
+            condition.check(state, &zone, !self.is_dynamic)?;
+        }
         let before = self.records_in(state);
         let known = |name| state.single_records.get(&(self.zone.clone(), name));
         let known = self.names().into_iter().cloned().filter_map(known);
         let kept_s = known.flat_map(|of| of.iter().map(|record| record.ttl)).max().unwrap_or(0);
-        for edit in &self.edits {
-            match edit {
-                Edit::Add { name, rtype, ttl, data } => {
-                    let (owner, rtype, ttl) = (name.wire(), *rtype, *ttl);
-                    let record = RecordRef { owner, rtype, ttl, rdata: data };
-                    state.add_record(&zone, name, record, self.is_dynamic)?;
-                }
-                Edit::Remove { name, rtype, data } => {
-                    let is_removed = state.remove_records(&zone, name, *rtype, data.as_deref())?;
-                    // Operators can remove what a later file hides; programs would take all to be gone.
-                    if self.is_dynamic || !is_removed {
-                        check_removal(&state.config, &zone, name, *rtype, data.as_deref())?;
-                    }
-                }
-            }
-        }
+        self.apply_edits(state, &zone)?;
         if state.single_records.len() > SINGLE_NAMES_MAX {
             refuse!(Limit, "records can be set one by one for at most {SINGLE_NAMES_MAX} names");
         }
@@ -139,6 +125,38 @@ impl Change for UpdateRecords {
 impl UpdateRecords {
     pub(crate) fn scope(&self, _: &State) -> Scope {
         Scope::Objects(vec![ChangedObject::Zone(self.zone.clone())])
+    }
+
+    /// Applies the edits in order. The records of a name are unpacked once, whatever the number of its edits.
+    fn apply_edits(&self, state: &mut State, zone: &Zone) -> Result<(), Reply> {
+        let mut edited: BTreeMap<&DnsName, EditedName> = BTreeMap::new();
+        for edit in &self.edits {
+            let name = edit.name();
+            let own = edited.entry(name).or_insert_with(|| {
+                let known = state.single_records.get(&(zone.name.clone(), name.clone()));
+                known.map(|records| EditedName::unpack(records)).unwrap_or_default()
+            });
+            let was_empty = own.is_empty();
+            match edit {
+                Edit::Add { rtype, ttl, data, .. } => {
+                    let (owner, rtype, ttl) = (name.wire(), *rtype, *ttl);
+                    let record = RecordRef { owner, rtype, ttl, rdata: data };
+                    state.add_record(zone, name, record, self.is_dynamic, own)?;
+                }
+                Edit::Remove { rtype, data, .. } => {
+                    let is_removed = own.remove(*rtype, data.as_deref());
+                    // Operators can remove what a later file hides; programs would take all to be gone.
+                    if self.is_dynamic || !is_removed {
+                        check_removal(&state.config, zone, name, *rtype, data.as_deref())?;
+                    }
+                }
+            }
+            // The limit below a wildcard counts the names that exist at each edit.
+            if own.is_empty() != was_empty {
+                state.put_single_records(zone, name, own)?;
+            }
+        }
+        edited.iter().try_for_each(|(name, own)| state.put_single_records(zone, name, own))
     }
 
     /// The names whose records it changes, each once.
@@ -188,20 +206,21 @@ impl UpdateRecords {
 }
 
 impl State {
-    /// Adds a record; false if that changes nothing.
+    /// Checks a record and adds it to `own`, the records of its name.
     fn add_record(
-        &mut self,
+        &self,
         zone: &Zone,
         name: &DnsName,
         record: RecordRef<'_>,
         is_dynamic: bool,
-    ) -> Result<bool, Reply> {
+        own: &mut EditedName,
+    ) -> Result<(), Reply> {
         if self.config.zone_of(name).is_none_or(|of| of.name != zone.name) {
             refuse!(Invalid, "NOTZONE: {name} is not in the zone {}", zone.name);
         }
-        let (rtype, is_cname) = (record.rtype, |rtype| rtype == rtype::CNAME);
+        let rtype = record.rtype;
         if zone.rrset(name, rtype).any(|known| known == record) {
-            return Ok(false);
+            return Ok(());
         }
         // One that is not later than the zone is left out (RFC 2136 3.4.2.2, RFC 1982 3.2).
         if is_dynamic
@@ -210,7 +229,7 @@ impl State {
             && let Some(now) = self.serials.get(&zone.name)
             && u32::from_be_bytes([*s0, *s1, *s2, *s3]).wrapping_sub(*now).cast_signed() <= 0
         {
-            return Ok(false);
+            return Ok(());
         }
         if let Some(why) = fault_of_digest(&record) {
             refuse!(Invalid, "{name}: {why}");
@@ -234,65 +253,34 @@ impl State {
         if record.ttl > RECORD_TTL_MAX {
             refuse!(Invalid, "a TTL is at most {RECORD_TTL_MAX} (RFC 2181 8)");
         }
-        let key = (zone.name.clone(), name.clone());
-        let known = self.single_records.get(&key).cloned().unwrap_or_default();
-        if known.iter().any(|of| is_cname(of.rtype) != is_cname(rtype)) {
+        if own.conflicts_with(rtype) {
             if is_dynamic {
-                return Ok(false);
+                return Ok(());
             }
             refuse!(
                 Conflict,
                 "{name} has other records, and a CNAME stands alone (RFC 1034 3.6.2)"
             );
         }
-        let mut bytes = RECORD_HEAD + record.rdata.len();
-        let mut builder = RecordsBuilder::default();
-        // A second CNAME takes the place of the first, and all records of a type have one TTL (RFC 2181 5.2).
-        let stays = |of: &RecordRef<'_>| {
-            of.rtype != rtype || !(is_cname(rtype) || of.rdata == record.rdata)
-        };
-        for of in known.iter().filter(stays) {
-            let is_beside = of.rtype == rtype;
-            bytes += if is_beside { RECORD_HEAD + of.rdata.len() } else { 0 };
-            let ttl = if is_beside { record.ttl } else { of.ttl };
-            builder.push(RecordRef { ttl, ..of }).or_else(too_large)?;
-        }
-        if bytes > RECORD_SET_BYTES_MAX {
+        if own.add(record) > RECORD_SET_BYTES_MAX {
             let word = type_word(rtype);
             refuse!(Limit, "{name} has more than {RECORD_SET_BYTES_MAX} bytes of {word} records");
         }
-        builder.push(record).or_else(too_large)?;
-        Ok(self.put_single_records(key, builder.finish(), &known))
+        Ok(())
     }
 
-    /// Removes records; false if there are none.
-    fn remove_records(
+    /// Stores the records of a name, unless they are unchanged.
+    fn put_single_records(
         &mut self,
         zone: &Zone,
         name: &DnsName,
-        rtype: Option<u16>,
-        data: Option<&[u8]>,
-    ) -> Result<bool, Reply> {
-        let is_meant = |of: &RecordRef<'_>| {
-            rtype.is_none_or(|rtype| rtype == of.rtype) && data.is_none_or(|data| data == of.rdata)
-        };
+        own: &EditedName,
+    ) -> Result<(), Reply> {
+        let records = own.pack(name).or_else(too_large)?;
         let key = (zone.name.clone(), name.clone());
-        let known = self.single_records.get(&key).cloned().unwrap_or_default();
-        let mut builder = RecordsBuilder::default();
-        for of in known.iter().filter(|of| !is_meant(of)) {
-            builder.push(of).or_else(too_large)?;
-        }
-        Ok(self.put_single_records(key, builder.finish(), &known))
-    }
-
-    fn put_single_records(
-        &mut self,
-        key: (DnsName, DnsName),
-        records: Records,
-        known: &Records,
-    ) -> bool {
-        if records == *known {
-            return false;
+        let known = self.single_records.get(&key);
+        if known.map_or(records.is_empty(), |known| **known == records) {
+            return Ok(());
         }
         let all = Arc::make_mut(&mut self.single_records);
         if records.is_empty() {
@@ -300,11 +288,11 @@ impl State {
         } else {
             all.insert(key, Arc::new(records));
         }
-        true
+        Ok(())
     }
 }
 
-fn too_large(why: &'static str) -> Result<(), Reply> {
+fn too_large(why: &'static str) -> Result<Records, Reply> {
     refuse!(Limit, why)
 }
 
@@ -495,6 +483,67 @@ pub(super) mod tests {
         let address = |n: usize| add("x.a.example.", "A", &format!("10.0.{}.{}", n >> 8, n & 255));
         bench.done(update((0..1_024).map(address).collect()));
         bench.refused_because(update(vec![address(1_024)]), RefusalCode::Limit, "16384 bytes");
+    }
+
+    #[test]
+    fn edits_of_one_name_have_the_same_result_in_one_update_as_one_by_one() {
+        let name: DnsName = "x.a.example.".parse().unwrap();
+        let put = |rtype, ttl, data: &[u8]| Edit::Add {
+            name: name.clone(),
+            rtype,
+            ttl,
+            data: data.to_vec(),
+        };
+        let take = |rtype, data: Option<&[u8]>| Edit::Remove {
+            name: name.clone(),
+            rtype,
+            data: data.map(<[u8]>::to_vec),
+        };
+        let (one, two) = ([192, 0, 2, 1].as_slice(), [192, 0, 2, 2].as_slice());
+        // Each edit, with the type and TTL of each record after it.
+        let steps = [
+            (put(1, 60, two), vec![(1, 60)]),
+            (put(1, 90, one), vec![(1, 90), (1, 90)]),
+            (put(1, 70, one), vec![(1, 70), (1, 70)]),
+            (put(65_280, 30, one), vec![(1, 70), (1, 70), (65_280, 30)]),
+            (put(5, 60, b"\x01a\0"), vec![(1, 70), (1, 70), (65_280, 30)]),
+            (take(None, Some(one)), vec![(1, 70)]),
+            (take(Some(1), Some(two)), vec![]),
+            (put(5, 60, b"\x01a\0"), vec![(5, 60)]),
+            (put(5, 50, b"\x01b\0"), vec![(5, 50)]),
+            (put(1, 60, one), vec![(5, 50)]),
+            (take(Some(5), None), vec![]),
+            (put(1, 60, one), vec![(1, 60)]),
+            (take(None, None), vec![]),
+        ];
+        let mut one_by_one = Bench::new(Generation::NEWEST, 1, FILE);
+        let mut edits = Vec::new();
+        for (edit, expected) in steps {
+            edits.push(edit.clone());
+            one_by_one.done(dynamic(vec![edit]));
+            let mut together = Bench::new(Generation::NEWEST, 1, FILE);
+            together.done(dynamic(edits.clone()));
+            let found: Vec<_> = together
+                .state
+                .single_records()
+                .map(|of| (of.record.rtype, of.record.ttl))
+                .collect();
+            assert_eq!(found, expected, "after {} edits", edits.len());
+            assert_eq!(together.state.single_records, one_by_one.state.single_records);
+        }
+    }
+
+    #[test]
+    fn a_removed_record_makes_room_in_its_rrset_within_the_same_update() {
+        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let address = |n: usize| add("x.a.example.", "A", &format!("10.0.{}.{}", n >> 8, n & 255));
+        let (name, data) = ("x.a.example.".parse().unwrap(), Some(vec![10, 0, 0, 0]));
+        let removal = Edit::Remove { name, rtype: Some(1), data };
+        let full = || (0..1_024).chain(0..1_024).map(address);
+        let too_early = full().chain([address(1_024), removal.clone()]).collect();
+        bench.refused_because(update(too_early), RefusalCode::Limit, "16384 bytes");
+        bench.done(update(full().chain([removal, address(1_024)]).collect()));
+        assert_eq!(bench.state.single_records.record_count(), 1_024);
     }
 
     #[test]

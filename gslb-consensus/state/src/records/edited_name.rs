@@ -1,0 +1,95 @@
+//! The dynamic records of one name while an update edits them.
+//!
+//! The state keeps records packed, so an edit there would copy all records of the name.
+
+use gslb_model::record::rtype;
+use gslb_model::zone::{Records, RecordsBuilder};
+use gslb_model::{DnsName, RecordRef};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Bytes that a record takes in an answer beside its data.
+const RECORD_HEAD: usize = 12;
+
+/// The RRsets of a name by type. None of them is empty.
+#[derive(Default)]
+pub(super) struct EditedName(BTreeMap<u16, Rrset>);
+
+#[derive(Default)]
+struct Rrset {
+    ttl: u32,
+    rdatas: BTreeSet<Vec<u8>>,
+    answer_bytes: usize,
+}
+
+impl EditedName {
+    pub(super) fn unpack(records: &Records) -> Self {
+        let mut name = Self::default();
+        for record in records.iter() {
+            name.add(record);
+        }
+        name
+    }
+
+    pub(super) fn pack(&self, name: &DnsName) -> Result<Records, &'static str> {
+        let (mut builder, owner) = (RecordsBuilder::default(), name.wire());
+        for (rtype, set) in &self.0 {
+            for rdata in &set.rdatas {
+                builder.push(RecordRef { owner, rtype: *rtype, ttl: set.ttl, rdata })?;
+            }
+        }
+        Ok(builder.finish())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns whether adding a record of this type would put a CNAME beside other records.
+    pub(super) fn conflicts_with(&self, rtype: u16) -> bool {
+        if rtype == rtype::CNAME {
+            self.0.keys().any(|known| *known != rtype::CNAME)
+        } else {
+            self.0.contains_key(&rtype::CNAME)
+        }
+    }
+
+    /// Adds a record, and returns the bytes that its RRset takes in an answer.
+    ///
+    /// A second CNAME replaces the first, and the whole RRset gets the TTL of the record (RFC 2181 5.2).
+    pub(super) fn add(&mut self, record: RecordRef<'_>) -> usize {
+        let set = self.0.entry(record.rtype).or_default();
+        if record.rtype == rtype::CNAME {
+            *set = Rrset::default();
+        }
+        set.ttl = record.ttl;
+        if set.rdatas.insert(record.rdata.to_vec()) {
+            set.answer_bytes += RECORD_HEAD + record.rdata.len();
+        }
+        set.answer_bytes
+    }
+
+    /// Removes the records with this type and data, and returns whether there were any. `None` matches all.
+    pub(super) fn remove(&mut self, rtype: Option<u16>, data: Option<&[u8]>) -> bool {
+        let types = rtype.map_or_else(|| self.0.keys().copied().collect(), |rtype| vec![rtype]);
+        let mut is_removed = false;
+        for rtype in types {
+            is_removed |= match data {
+                Some(data) => self.remove_record(rtype, data),
+                None => self.0.remove(&rtype).is_some(),
+            };
+        }
+        is_removed
+    }
+
+    fn remove_record(&mut self, rtype: u16, data: &[u8]) -> bool {
+        let Some(set) = self.0.get_mut(&rtype) else { return false };
+        if !set.rdatas.remove(data) {
+            return false;
+        }
+        set.answer_bytes -= RECORD_HEAD + data.len();
+        if set.rdatas.is_empty() {
+            self.0.remove(&rtype);
+        }
+        true
+    }
+}
