@@ -90,6 +90,15 @@ impl Pool {
         self.endpoints.iter().map(|e| &e.region).collect()
     }
 
+    /// Returns the endpoints of each region, in the pool's order.
+    pub fn endpoints_by_region(&self) -> BTreeMap<&RegionId, Vec<&Endpoint>> {
+        let mut regions: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for endpoint in &self.endpoints {
+            regions.entry(&endpoint.region).or_default().push(endpoint);
+        }
+        regions
+    }
+
     /// What its endpoints in `region` are answered with, or in every region if `None`.
     pub fn families(&self, region: Option<&RegionId>) -> Families {
         let mut families = Families { v4: false, v6: false, alias: false };

@@ -384,12 +384,12 @@ fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let checked = state.config.pools.values().filter(|pool| pool.monitor.is_some());
     let regions = checked.flat_map(|pool| {
         let checks = &checks;
-        state.regions_in(pool).into_iter().map(move |(region, of)| {
+        pool.endpoints_by_region().into_iter().map(move |(region, here)| {
             let labels = vec![("pool", pool.id.to_string()), ("region", region.to_string())];
-            let here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+            let needs = pool.needs(here.len());
             let works =
                 |endpoint: &&Endpoint| checks.result(pool, &endpoint.id) != CheckResult::Failing;
-            (labels, f64::from(here.filter(works).count() >= of.needs))
+            (labels, f64::from(here.into_iter().filter(works).count() >= needs))
         })
     });
     let help = "1 while enough endpoints of a pool pass their health checks in a region, as the nodes agreed, whatever operators set";

@@ -104,9 +104,9 @@ fn check_pool(config: &Config, pool: &Pool, faults: &mut Faults) {
     if let Some(monitor) = pool.monitor.as_ref().filter(|m| !config.monitors.contains_key(*m)) {
         faults.add(format!("{path}.monitor"), format!("there is no monitor {monitor}"));
     }
-    for region in pool.regions() {
+    for (region, endpoints) in pool.endpoints_by_region() {
         if !config.regions.contains_key(region) {
-            let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+            let mut here = endpoints.iter();
             let first = here.next().map_or_else(String::new, |of| format!("[{}].region", of.id));
             let others = match here.count() {
                 0 => String::new(),
@@ -115,7 +115,7 @@ fn check_pool(config: &Config, pool: &Pool, faults: &mut Faults) {
             let what = format!("there is no region {region}{others}");
             faults.add(format!("{path}.endpoints{first}"), what);
         }
-        let count = pool.endpoints.iter().filter(|e| e.region == *region).count();
+        let count = endpoints.len();
         if count > limits::ENDPOINTS_PER_REGION_MAX {
             faults.add(
                 &path,

@@ -7,14 +7,12 @@ use super::pool_view::{Kind, PoolView};
 use super::published::Published;
 use crate::steer::blend::WHOLE;
 use crate::steer::explain::{Step, explain as trace};
-use crate::steer::{Basis, MapKeys, Part, RankBuffer, Ranks, RegionStatus, shares};
+use crate::steer::{Basis, MapKeys, Part, RankBuffer, Ranks, RegionStatus, Serving, shares};
 use crate::wire::code::rtype;
 use geo::{ClassTable, Country, PlaceTable, Prefix};
 use gslb_api::{ExplainedEndpoint, ExplainedFallback, ExplainedRegion, ExplainedStep, Explanation};
 use gslb_model::limits::ANSWERS_MAX;
-use gslb_model::{
-    DnsName, EndpointId, Failover, Filter, Policy, Pool, Region, RegionId, SteeredName,
-};
+use gslb_model::{DnsName, EndpointId, Failover, Filter, Policy, Region, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -304,10 +302,12 @@ fn percent(per_mille: u16) -> String {
 }
 
 /// Why a region of a pool is out or keeps only part of its traffic.
-fn against(state: &State, pool: &Pool, region: &RegionId, status: &RegionStatus) -> Option<String> {
+fn against(state: &State, view: &PoolView, position: usize) -> Option<String> {
+    let (pool, status) = (&view.pool, view.status.get(position)?);
+    let region = &view.regions.get(position)?.id;
     if !status.up {
-        let here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
-        let states = here.map(|endpoint| state.endpoint_state(pool, endpoint));
+        let here = view.endpoints_in(position);
+        let states = here.map(|(endpoint, _)| state.endpoint_state(pool, endpoint));
         let (worst, why) = states.max_by_key(|(of, _)| *of)?;
         return Some(format!("is {worst} ({why})"));
     }
@@ -318,8 +318,7 @@ fn against(state: &State, pool: &Pool, region: &RegionId, status: &RegionStatus)
 }
 
 /// That a region which is up does not answer queries of this kind, and why.
-fn against_kind(view: &PoolView, region: usize, kind: Kind) -> Option<String> {
-    let serving = view.serving(kind)?;
+fn against_kind(view: &PoolView, serving: &Serving, region: usize, kind: Kind) -> Option<String> {
     let is_out = view.status.get(region)?.up && serving.regions.get(region) == Some(&false);
     let (family, rtype) = if kind == Kind::V6 { ("IPv6", "AAAA") } else { ("IPv4", "A") };
     is_out.then(|| format!("has no {family} endpoint that is up, so it gets no {rtype} queries"))
@@ -329,10 +328,10 @@ fn against_kind(view: &PoolView, region: usize, kind: Kind) -> Option<String> {
 fn regions(state: &State, view: &PoolView, by: &Given<'_>) -> Vec<ExplainedRegion> {
     let shares = shares(by.parts(by.asked));
     let held: BTreeSet<&EndpointId> = state.held_by_brake(&view.pool.id).into_iter().collect();
-    let checks = Checks::agreed(state);
+    let (checks, serving) = (Checks::agreed(state), view.serving(by.asked));
     let region = |(n, (region, status)): (usize, (&Arc<Region>, &RegionStatus))| {
         let given = by.endpoints(n);
-        let here = || view.pool.endpoints.iter().filter(|e| e.region == region.id);
+        let here = || view.endpoints_in(n).map(|(endpoint, _)| endpoint);
         let endpoints = here().map(|e| {
             let (endpoint_state, why) = state.endpoint_state(&view.pool, e);
             let fails = checks.result(&view.pool, &e.id) == CheckResult::Failing;
@@ -365,8 +364,8 @@ fn regions(state: &State, view: &PoolView, by: &Given<'_>) -> Vec<ExplainedRegio
             left: status.left,
             drill: state.drill_on(&view.pool.id, &region.id).map(|drill| drill.id),
             kept_per_mille: status.kept,
-            against: against(state, &view.pool, &region.id, status)
-                .or_else(|| against_kind(view, n, by.asked))
+            against: against(state, view, n)
+                .or_else(|| against_kind(view, serving.as_ref()?, n, by.asked))
                 .or_else(|| (frozen > 0).then(by_brake)),
             endpoints: endpoints.collect(),
         }

@@ -2,7 +2,7 @@
 
 use crate::steer::classifier::regions_of;
 use crate::steer::{Basis, RegionStatus, Serving};
-use gslb_model::{Endpoint, EndpointId, Pool, Region, RegionId, Target};
+use gslb_model::{Endpoint, EndpointId, Pool, Region, Target};
 use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +15,8 @@ pub struct PoolView {
     pub status: Vec<RegionStatus>,
     /// The state of each endpoint, in the pool's order.
     pub states: Vec<EndpointState>,
+    /// For each of `regions`, the indexes of its endpoints in the pool.
+    members: Vec<Vec<usize>>,
     /// Whether it is answered with the addresses behind aliases, and never with a CNAME.
     is_resolved: bool,
     /// Whether what is answered may change soon, so that answers are given for a shorter time.
@@ -44,15 +46,16 @@ impl PoolView {
             regions_of(&state.config, pool).into_iter().cloned().collect();
         let mut of_endpoint = states.iter();
         let seen = state.regions_if(pool, |_| of_endpoint.next() == Some(&EndpointState::Up));
-        let best = best_states(pool, &states, |_| true);
-        let status = |region: &Arc<Region>| {
+        let members = members(pool, &regions);
+        let status = |(region, members): (&Arc<Region>, &Vec<usize>)| {
             let of = seen.get(&region.id)?;
+            let here = endpoints_at(pool, &states, members);
             Some(RegionStatus {
                 up: of.is_up(),
-                servable: best.get(&region.id).is_some_and(|best| *best <= EndpointState::Sick),
+                servable: here.clone().any(|(_, state)| state <= EndpointState::Sick),
                 endpoints: (of.up, of.declared),
                 weight: match pool.partial_weight {
-                    true => partial(of.weight, pool, &states, &region.id, &state.server_shares),
+                    true => partial(of.weight, &here.collect::<Vec<_>>(), &state.server_shares),
                     false => of.weight,
                 },
                 dial: of.dial,
@@ -61,9 +64,27 @@ impl PoolView {
             })
         };
         // Each has an endpoint here.
-        let status = regions.iter().filter_map(status).collect();
+        let status = regions.iter().zip(&members).filter_map(status).collect();
         let (pool, is_unsettled) = (Arc::clone(pool), state.unsettled(pool).is_some());
-        Self { pool, regions, status, states, is_resolved: false, is_unsettled, last_good: None }
+        Self {
+            pool,
+            regions,
+            status,
+            states,
+            members,
+            is_resolved: false,
+            is_unsettled,
+            last_good: None,
+        }
+    }
+
+    /// Returns the endpoints of the region at this index of `regions`, with their states.
+    pub(super) fn endpoints_in(
+        &self,
+        region: usize,
+    ) -> impl Iterator<Item = (&Endpoint, EndpointState)> {
+        let members = self.members.get(region).map(Vec::as_slice).unwrap_or_default();
+        endpoints_at(&self.pool, &self.states, members)
     }
 
     pub fn is_up(&self) -> bool {
@@ -81,9 +102,11 @@ impl PoolView {
     /// These are the ones that are up and have an endpoint of that kind which is. If there is none, others that have
     /// such an endpoint stand in: the types of a name do not vary.
     pub fn serving(&self, kind: Kind) -> Option<Serving> {
-        let best = best_states(&self.pool, &self.states, |endpoint| kind.holds(&endpoint.target));
-        let best: Vec<Option<EndpointState>> =
-            self.regions.iter().map(|region| best.get(&region.id).copied()).collect();
+        let best_state = |region| {
+            let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.holds(&e.target));
+            of_kind.map(|(_, state)| state).min()
+        };
+        let best: Vec<Option<EndpointState>> = (0..self.regions.len()).map(best_state).collect();
         let of_all = self.status.iter().zip(&best);
         let serves = |(region, best): (&RegionStatus, &Option<EndpointState>)| {
             region.up && *best == Some(EndpointState::Up)
@@ -123,12 +146,11 @@ impl PoolView {
     ///
     /// Endpoints of weight 0 are given only if there are no others.
     pub fn given(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
-        let is_possible = kind != Kind::Alias || !self.is_resolved;
-        let region = self.regions.get(region).filter(|_| is_possible);
-        let Some(region) = region else { return Vec::new() };
-        let here = endpoints_in(&self.pool, &self.states, &region.id);
+        if kind == Kind::Alias && self.is_resolved {
+            return Vec::new();
+        }
         let of_kind: Vec<(&Endpoint, EndpointState)> =
-            here.filter(|(e, _)| kind.holds(&e.target)).collect();
+            self.endpoints_in(region).filter(|(e, _)| kind.holds(&e.target)).collect();
         let worst = match basis {
             Basis::Up => EndpointState::Up,
             Basis::AllSick => EndpointState::Sick,
@@ -148,40 +170,37 @@ impl PoolView {
     }
 }
 
-/// Returns the best state among the selected endpoints of each region.
-fn best_states<'p>(
-    pool: &'p Pool,
-    states: &[EndpointState],
-    is_selected: impl Fn(&Endpoint) -> bool,
-) -> BTreeMap<&'p RegionId, EndpointState> {
-    let mut best = BTreeMap::new();
-    for (endpoint, state) in pool.endpoints.iter().zip(states).filter(|(e, _)| is_selected(e)) {
-        let known = best.entry(&endpoint.region).or_insert(*state);
-        *known = (*known).min(*state);
+/// Returns the indexes of the pool's endpoints in each of `regions`, which are sorted by ID.
+fn members(pool: &Pool, regions: &[Arc<Region>]) -> Vec<Vec<usize>> {
+    let mut members = vec![Vec::new(); regions.len()];
+    for (index, endpoint) in pool.endpoints.iter().enumerate() {
+        let position = regions.binary_search_by(|region| region.id.cmp(&endpoint.region)).ok();
+        if let Some(own) = position.and_then(|position| members.get_mut(position)) {
+            own.push(index);
+        }
     }
-    best
+    members
 }
 
-/// The endpoints of a pool in one region, with their states.
-fn endpoints_in<'p>(
+/// Returns the endpoints at these indexes of a pool, with their states.
+fn endpoints_at<'p>(
     pool: &'p Pool,
-    states: &[EndpointState],
-    region: &RegionId,
-) -> impl Iterator<Item = (&'p Endpoint, EndpointState)> {
-    let all = pool.endpoints.iter().zip(states.iter().copied());
-    all.filter(move |(endpoint, _)| endpoint.region == *region)
+    states: &'p [EndpointState],
+    indexes: &'p [usize],
+) -> impl Iterator<Item = (&'p Endpoint, EndpointState)> + Clone {
+    indexes
+        .iter()
+        .filter_map(move |index| Some((pool.endpoints.get(*index)?, *states.get(*index)?)))
 }
 
 /// The weight of a region by the share of its endpoints that are up, taken by their own weights and by the servers that they
 /// have up themselves, and never nothing; with none up it stays, for then it counts only if every region is down.
 fn partial(
     whole: u16,
-    pool: &Pool,
-    states: &[EndpointState],
-    region: &RegionId,
+    endpoints: &[(&Endpoint, EndpointState)],
     server_shares: &BTreeMap<EndpointId, u8>,
 ) -> u16 {
-    let here = || endpoints_in(pool, states, region);
+    let here = || endpoints.iter().copied();
     // Where all have weight 0 each counts as one.
     let weighted = here().any(|(endpoint, _)| endpoint.weight > 0);
     let of = |(endpoint, _): (&Endpoint, _)| if weighted { u64::from(endpoint.weight) } else { 1 };
@@ -258,6 +277,34 @@ mod tests {
         ] {
             assert_eq!(seen(pool, down), (up, 10), "{pool} {down:?}");
         }
+    }
+
+    #[test]
+    fn endpoints_are_grouped_by_region_in_whatever_order_they_are_declared() {
+        let mut state = state(
+            r#"
+            regions = [{ id = "sin" }, { id = "fra" }, { id = "ams" }]
+            monitors = [{ id = "m", kind = "icmp" }]
+            [[pools]]
+            id = "web"
+            monitor = "m"
+            endpoints = [
+                { id = "e1", region = "sin", address = "192.0.2.1" },
+                { id = "e2", region = "fra", address = "192.0.2.2" },
+                { id = "e3", region = "sin", address = "192.0.2.3" },
+                { id = "e4", region = "fra", address = "192.0.2.4" },
+                { id = "e5", region = "sin", address = "192.0.2.5" },
+            ]
+            "#,
+        );
+        agree(&mut state, &["e3"], false);
+        let view = PoolView::new(&state, &state.config.pools["web"]);
+        let given = |region| -> Vec<&str> {
+            view.given(region, Basis::Up, Kind::V4).into_iter().map(|e| e.id.as_str()).collect()
+        };
+        assert_eq!(given(0), ["e2", "e4"]);
+        assert_eq!(given(1), ["e1", "e5"]);
+        assert!(given(2).is_empty(), "the pool has two regions");
     }
 
     #[test]
