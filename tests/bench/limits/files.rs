@@ -3,6 +3,7 @@
 use super::lab::Lab;
 use gslb_model::limits::ENDPOINTS_PER_REGION_MAX;
 use serde_json::json;
+use std::fs;
 use std::net::Ipv4Addr;
 
 /// The zone that `updater` changes.
@@ -61,7 +62,7 @@ pub(super) fn many_zones(count: usize) -> String {
     pools(1, 2, 1) + &repeat(count, one)
 }
 
-fn address(number: usize) -> Ipv4Addr {
+pub(super) fn address(number: usize) -> Ipv4Addr {
     Ipv4Addr::from_bits((10 << 24) + 1 + number as u32)
 }
 
@@ -94,6 +95,10 @@ pub(super) fn zones(lab: &mut Lab, count: usize) {
 pub(super) fn static_records(lab: &mut Lab, count: usize) {
     let hosts = repeat(count.saturating_sub(2), |n| format!("h{n} 60 A {}\n", address(n)));
     apply_and_export(lab, &zone(ZONE, &hosts));
+}
+
+pub(super) fn generated_records(lab: &mut Lab, count: usize) {
+    apply_and_export(lab, &zone(ZONE, &format!("$GENERATE 1-{count} h$ 60 A 192.0.2.1\n")));
 }
 
 pub(super) fn file_bytes(lab: &mut Lab, bytes: usize) {
@@ -132,6 +137,41 @@ pub(super) fn import_bytes(lab: &mut Lab, bytes: usize) {
     let file = lab.cluster.write("records.json", export);
     let out = lab.cluster.folder().join("imported").display().to_string();
     lab.gslbctl("import route53 --name-server ns.example.net", &[&file, "--out", &out]);
+}
+
+/// Imports a gdnsd configuration with `count` failover resources, each with its own name.
+pub(super) fn import_resources(lab: &mut Lab, count: usize) {
+    let resources = repeat(count, |n| {
+        let (primary, secondary) = (address(2 * n), address(2 * n + 1));
+        format!(
+            "r{n} => {{ service_types => up, primary => {primary}, secondary => {secondary} }}\n"
+        )
+    });
+    let names = repeat(count, |n| format!("w{n} 60 DYNA simplefo!r{n}\n"));
+    let zones = [(ZONE.to_owned(), names)];
+    import_gdnsd(lab, &format!("plugins => {{ simplefo => {{\n{resources}}} }}\n"), zones);
+}
+
+pub(super) fn import_zones(lab: &mut Lab, count: usize) {
+    let hosts = repeat(8, |n| format!("h{n} 60 A 192.0.2.1\n"));
+    import_gdnsd(
+        lab,
+        "options => {}\n",
+        (0..count).map(|n| (format!("z{n}.example"), hosts.clone())),
+    );
+}
+
+/// Imports a gdnsd directory. Each zone is an apex with its records apart from SOA and NS.
+fn import_gdnsd(lab: &mut Lab, config: &str, zones: impl IntoIterator<Item = (String, String)>) {
+    let [directory, out] = ["gdnsd", "imported"].map(|name| lab.cluster.folder().join(name));
+    fs::create_dir_all(directory.join("zones")).unwrap();
+    fs::write(directory.join("config"), config).unwrap();
+    for (apex, records) in zones {
+        let head = "@ 60 SOA ns.example.net. host 1 7200 900 86400 60\n@ 60 NS ns.example.net.\n";
+        fs::write(directory.join("zones").join(apex), format!("{head}{records}")).unwrap();
+    }
+    let [directory, out] = [directory, out].map(|path| path.display().to_string());
+    lab.gslbctl("import gdnsd --name-server ns.example.net", &[&directory, "--out", &out]);
 }
 
 /// Replays queries for different names, all of whose answers change.

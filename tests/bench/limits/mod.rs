@@ -16,8 +16,8 @@ mod updater;
 use crate::options::Options;
 use crate::report;
 use gslb_model::limits::{
-    BELOW_WILDCARD_MAX, DOCUMENT_BYTES_MAX, ENDPOINTS_MAX, PLACES_MAX, RECORDS_MAX, REGIONS_MAX,
-    SECONDARIES_MAX, SINGLE_NAMES_MAX, TOKENS_MAX, ZONES_MAX,
+    BELOW_WILDCARD_MAX, DOCUMENT_BYTES_MAX, ENDPOINTS_MAX, GENERATED_MAX, PLACES_MAX, RECORDS_MAX,
+    REGIONS_MAX, SECONDARIES_MAX, SINGLE_NAMES_MAX, TOKENS_MAX, ZONES_MAX,
 };
 use lab::{Lab, Usage};
 use serde_json::{Value, json};
@@ -40,20 +40,26 @@ const fn limit(name: &'static str, size: usize, workload: fn(&mut Lab, usize)) -
     Limit { name, size, workload }
 }
 
-const LIMITS: [Limit; 22] = [
+const LIMITS: [Limit; 26] = [
     limit("regions", REGIONS_MAX, files::regions),
     limit("regions-of-one-pool", REGIONS_MAX, files::regions_of_one_pool),
     limit("endpoints", ENDPOINTS_MAX, files::endpoints),
     limit("zones", ZONES_MAX, files::zones),
     limit("static-records", RECORDS_MAX, files::static_records),
+    limit("generated-records", GENERATED_MAX, files::generated_records),
     limit("file-bytes", DOCUMENT_BYTES_MAX, files::file_bytes),
     limit("places", PLACES_MAX, files::places),
     limit("import-bytes", 256 << 20, files::import_bytes),
+    // Each resource has two endpoints.
+    limit("import-resources", ENDPOINTS_MAX / 2, files::import_resources),
+    limit("import-zones", ZONES_MAX, files::import_zones),
     limit("replay-names", 100_000, files::replay_names),
     limit("dynamic-names", SINGLE_NAMES_MAX, runtime::dynamic_names),
     limit("names-below-wildcard", BELOW_WILDCARD_MAX, runtime::names_below_wildcard),
     // No more new names fit into a DNS message.
     limit("changes-in-one-update", 3_000, runtime::changes_in_one_update),
+    // An RRset of 16 KiB holds so many IPv4 addresses.
+    limit("records-of-one-name", 1_024, runtime::records_of_one_name),
     limit("tsig-keys", TOKENS_MAX, runtime::tsig_keys),
     limit("measured-networks", 200_000, runtime::measured_networks),
     limit("secondary-servers", SECONDARIES_MAX, transfers::secondary_servers),

@@ -1,6 +1,6 @@
 //! Workloads for the limits of data that is not in the traffic file: dynamic records, TSIG keys and RTT measurements.
 
-use super::files::{ZONE, repeat, services, steered};
+use super::files::{ZONE, address, repeat, services, steered};
 use super::lab::{Lab, TIMEOUT};
 use super::updater;
 use gslb_tests::wait;
@@ -29,6 +29,15 @@ pub(super) fn names_below_wildcard(lab: &mut Lab, count: usize) {
 
 pub(super) fn changes_in_one_update(lab: &mut Lab, count: usize) {
     add_names(lab, &services(1, 2, 1), (0..count).map(|n| n.to_string()).collect(), count);
+}
+
+/// Sets the addresses of twenty names, each with one request.
+pub(super) fn records_of_one_name(lab: &mut Lab, count: usize) {
+    lab.apply(&services(1, 2, 1));
+    lab.reset_cpu_time();
+    let addresses = repeat(count, |n| format!(" {}", address(n)));
+    (0..20).for_each(|n| lab.gslbctl(&format!("record set d{n}.{ZONE} A{addresses}"), &[]));
+    lab.gslbctl("record list", &[]);
 }
 
 pub(super) fn tsig_keys(lab: &mut Lab, count: usize) {
