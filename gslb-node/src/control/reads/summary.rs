@@ -131,12 +131,15 @@ impl Known<'_> {
         let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
         let names: Vec<&DnsName> =
             down.iter().flat_map(|of| &of.names).map(|name| &name.name).collect();
-        let regions = self.regions.iter().filter(|of| {
-            let is_in = |pool: &Pool| pool.regions().iter().any(|id| id.as_str() == of.id);
-            let of_names = names.iter().filter_map(|name| self.now.state.config.names.get(*name));
-            let mut pools = of_names.filter_map(|of| self.now.state.config.pools.get(&of.pool));
-            pools.any(|pool| is_in(pool))
-        });
+        let config = &self.now.state.config;
+        let pools: BTreeSet<_> =
+            names.iter().filter_map(|name| Some(&config.names.get(*name)?.pool)).collect();
+        let pools = pools.into_iter().filter_map(|id| config.pools.get(id));
+        let affected: BTreeSet<&str> = pools
+            .flat_map(|pool| &pool.endpoints)
+            .map(|endpoint| endpoint.region.as_str())
+            .collect();
+        let regions = self.regions.iter().filter(|of| affected.contains(of.id.as_str()));
         // That all are down by their checks goes without saying.
         let taken = regions.filter(|of| {
             matches!(of.state, HealthState::Drained | HealthState::ForcedDown | HealthState::Drill)
