@@ -2,6 +2,7 @@
 
 use super::SingleRecords;
 use super::clash::{clash, steered_wildcard};
+use gslb_model::zone::Records;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::collections::BTreeMap;
 use std::iter::successors;
@@ -27,18 +28,21 @@ impl<'s> ServedZone<'s> {
     /// Goes over all single records of the zone.
     pub fn beside(self) -> Beside<'s> {
         let mut beside = Beside::default();
-        for (name, _) in self.single.at_and_below(&self.zone.name, &self.zone.name) {
-            beside.records.extend(self.single_of(name));
-            let Some(wildcard) = steered_wildcard(self.config, self.zone, name) else { continue };
-            let above = successors(name.parent(), DnsName::parent);
-            let above = above.take_while(|of| of.depth() >= wildcard.name.depth());
-            for name in above.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten() {
-                if !beside.between.contains_key(&name)
-                    && let Some(wildcard) = self.answered_as(&name)
-                {
-                    beside.between.insert(name, wildcard);
-                }
+        let mut previous: Option<&DnsName> = None;
+        for (name, own) in self.single.at_and_below(&self.zone.name, &self.zone.name) {
+            let records = self.served(name, own);
+            if records.is_empty() {
+                continue;
             }
+            beside.records.extend(records);
+            let previous = previous.replace(name);
+            let Some(wildcard) = steered_wildcard(self.config, self.zone, name) else { continue };
+            // In canonical order, a name at or above the previous one has records or is a copy already.
+            let is_new = |above: &DnsName| previous.is_none_or(|previous| !previous.is_in(above));
+            let above = successors(name.parent(), DnsName::parent);
+            let above = above.take_while(|of| of.depth() >= wildcard.name.depth() && is_new(of));
+            let copies = above.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten();
+            beside.between.extend(copies.map(|name| (name, wildcard)));
         }
         beside
     }
@@ -90,14 +94,19 @@ impl<'s> ServedZone<'s> {
 
     /// The first name at or below this one with single records that are served.
     fn first_single(self, name: &DnsName) -> Option<&'s DnsName> {
-        let mut names = self.single.at_and_below(&self.zone.name, name).map(|(name, _)| name);
-        names.find(|name| !self.single_of(name).is_empty())
+        let mut names = self.single.at_and_below(&self.zone.name, name);
+        names.find(|(name, own)| !self.served(name, own).is_empty()).map(|(name, _)| name)
     }
 
     /// The single records of a name that are served.
     fn single_of(self, name: &DnsName) -> Vec<RecordRef<'s>> {
         let own = self.single.get(&(self.zone.name.clone(), name.clone()));
-        let mut records: Vec<RecordRef<'s>> = own.into_iter().flat_map(|of| of.iter()).collect();
+        own.map(|own| self.served(name, own)).unwrap_or_default()
+    }
+
+    /// Returns those of `own`, the dynamic records of a name, that the traffic file does not hide.
+    fn served(self, name: &DnsName, own: &'s Records) -> Vec<RecordRef<'s>> {
+        let mut records: Vec<RecordRef<'s>> = own.iter().collect();
         let mut known = None;
         records.retain(|record| {
             let has_room = match known {
@@ -108,5 +117,30 @@ impl<'s> ServedZone<'s> {
             has_room
         });
         records
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Generation;
+    use crate::bench::Bench;
+    use crate::records::update_records::tests::{FILE, add, update};
+
+    #[test]
+    fn the_copies_of_a_whole_zone_are_those_that_are_found_name_by_name() {
+        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        let owners = ["_a.b.c", "_d.b.c", "_e.c", "_f", "_g._f", "_h.i._f", "_j.*._f", "_k"];
+        let owners = owners.map(|owner| format!("{owner}.w.a.example."));
+        bench.done(update(owners.iter().map(|owner| add(owner, "TXT", "x")).collect()));
+        let config = &bench.state.config;
+        let zone = config.zones.values().next().unwrap();
+        let served = ServedZone { config, zone, single: &bench.state.single_records };
+        let lines = owners.iter().flat_map(|owner| successors(owner.parse().ok(), DnsName::parent));
+        let names = lines.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten();
+        let copies = names.filter_map(|name| served.answered_as(&name).map(|of| (name, of)));
+        let expected: BTreeMap<_, _> = copies.collect();
+        assert_eq!(expected.len(), 8, "c, b.c, i._f and *._f, each with its wildcard");
+        assert_eq!(served.beside().between, expected);
     }
 }

@@ -6,8 +6,9 @@ use super::names::Names;
 use super::signing::key_tag;
 use super::steered_ids::SteeredIds;
 use super::zone::{SteeredSource, ZoneFault};
-use gslb_model::DnsName;
 use gslb_model::digest::sha256;
+use gslb_model::{DnsName, RecordRef};
+use gslb_state::records::{Beside, ServedZone};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -36,7 +37,7 @@ impl BuiltNames {
         }
         let sources = zones.iter().zip(&beside).map(|(zone, beside)| {
             let declared = zone.served.zone;
-            let copied = beside.between.keys().flat_map(|name| zone.served.records_of(name));
+            let copied = copied_records(zone.served, beside);
             let records = declared.records.iter().chain(beside.records.iter().copied());
             zone.source(records.chain(copied), of_zone.remove(&declared.name).unwrap_or_default())
         });
@@ -53,6 +54,17 @@ impl BuiltNames {
         let names = changes::compile(self, inputs, &mut ids)?;
         Some(Self { inputs: inputs.clone(), ids, names })
     }
+}
+
+/// Returns the static records of the copies of wildcards. Each wildcard is looked up once.
+fn copied_records<'b>(zone: ServedZone<'b>, beside: &'b Beside<'b>) -> Vec<RecordRef<'b>> {
+    let (mut of_wildcard, mut copied) = (BTreeMap::new(), Vec::new());
+    for (name, wildcard) in &beside.between {
+        let records =
+            of_wildcard.entry(&wildcard.name).or_insert_with(|| zone.records_of(&wildcard.name));
+        copied.extend(records.iter().map(|record| RecordRef { owner: name.wire(), ..*record }));
+    }
+    copied
 }
 
 /// The DS record of a key, as the parent should have it: with SHA-256 (RFC 4034 5, RFC 4509).
