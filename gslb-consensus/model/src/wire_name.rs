@@ -42,19 +42,25 @@ pub(super) fn is_whole(wire: &[u8]) -> bool {
 }
 
 /// Canonical order of RFC 4034 6.1: by labels from the right.
-pub(super) fn compare(one: &[u8], other: &[u8]) -> Ordering {
+pub(super) fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
     // Most names that are compared stand beside each other.
     if let (Some((mine, above)), Some((theirs, above_theirs))) = (first(one), first(other))
         && above == above_theirs
     {
         return mine.cmp(theirs);
     }
-    let (mine, theirs) = (labels(one).count(), labels(other).count());
-    let ones = labels(one).skip(mine.saturating_sub(theirs));
-    let others = labels(other).skip(theirs.saturating_sub(mine));
-    // Both have the same number of labels left: of those that differ, the last decides.
-    let different = ones.zip(others).filter(|(a, b)| a != b).last();
-    different.map_or(mine.cmp(&theirs), |(a, b)| a.cmp(b))
+    // Shortens the longer name until both are their common ancestor. The labels right below that ancestor decide.
+    let (mut mine, mut theirs) = (None, None);
+    while one != other {
+        let (label, rest) = if one.len() >= other.len() {
+            (&mut mine, &mut one)
+        } else {
+            (&mut theirs, &mut other)
+        };
+        let Some((removed, above)) = first(rest) else { break };
+        (*label, *rest) = (Some(removed), above);
+    }
+    mine.cmp(&theirs)
 }
 
 /// Whether `name` is `zone` or lies below it.
