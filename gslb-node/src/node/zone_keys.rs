@@ -43,8 +43,10 @@ fn needed(state: &State, keys: &ZoneKeys) -> usize {
     let signed = |zone: &DnsName| keys.contains_key(zone);
     let zones = keys.keys().filter_map(|apex| state.zone(apex));
     let declared: usize = zones.map(|zone| 2 * zone.records.len() + 8).sum();
+    let records = declared + 2 * state.single_records.record_count();
     // Those of names that did not change are not used again until all names are compiled, and must outlast the changes.
-    let records = declared + 2 * state.single_records.record_count() + 2 * Names::LARGEST_OVERLAY;
+    let records =
+        records + 2 * (records / 4).clamp(Names::LARGEST_OVERLAY / 4, Names::LARGEST_OVERLAY);
     let regions = |name: &SteeredName| {
         let pool = state.config.pools.get(&name.pool);
         pool.map_or(0, |pool| pool.endpoints.len().min(REGIONS_MAX))

@@ -9,7 +9,10 @@ const SMALLEST_OVERLAY: usize = 1_024;
 
 impl Names {
     /// The highest limit of an overlay, in names.
-    pub const LARGEST_OVERLAY: usize = 16_384;
+    ///
+    /// It exceeds a quarter of the most names with dynamic records. With a lower limit, adding them would compile all names
+    /// at fixed intervals, which takes quadratic time.
+    pub const LARGEST_OVERLAY: usize = 65_536;
 
     /// How many names and serials were compiled again since all names were.
     pub fn overlay_size(&self) -> usize {
