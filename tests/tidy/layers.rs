@@ -43,8 +43,13 @@ const NODE: &[Row] = &[
     ("cli", &["telemetry", "node", "config", "join", "demo"]),
 ];
 
-const CONSENSUS: &[Row] =
-    &[("trail", &[]), ("dial", &[]), ("follow", &["dial"]), ("raft", &["dial", "follow"])];
+const CONSENSUS: &[Row] = &[
+    ("background", &[]),
+    ("trail", &[]),
+    ("dial", &[]),
+    ("follow", &["dial"]),
+    ("raft", &["background", "dial", "follow"]),
+];
 
 /// Crates of several layers, with their tables. What a crate may use of others stands in its Cargo.toml.
 const CRATES: &[(&str, &[Row])] =

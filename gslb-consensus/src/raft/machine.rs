@@ -8,15 +8,18 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
 
-use super::background::{in_background, in_place};
 use super::simulation::FaultInjector;
 use super::types::{LogData, LogId, Outcome, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use super::view::View;
+use crate::background::{in_background, in_place};
 use crate::raft::disk::snapshots::{SnapshotFile, SnapshotFolder, check_owner};
 use gslb_state::{Command, Envelope, State};
 
 /// Bytes of a command from which on applying it may take more than a millisecond.
 const HEAVY: usize = 64 << 10;
+
+/// An entry that takes longer to apply is logged.
+const SLOW_APPLY_MS: u128 = 100;
 
 type Newest = Arc<Mutex<Option<Snapshot>>>;
 
@@ -106,7 +109,22 @@ impl StateMachine {
             Command::PutTransfer(put) if !put.chunks.is_empty() => usize::MAX,
             _ => proposal.0.len(),
         };
-        let reply = aside(weight, || self.state.apply(log_id.index, &envelope));
+        let prepared = match &envelope.proposal.command {
+            Command::PutStaged(_) | Command::Revert(_) => self.view.set_prepared(None),
+            _ => None,
+        };
+        let began = tokio::time::Instant::now();
+        let reply =
+            aside(weight, || self.state.apply_prepared(log_id.index, &envelope, prepared.as_ref()));
+        let (index, ms) = (log_id.index, began.elapsed().as_millis());
+        if ms > SLOW_APPLY_MS {
+            tracing::info!(
+                index,
+                ms,
+                is_prepared = prepared.is_some(),
+                "applying a large change delayed later changes"
+            );
+        }
         if let Some(fault_injector) = &self.fault_injector {
             fault_injector.spoil(&mut self.state);
         }

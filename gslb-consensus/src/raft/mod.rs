@@ -25,7 +25,6 @@
 //! versions of their own. It runs on threads of its own and may fail or panic without the node noticing more
 //! than that writes wait: what is answered to the world comes from the last applied state.
 
-mod background;
 mod changes;
 mod cluster;
 mod core;

@@ -12,10 +12,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::background::in_place;
 use super::cluster::{Cluster, ClusterConfig};
 use super::core::Core;
 use super::errors::StartError;
+use crate::background::in_place;
 use crate::follow::{
     Caller, Dialer, FeedBroadcast, FeedServer, FeedStatus, FollowError, Follower, Following,
     Keeper, ObserverReport, PlaceFileStore, PlaceStore, Probes, SignatureStore, Standing, Store,

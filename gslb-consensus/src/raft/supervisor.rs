@@ -17,12 +17,12 @@ use openraft::storage::RaftLogStorage;
 use tokio::sync::watch;
 use tokio::time::{Instant, interval, timeout};
 
-use super::background::in_place;
 use super::core::Core;
 use super::errors::StartError;
 use super::machine::StateMachine;
 use super::timers::SNAPSHOT_BYTES;
 use super::types::{Dial, Raft};
+use crate::background::in_place;
 use crate::raft::disk::log::{Folder, LogStore, OpenError};
 use crate::raft::disk::log_age::LogAge;
 use crate::raft::transport::network::Network;

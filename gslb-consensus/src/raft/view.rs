@@ -1,11 +1,11 @@
 //! What the rest of the node sees of the applied state; it outlives a rebuild of Raft.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::watch;
 
-use gslb_state::State;
+use gslb_state::{PreparedConfig, State};
 
 /// How far the state machine has applied: nothing yet, or up to a log index.
 type Applied = Option<u64>;
@@ -17,6 +17,8 @@ pub(crate) struct View {
     halted: watch::Sender<Option<String>>,
     /// Bytes applied since the last snapshot, so that few large commands bring one about too.
     unsaved_bytes: AtomicU64,
+    /// The configuration that the leader has announced as the next one.
+    prepared: Mutex<Option<PreparedConfig>>,
 }
 
 impl View {
@@ -69,6 +71,14 @@ impl View {
 
     pub(crate) fn watch_halted(&self) -> watch::Receiver<Option<String>> {
         self.halted.subscribe()
+    }
+
+    /// Replaces the prepared configuration, and returns the previous one.
+    pub(crate) fn set_prepared(&self, prepared: Option<PreparedConfig>) -> Option<PreparedConfig> {
+        std::mem::replace(
+            &mut self.prepared.lock().unwrap_or_else(PoisonError::into_inner),
+            prepared,
+        )
     }
 
     pub(crate) fn count_unsaved(&self, bytes: usize) {

@@ -2,7 +2,7 @@
 
 use super::audit::AuditEntry;
 use super::command::change::Sender;
-use super::{Command, Envelope, Proposal, RefusalCode, Reply, State};
+use super::{Command, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
 use std::sync::Arc;
 
 impl State {
@@ -11,13 +11,26 @@ impl State {
     /// A refused command changes nothing but the agreed time, the sender's session and, if a drill or a
     /// safety rule refused it, the reports of the drills that run.
     pub fn apply(&mut self, index: u64, envelope: &Envelope) -> Reply {
+        self.apply_prepared(index, envelope, None)
+    }
+
+    /// Like [`State::apply`], and with the same result, but faster if `prepared` belongs to this command.
+    pub fn apply_prepared(
+        &mut self,
+        index: u64,
+        envelope: &Envelope,
+        prepared: Option<&PreparedConfig>,
+    ) -> Reply {
         self.index = index;
         self.time_ms = self.time_ms.max(envelope.stamp_ms);
         self.end_what_has_expired(envelope.caller.is_some());
         if let Some(reply) = self.sessions.seen(envelope.client, envelope.seq) {
             return reply.clone();
         }
-        let whole = match self.resolved(&envelope.proposal) {
+        let prepared = prepared.and_then(|prepared| prepared.resolved(self, &envelope.proposal));
+        let whole = match prepared
+            .map_or_else(|| self.resolved(&envelope.proposal), |ready| Ok(Some(ready)))
+        {
             Ok(None) => None,
             Ok(Some(proposal)) => Some(Envelope { proposal, ..envelope.clone() }),
             // What can be tried again is not remembered as the answer.

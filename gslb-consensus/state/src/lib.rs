@@ -63,7 +63,7 @@ pub use agreed::State;
 pub use audit::{Audit, AuditEntry, AuditHash};
 pub use caller::{Caller, Proof};
 pub use command::{Command, Envelope, LastChange, Proposal, Sessions, UnknownFormat};
-pub use config::{ChunkBytes, ChunkName, CutConfig, Staged};
+pub use config::{ChunkBytes, ChunkName, CutConfig, PreparedConfig, Replacement, Staged};
 pub use drill::{Drill, Drills};
 pub use generation::Generation;
 pub use health::{

@@ -41,7 +41,7 @@ pub use protocol::Protocol;
 pub use proxy::Proxies;
 pub use publication::Publication;
 pub use server::Running;
-pub use sys::{give_back_memory, keep_no_large_blocks, set_option, stand_back};
+pub use sys::{give_back_memory, keep_no_large_blocks, set_option};
 pub use tap::{Exchange, Tap};
 pub use tcp::{StreamCounters, Tls};
 

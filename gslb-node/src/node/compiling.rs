@@ -1,17 +1,17 @@
 //! The compiler of a node. The fast lane uses it directly; builds and trials use a copy.
 
 use geo::PlaceTable;
+use gslb_consensus::background::{Priority, on_thread};
 use gslb_state::State;
 use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use tokio::sync::oneshot;
 
 use super::zone_keys::Keyring;
 use gslb_data_path::compile::subtract::{subtracted, without};
 use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
-use gslb_serve::stand_back;
 
 /// The compiler of a node; copies are the same one.
 #[derive(Clone)]
@@ -76,10 +76,10 @@ impl Compiling {
     }
 
     /// Signs what would be answered if regions failed.
-    pub(super) fn sign_ahead(&self, keys: Arc<ZoneKeys>, state: &State) {
+    pub(super) fn sign_ahead(&self, keys: Arc<ZoneKeys>, state: &State, is_cancelled: &AtomicBool) {
         let mut copy = self.copy();
         copy.set_keys(keys);
-        copy.sign_ahead(state);
+        copy.sign_ahead(state, is_cancelled);
     }
 
     /// Signs what a state needs with other keys; nothing is kept of it.
@@ -139,7 +139,7 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
             built.lock().unwrap_or_else(PoisonError::into_inner).push(map);
         }
     };
-    // This thread works too, and the others stand back as it does.
+    // This thread works too, and the others inherit its priority.
     thread::scope(|scope| {
         (1..cores).for_each(|_| drop(scope.spawn(work)));
         work();
@@ -147,34 +147,9 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
     built.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The scheduling priority of a compiler thread.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Priority {
-    Normal,
-    /// Below the threads that answer queries and run Raft.
-    Low,
-}
-
 /// Runs `work` on a thread of its own, with low priority.
 pub(super) async fn aside<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, String> {
-    on_thread(Priority::Low, work).await
-}
-
-/// Runs `work` on a thread of its own. Fails if no thread can be started, or if `work` panics.
-pub(super) async fn on_thread<T: Send + 'static>(
-    priority: Priority,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, String> {
-    let (done, result) = oneshot::channel();
-    let run = move || {
-        if priority == Priority::Low {
-            stand_back();
-        }
-        // The receiver is gone if the node is stopping.
-        let _ = done.send(work());
-    };
-    thread::Builder::new().name("compile".to_owned()).spawn(run).map_err(|e| e.to_string())?;
-    result.await.map_err(|_| "the compiler thread panicked".to_owned())
+    on_thread(Priority::Low, work).await.map_err(|error| error.to_string())
 }

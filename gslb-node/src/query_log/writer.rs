@@ -1,6 +1,7 @@
 //! The thread of one log: takes what waits, encodes it, writes it, and counts what is lost.
 
-use gslb_serve::{Exchange, Tap, stand_back};
+use gslb_consensus::background::lower_priority;
+use gslb_serve::{Exchange, Tap};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -93,7 +94,7 @@ struct Writer<F, O> {
 
 impl<F: Format, O: Output> Writer<F, O> {
     fn run(mut self) {
-        stand_back();
+        lower_priority();
         let (mut taken, mut is_last) = (Vec::new(), false);
         while !is_last {
             if taken.len() < WRITE {

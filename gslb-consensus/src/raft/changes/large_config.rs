@@ -3,7 +3,7 @@
 //! ```text
 //!  newest state -> trial -> cut -> StageChunk, those that are not staged yet, a few at a time
 //!       ^                               |
-//!       +--- another one was applied ---+-> PutStaged -> Reply
+//!       +--- another one was applied ---+-> prepare -> PutStaged -> Reply
 //! ```
 //!
 //! Until the last command nothing of it shows. What was staged when an attempt breaks off is there for
@@ -16,7 +16,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 
 use super::propose::Origin;
-use crate::raft::background::in_background;
+use crate::background::in_low_priority;
 use crate::raft::core::Core;
 use crate::raft::errors::{ProposeError, ReadError};
 use gslb_model::Config;
@@ -85,7 +85,7 @@ impl Core {
             }
             Ok(state.cut(&put))
         };
-        let done = in_background(move || Ok(work())).await;
+        let done = in_low_priority(work).await;
         let done = done.map_err(|error| ProposeError::Stopped { why: error.to_string() })?;
         if let Ok(cut) = &done {
             *self.tried.lock().unwrap_or_else(PoisonError::into_inner) = Some(cut.put.clone());

@@ -2,6 +2,7 @@
 
 pub(in crate::raft) mod large_config;
 pub(in crate::raft) mod majority_guard;
+mod prepare;
 pub(in crate::raft) mod propose;
 pub(in crate::raft) mod reads;
 

@@ -7,6 +7,7 @@
 //! ```
 
 use std::hash::{BuildHasher, RandomState};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::background::in_low_priority;
 use crate::raft::core::Core;
 use crate::raft::disk::space::refusal;
 use crate::raft::errors::ProposeError;
@@ -239,9 +241,10 @@ impl Core {
                 other => return other,
             },
         };
+        envelope.proposal = envelope.proposal.into_logged();
+        self.prepare_everywhere(&envelope).await;
         // A trial has its own budget: a change that passed a long one must still have time to commit.
         let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT);
-        envelope.proposal = envelope.proposal.into_logged();
         envelope.stamp_ms = self.stamp().await;
         let write = raft.client_write(LogData(envelope.encode().into()));
         match timeout_at(deadline, write).await {
@@ -293,10 +296,14 @@ impl Core {
             return Ok(envelope);
         }
         let state = self.view.state();
-        let asked = tokio::task::spawn_blocking(move || {
-            gate(&state, &envelope.proposal).map(|()| envelope)
-        });
-        match asked.await {
+        let command = &envelope.proposal.command;
+        let is_large = is_tried(command) || matches!(command, Command::PutTransfer(_));
+        let check = move || gate(&state, &envelope.proposal).map(|()| envelope);
+        let checked = match is_large {
+            true => in_low_priority(check).await,
+            false => tokio::task::spawn_blocking(check).await.map_err(io::Error::other),
+        };
+        match checked {
             Ok(Ok(envelope)) => Ok(envelope),
             Ok(Err(reply)) => Err(Box::new(Attempt::Done(reply))),
             Err(error) => Err(Box::new(Attempt::Stopped(format!("the dry run failed: {error}")))),
@@ -313,12 +320,9 @@ impl Core {
         let route = (Method::POST, "/cluster/v1/propose");
         let rest = deadline.saturating_duration_since(Instant::now());
         // The trial of a configuration on the leader may take longer than an attempt.
-        let is_tried = matches!(
-            envelope.proposal.command,
-            Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_)
-        );
         let trial = if self.gate.is_some() { TRIAL } else { Duration::ZERO };
-        let ttl = if is_tried { rest.max(trial) } else { rest.min(ATTEMPT) };
+        let ttl =
+            if is_tried(&envelope.proposal.command) { rest.max(trial) } else { rest.min(ATTEMPT) };
         let call = self.messenger.call(Lane::Log, route, leader, envelope.encode(), ttl);
         let answer = tokio::select! {
             answer = call => answer,
@@ -359,6 +363,11 @@ impl Core {
             () = self.closed() => {}
         }
     }
+}
+
+/// Returns whether the gate builds the result of a command in a trial.
+fn is_tried(command: &Command) -> bool {
+    matches!(command, Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_))
 }
 
 /// An outcome that is not known, with the last reason.

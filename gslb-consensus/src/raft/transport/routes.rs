@@ -20,8 +20,8 @@ use tokio::time::{Instant, timeout};
 
 use super::client::DATA_HEADER;
 use super::wire::Wire;
+use crate::background::in_background;
 use crate::follow;
-use crate::raft::background::in_background;
 use crate::raft::changes::propose::Attempt;
 use crate::raft::core::Core;
 use crate::raft::disk::snapshots::{SNAPSHOT_MAX_BYTES, SnapshotFile};
@@ -79,6 +79,7 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .route("/cluster/v1/generation", get(generation))
         .route("/cluster/v1/observers", get(observers))
         .route("/cluster/v1/space", get(space))
+        .route("/cluster/v1/prepare/{index}", post(prepare))
         .route("/cluster/v1/propose", post(propose))
         .route("/cluster/v1/read-index", get(read_index))
         .route("/cluster/v1/lead/{id}", post(hand_over))
@@ -287,6 +288,13 @@ async fn observers(call: Call) -> Answer {
 /// Says how much room this node has, for the leader that looks for a successor.
 async fn space(call: Call) -> Answer {
     serde_json::to_vec(&*call.core.space.borrow()).map_err(Refusal::unavailable)
+}
+
+/// Prepares a large configuration that the leader is about to propose.
+async fn prepare(Path(index): Path<u64>, call: Call) -> Answer {
+    let envelope = Envelope::decode(&call.body).map_err(Refusal::unavailable)?;
+    call.core.prepare_at(index, envelope.proposal).await;
+    Ok(Vec::new())
 }
 
 async fn propose(call: Call) -> Answer {

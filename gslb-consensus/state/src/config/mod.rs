@@ -9,6 +9,7 @@ pub(crate) mod staging;
 
 mod chunker;
 mod difference;
+mod prepared;
 mod put_config;
 mod put_staged;
 pub(crate) mod serials;
@@ -19,6 +20,7 @@ mod staging_tests;
 
 pub(crate) use changed_objects::ChangedObject;
 pub use chunk::{ChunkBytes, ChunkName};
+pub use prepared::{PreparedConfig, Replacement};
 pub use put_config::PutConfig;
 pub use put_staged::PutStaged;
 pub use stage_chunk::StageChunk;

@@ -2,6 +2,7 @@
 
 use super::changed_objects::{changed_objects, objects_told};
 use super::layout_1::PutConfigV1;
+use super::prepared::Replacement;
 use super::serials::{keep_gone, next_serials};
 use crate::audit::own_act;
 use crate::command::change::{Change, InLog, Scope, Sender};
@@ -12,7 +13,7 @@ use crate::{Generation, OverrideTarget, RefusalCode, Reply, Revision, State, Unk
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{Config, check};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,11 +29,21 @@ pub struct PutConfig {
     /// Which one it is, if it comes from the history; the log has a [`crate::Revert`] in its place.
     #[serde(skip)]
     pub past: Option<Past>,
+    /// The result of [`State::prepare`], if this node has computed it in advance.
+    #[serde(skip)]
+    pub prepared: Option<Arc<Replacement>>,
 }
 
 impl PutConfig {
     pub fn new(config: Arc<Config>) -> Self {
-        Self { config, expect: None, reason: String::new(), overrules: false, past: None }
+        Self {
+            config,
+            expect: None,
+            reason: String::new(),
+            overrules: false,
+            past: None,
+            prepared: None,
+        }
     }
 }
 
@@ -83,18 +94,23 @@ impl Change for PutConfig {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let objects = changed_objects(&before.config, &after.config);
+        let prepared =
+            self.prepared.as_ref().filter(|prepared| prepared.starts_from(&before.config));
+        let objects = match prepared.and_then(|prepared| prepared.objects.as_ref()) {
+            Some(objects) => Cow::Borrowed(objects),
+            None => Cow::Owned(changed_objects(&before.config, &after.config)),
+        };
         (objects_told(before, &objects), objects_told(after, &objects))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
-        self.check(state)?;
+        let replacement = self.check(state)?;
         state.follow_withheld(self, by);
-        if *self.config != *state.config {
+        if let Some(reverse) = &replacement.reverse {
             let before = state.clone();
-            state.replace_config((*self.config).clone());
+            state.replace_config(&replacement);
             state.give_back_ended(self.past);
-            state.keep_applied(&before, self, by.name);
+            state.keep_applied(&before, self, reverse, by.name);
         }
         Ok(None)
     }
@@ -105,7 +121,7 @@ impl PutConfig {
         Scope::Objects(changed_objects(&state.config, &self.config))
     }
 
-    fn check(&self, state: &State) -> Result<(), Reply> {
+    fn check(&self, state: &State) -> Result<Arc<Replacement>, Reply> {
         if let Some(expected) = self.expect.filter(|e| *e != state.config_index) {
             let at = |index| Revision { history: state.history, index };
             let (now, expected) = (at(state.config_index), at(expected));
@@ -122,12 +138,15 @@ impl PutConfig {
                 "a reason has at most {REASON_LEN_MAX} bytes, and to overrule safety needs one"
             );
         }
-        let mut faults = check::check_next(&state.config, &self.config);
+        let prepared = self.prepared.clone().filter(|prepared| prepared.starts_from(&state.config));
+        let replacement =
+            prepared.unwrap_or_else(|| Arc::new(Replacement::new(&state.config, &self.config)));
+        let mut faults = replacement.errors.clone();
         if state.generation < Generation::THIRTEENTH {
-            faults.0.extend(check::unknown_to(Generation::SECOND.number(), &self.config).0);
+            faults.extend(check::unknown_to(Generation::SECOND.number(), &self.config).0);
         }
-        if faults.0.is_empty() {
-            return Ok(());
+        if faults.is_empty() {
+            return Ok(replacement);
         }
         let message = match self.past {
             Some(Past::Undo(_)) => {
@@ -135,26 +154,22 @@ impl PutConfig {
             }
             _ => "the configuration is invalid; nothing was changed",
         };
-        Err(Reply::Refused {
-            code: RefusalCode::Invalid,
-            message: message.to_owned(),
-            faults: faults.0,
-        })
+        Err(Reply::Refused { code: RefusalCode::Invalid, message: message.to_owned(), faults })
     }
 }
 
 impl State {
     /// Puts a checked configuration in the place of the one before, and has the rest of the state follow.
-    fn replace_config(&mut self, mut next: Config) {
-        let mut serials = next_serials(&self.config, &next, &self.serials);
+    fn replace_config(&mut self, replacement: &Replacement) {
+        let (next, zones) = (Arc::clone(&replacement.next), &replacement.zones_with_other_names);
+        let mut serials = next_serials(&self.config, &next, zones, &self.serials);
         if self.generation >= Generation::FOURTEENTH {
             keep_gone(self, &mut serials);
         }
-        share(&self.config, &mut next);
         Arc::make_mut(&mut self.weights).follow(&next);
         Arc::make_mut(&mut self.health).follow(&self.config, &next);
         self.serials = Arc::new(serials);
-        let old = std::mem::replace(&mut self.config, Arc::new(next));
+        let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
         self.follow_secondary_zones(&old);
         let touched = self.drop_unassigned(self.with_another_quorum(&old));
@@ -185,31 +200,6 @@ impl State {
                 self.tell_act(own_act(change, was));
             }
         }
-    }
-}
-
-/// Lets `next` hold the very objects of `old` where they are equal, so that who compiles can tell by pointer.
-fn share(old: &Config, next: &mut Config) {
-    fn keep<K: Ord, V: PartialEq>(old: &BTreeMap<K, Arc<V>>, next: &mut BTreeMap<K, Arc<V>>) {
-        let mut olds = old.iter().peekable();
-        for (key, value) in next {
-            while olds.next_if(|(old, _)| *old < key).is_some() {}
-            if let Some((_, same)) = olds.next_if(|(old, _)| *old == key)
-                && !Arc::ptr_eq(same, value)
-                && same == value
-            {
-                *value = Arc::clone(same);
-            }
-        }
-    }
-    keep(&old.zones, &mut next.zones);
-    keep(&old.regions, &mut next.regions);
-    keep(&old.monitors, &mut next.monitors);
-    keep(&old.pools, &mut next.pools);
-    keep(&old.policies, &mut next.policies);
-    keep(&old.names, &mut next.names);
-    if old.places == next.places {
-        next.places = old.places.clone();
     }
 }
 

@@ -11,9 +11,9 @@ use std::sync::Arc;
 pub(super) fn next_serials(
     old: &Config,
     new: &Config,
+    with_other_names: &BTreeSet<DnsName>,
     serials: &SharedMap<DnsName, u32>,
 ) -> SharedMap<DnsName, u32> {
-    let with_other_names = zones_with_other_names(old, new);
     let same = |name: &DnsName, zone: &Arc<Zone>| {
         old.zones.get(name) == Some(zone) && !with_other_names.contains(name)
     };
@@ -50,7 +50,7 @@ pub(super) fn keep_gone(old: &State, next: &mut SharedMap<DnsName, u32>) {
 }
 
 /// The zones that do not have the same steered names: which exist is zone data, what they answer is not.
-fn zones_with_other_names(old: &Config, new: &Config) -> BTreeSet<DnsName> {
+pub(super) fn zones_with_other_names(old: &Config, new: &Config) -> BTreeSet<DnsName> {
     if !old.zones.keys().eq(new.zones.keys()) {
         // Names may lie in another zone now, though they are the same.
         let (old, new) = (names_by_zone(old), names_by_zone(new));
@@ -108,7 +108,9 @@ mod tests {
             // A name that is the same lies in a zone of its own now.
             (config(&inner, &names), vec![41, 7, 40]),
         ] {
-            let next: Vec<u32> = next_serials(&old, &new, &serials).values().copied().collect();
+            let zones = zones_with_other_names(&old, &new);
+            let next: Vec<u32> =
+                next_serials(&old, &new, &zones, &serials).values().copied().collect();
             assert_eq!(next, expected);
         }
     }

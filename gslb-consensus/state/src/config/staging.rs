@@ -46,6 +46,10 @@ impl Staged {
         self.0.values().map(|chunk| chunk.bytes.as_slice().len()).sum()
     }
 
+    pub(crate) fn contains(&self, name: &ChunkName) -> bool {
+        self.0.contains_key(name)
+    }
+
     /// Whether a chunk is staged and will be for half of its time at least.
     pub fn holds(&self, name: &ChunkName, now_ms: u64) -> bool {
         self.0.get(name).is_some_and(|chunk| now_ms.saturating_sub(chunk.at_ms) < STAGED_MS / 2)
@@ -113,7 +117,7 @@ impl State {
     pub(crate) fn put_together(&self, put: &PutStaged) -> Result<PutConfig, Reply> {
         let config = Arc::new(self.unstaged(put)?);
         let (expect, reason, overrules) = (put.expect, put.reason.clone(), put.overrules);
-        Ok(PutConfig { config, expect, reason, overrules, past: None })
+        Ok(PutConfig { config, expect, reason, overrules, past: None, prepared: None })
     }
 
     /// The configuration that staged chunks make of this state's.

@@ -2,9 +2,10 @@
 
 use crate::bench::{Bench, read, record};
 use crate::command::{PutConfig, PutStaged, StageChunk};
+use crate::history::{Past, Revert};
 use crate::{
-    Caller, ChunkBytes, Command, CutConfig, Envelope, Generation, Grant, Proof, RefusalCode, Reply,
-    RestoreAct, Role, State,
+    Caller, ChunkBytes, Command, CutConfig, Envelope, Generation, Grant, PreparedConfig, Proof,
+    RefusalCode, Reply, RestoreAct, Role, State,
 };
 use gslb_model::limits::{CHUNK_BYTES_MAX, STAGED_BYTES_MAX, STAGED_CHUNKS_MAX, STAGED_MS};
 use gslb_model::{Config, document};
@@ -236,4 +237,63 @@ fn a_delta_that_cannot_be_read_is_refused_for_good() {
     let put = PutStaged { base, chunks, expect: None, reason: String::new(), overrules: false };
     assert_eq!(bench.admin(Command::PutStaged(put)), Some(RefusalCode::Invalid));
     assert!(bench.state.staged.is_empty());
+}
+
+/// Applies `command` with and without `prepared`. Returns the refusal code, and whether `prepared` was used.
+fn apply_both_ways(
+    bench: &mut Bench,
+    command: Command,
+    prepared: &PreparedConfig,
+) -> (Option<RefusalCode>, bool) {
+    let index = bench.state.index + 1;
+    let caller = Some(Caller { proof: Proof::AdminCertificate, ..Caller::default() });
+    let (actor, proposal) = ("bo".to_owned(), command.into());
+    let envelope =
+        Envelope { client: 7, seq: index, actor, caller, stamp_ms: bench.now_ms, proposal };
+    let mut plain = bench.state.clone();
+    let ready = prepared.resolved(&plain, &envelope.proposal).map(|ready| ready.command);
+    let reply = bench.state.apply_prepared(index, &envelope, Some(prepared));
+    assert_eq!(reply, plain.apply(index, &envelope));
+    assert_eq!(bench.state, plain);
+    let is_used = matches!(ready, Some(Command::PutConfig(put)) if Arc::ptr_eq(&put.config, &bench.state.config));
+    (if let Reply::Refused { code, .. } = reply { Some(code) } else { None }, is_used)
+}
+
+fn staged_and_prepared(bench: &mut Bench, config: &Arc<Config>) -> (Command, PreparedConfig) {
+    let cut = bench.cut(config);
+    bench.stage_all(&cut);
+    let command = Command::PutStaged(cut.put);
+    let prepared = bench.state.prepare(&command.clone().into()).unwrap();
+    (command, prepared)
+}
+
+#[test]
+fn prepared_apply_and_undo_give_the_same_state() {
+    let mut bench = at(Generation::NEWEST);
+    for first in [1, 2] {
+        let (command, prepared) = staged_and_prepared(&mut bench, &config(50, first));
+        assert_eq!(bench.node(Command::AddNode(record(&format!("m{first}")))), None);
+        assert_eq!(apply_both_ways(&mut bench, command, &prepared), (None, true));
+    }
+    let to = Past::Undo(bench.state.revision());
+    let undo =
+        Command::Revert(Revert { to, expect: None, reason: String::new(), overrules: false });
+    let prepared = bench.state.prepare(&undo.clone().into()).unwrap();
+    assert_eq!(apply_both_ways(&mut bench, undo.clone(), &prepared), (None, true));
+    assert_eq!(bench.state.config, config(50, 1));
+    assert_eq!(apply_both_ways(&mut bench, undo, &prepared), (Some(RefusalCode::Conflict), false));
+}
+
+#[test]
+fn outdated_preparation_is_ignored() {
+    let refused = (Some(RefusalCode::NotStaged), false);
+    let mut bench = at(Generation::NEWEST);
+    let (command, prepared) = staged_and_prepared(&mut bench, &config(50, 1));
+    bench.now_ms += STAGED_MS + 1;
+    assert_eq!(apply_both_ways(&mut bench, command, &prepared), refused);
+
+    let (command, prepared) = staged_and_prepared(&mut bench, &config(50, 1));
+    let (other, _) = staged_and_prepared(&mut bench, &config(50, 2));
+    assert_eq!(apply_both_ways(&mut bench, other, &prepared), (None, false));
+    assert_eq!(apply_both_ways(&mut bench, command, &prepared), refused);
 }

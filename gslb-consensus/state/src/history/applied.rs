@@ -1,6 +1,6 @@
 //! The applied configurations that are kept, and what each of them was.
 
-use super::back::Back;
+use super::back::{Back, ReverseDelta};
 use super::revert::Past;
 use crate::command::PutConfig;
 use crate::config::changes::Objects;
@@ -111,11 +111,16 @@ impl State {
     }
 
     /// Takes down that a configuration was put over that of the state `before`.
-    pub(crate) fn keep_applied(&mut self, before: &Self, put: &PutConfig, actor: &str) {
+    pub(crate) fn keep_applied(
+        &mut self,
+        before: &Self,
+        put: &PutConfig,
+        reverse: &ReverseDelta,
+        actor: &str,
+    ) {
         if !self.keeps_applied() {
             return;
         }
-        let back = Back::new(before, self);
         // A configuration has far fewer objects.
         let count = |objects: &Objects| u32::try_from(objects.len()).unwrap_or(u32::MAX);
         let applied = AppliedConfig {
@@ -124,12 +129,12 @@ impl State {
             actor: actor.to_owned(),
             reason: put.reason.clone(),
             past: put.past,
-            added: count(&back.changes.added),
-            changed: count(&back.changes.changed),
-            removed: count(&back.changes.removed),
-            back: back.pack(),
+            added: count(&reverse.changes.added),
+            changed: count(&reverse.changes.changed),
+            removed: count(&reverse.changes.removed),
+            back: reverse.pack(before, self),
         };
-        self.note_replaced(&before.config, &back.changes);
+        self.note_replaced(&before.config, &reverse.changes);
         let applies = Arc::make_mut(&mut self.applied);
         if applies.entries.is_empty() {
             applies.since = Revision { history: self.history, index: before.config_index };

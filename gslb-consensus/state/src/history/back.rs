@@ -19,6 +19,29 @@ pub(super) struct Back {
     delta: ChunkBytes,
 }
 
+/// The part of a [`Back`] that depends on the two configurations alone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ReverseDelta {
+    pub(super) changes: Changes,
+    packed_changes: Vec<u8>,
+    delta: ChunkBytes,
+}
+
+impl ReverseDelta {
+    pub(crate) fn new(old: &Config, new: &Config) -> Self {
+        let changes = Changes::new(old, new);
+        let delta = delta::delta(&changes.changed.of(new), &changes.old_objects(old));
+        let packed_changes = append(&changes, Vec::new());
+        Self { changes, packed_changes, delta: delta.as_slice().into() }
+    }
+
+    /// Returns the encoded [`Back`] that leads from `after` to `before`.
+    pub(super) fn pack(&self, before: &State, after: &State) -> ChunkBytes {
+        let rest = (Ended::new(before, after), &self.delta);
+        append(&rest, self.packed_changes.clone()).as_slice().into()
+    }
+}
+
 /// What operators had set and a configuration ended, for it declared something else or nothing there.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Ended {
@@ -63,19 +86,7 @@ impl Ended {
 }
 
 impl Back {
-    /// What leads back from the configuration of one state to that of the state before.
-    pub(super) fn new(before: &State, after: &State) -> Self {
-        let (old, new) = (&before.config, &after.config);
-        let changes = Changes::new(old, new);
-        let delta = delta::delta(&changes.changed.of(new), &changes.old_objects(old));
-        Self { ended: Ended::new(before, after), delta: delta.as_slice().into(), changes }
-    }
-
-    pub(super) fn pack(&self) -> ChunkBytes {
-        append(self, Vec::new()).as_slice().into()
-    }
-
-    /// Reads what [`Self::pack`] gave.
+    /// Reads the result of [`ReverseDelta::pack`].
     pub(super) fn unpack(bytes: &ChunkBytes) -> Result<Self, String> {
         postcard::from_bytes(bytes.as_slice()).map_err(|error| error.to_string())
     }

@@ -23,5 +23,6 @@ mod revert;
 mod tests;
 
 pub use applied::{AppliedConfig, AppliedConfigs};
+pub(crate) use back::ReverseDelta;
 pub use inverse::{Inverse, Inverses};
 pub use revert::{Past, Revert};

@@ -67,6 +67,11 @@ impl Revert {
 }
 
 impl State {
+    /// Returns whether a [`Revert`] restores a configuration, as opposed to undoing a weight or an override.
+    pub fn is_config_rollback(&self, revert: &Revert) -> bool {
+        !matches!(revert.to, Past::Undo(revision) if self.inverses.at(revision).is_some())
+    }
+
     /// What a [`Revert`] comes to in this state.
     pub(crate) fn reverted(&self, revert: &Revert) -> Result<Proposal, Reply> {
         if let Past::Undo(revision) = revert.to
@@ -83,7 +88,8 @@ impl State {
         };
         let Revert { to, expect, reason, overrules } = revert.clone();
         let (config, past) = (Arc::new(config), Some(to));
-        Ok(Command::PutConfig(PutConfig { config, expect, reason, overrules, past }).into())
+        let put = PutConfig { config, expect, reason, overrules, past, prepared: None };
+        Ok(Command::PutConfig(put).into())
     }
 
     /// The configuration of now with all that one apply touched as it was before.

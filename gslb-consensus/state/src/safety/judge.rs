@@ -1,6 +1,6 @@
 //! Whether a command violates a safety rule more than before.
 
-use super::remaining::Remaining;
+use super::remaining::{Remaining, is_alone};
 use super::rule::Rule;
 use crate::command::change::Scope;
 use crate::{Command, Generation, Proposal, Reply, SafetyRule, State};
@@ -181,11 +181,11 @@ impl State {
             LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
         // What is left of a pool, if that is less than it was.
         let worse = |pool: &Arc<Pool>| {
-            let now = left(self, pool);
-            if now == Remaining::Region {
+            let was = before.config.pools.get(&pool.id).filter(|was| !is_alone(was))?;
+            if self.first_region_takes_traffic(pool) {
                 return None;
             }
-            let was = before.config.pools.get(&pool.id).filter(|was| was.regions().len() > 1)?;
+            let now = left(self, pool);
             (now < left(before, was) && used.contains(&pool.id)).then(|| (pool.id.clone(), now))
         };
         let what = match scope.pools(&self.config).into_iter().find_map(worse) {
@@ -208,6 +208,14 @@ impl State {
             "{what}. If that is intended, an admin can use --override-safety --reason",
             "{what}. If that is meant, an admin goes on with --override-safety --reason"
         )
+    }
+
+    /// Returns whether the first region of a pool is up and has a weight. It spares most pools a full evaluation.
+    fn first_region_takes_traffic(&self, pool: &Pool) -> bool {
+        // Earlier generations do not count endpoints that are forced up.
+        let first = pool.endpoints.first().filter(|_| self.generation >= Generation::THIRTEENTH);
+        let region = first.map(|endpoint| self.region_in(pool, &endpoint.region));
+        region.is_some_and(|region| region.is_up() && region.weight > 0)
     }
 
     /// The weight that counts of every region, and in every pool that has its own.

@@ -33,11 +33,6 @@ pub(crate) fn go_first() {
     set_nice(-10);
 }
 
-/// Has the calling thread stand back behind the others of the process, for good.
-pub fn stand_back() {
-    set_nice(5);
-}
-
 fn set_nice(nice: i32) {
     // SAFETY: the call takes three integers; 0 means the calling thread.
     unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, nice) };

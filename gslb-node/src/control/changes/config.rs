@@ -81,7 +81,8 @@ pub(crate) async fn apply(
     let kept_of = sent.map(|_| before.config_index);
     let expect = expected(params.expect.as_deref(), &before)?.or(kept_of);
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
-    let command = Command::PutConfig(PutConfig { config, expect, reason, overrules, past: None });
+    let command =
+        Command::PutConfig(PutConfig { expect, reason, overrules, ..PutConfig::new(config) });
     replace(&api, operator, (before, command.into(), notes), &params, Some(turn)).await
 }
 

@@ -2,10 +2,10 @@
 //!
 //! A summary is computed after the change is committed, and the reply omits one that is late or fails.
 
+use gslb_consensus::background::{Priority, on_thread};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// How long a reply waits for a summary.
@@ -27,7 +27,7 @@ impl Default for Summaries {
 }
 
 impl Summaries {
-    /// Runs `work` on a blocking thread. Returns `None` if it panics or does not finish in time.
+    /// Runs `work` with low priority. Returns `None` if it panics or does not finish in time.
     pub(super) async fn compute<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -38,7 +38,7 @@ impl Summaries {
                 let _permit = permit;
                 work()
             };
-            spawn_blocking(work).await.ok()
+            on_thread(Priority::Low, work).await.ok()
         };
         timeout(TIMEOUT, computed).await.ok().flatten()
     }

@@ -1,12 +1,12 @@
 //! Runs long work off the threads that answer requests.
 
 use super::error::{ApiError, Result};
-use tokio::task::spawn_blocking;
+use gslb_consensus::background::{Priority, on_thread};
 
-/// Does it there; `failed` is what the caller is told if it panics.
+/// Runs `work` with low priority, so that it does not delay failover. `failed` is the error message if it panics.
 pub(crate) async fn off_requests<T: Send + 'static>(
     failed: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T> {
-    spawn_blocking(work).await.map_err(|_| ApiError::internal(failed))
+    on_thread(Priority::Low, work).await.map_err(|_| ApiError::internal(failed))
 }

@@ -100,7 +100,7 @@ impl Trials {
         let objects = [(format!("zone {apex}"), share(own)), others].into();
         let cost = Cost { peak_bytes, objects, ..Cost::default() };
         let overrun = Overrun { stop: Stop::MemoryLimit, in_use_bytes: memory_in_use(), cost };
-        Err(overrun.refusal(&change.subject, &budget, &Comparison::default()))
+        Err(overrun.refusal(change, &budget, &Comparison::default()))
     }
 }
 

@@ -1,0 +1,82 @@
+//! Lets all members prepare a large configuration before its command enters the log.
+//!
+//! The state machine then applies the command quickly, and health reports and drains do not wait behind it. This is only
+//! an optimisation: a member that misses the request, or runs an older version, does all the work in `apply`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use reqwest::Method;
+use tokio::time::{Instant, timeout};
+
+use crate::background::in_low_priority;
+use crate::raft::core::Core;
+use crate::raft::transport::client::Lane;
+use gslb_state::{Command, Envelope, Proposal};
+
+/// After a shorter preparation, the leader does not wait for the other members: the round trip would cost more.
+const WORTH_WAITING: Duration = Duration::from_millis(25);
+
+/// How long a member waits for the chunks of a staged configuration.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+impl Core {
+    /// Prepares a command on the leader and on the other members, if it replaces a large configuration.
+    pub(super) async fn prepare_everywhere(self: &Arc<Self>, envelope: &Envelope) {
+        let state = self.view.state();
+        let is_config = match &envelope.proposal.command {
+            Command::PutStaged(_) => true,
+            Command::Revert(revert) => state.is_config_rollback(revert),
+            _ => false,
+        };
+        if !is_config {
+            return;
+        }
+        let (core, body, began) = (Arc::clone(self), envelope.encode(), Instant::now());
+        let others = tokio::spawn(async move {
+            let path = format!("/cluster/v1/prepare/{}", state.index);
+            let members = state.nodes.keys().filter(|id| **id != core.identity.node_id);
+            let requests = members.map(|id| {
+                let route = (Method::POST, path.as_str());
+                core.messenger.call(Lane::Log, route, *id, body.clone(), REQUEST_TIMEOUT)
+            });
+            tokio::select! {
+                _ = join_all(requests) => {}
+                () = core.closed() => {}
+            }
+        });
+        self.prepare(envelope.proposal.clone()).await;
+        let took = began.elapsed();
+        if took > WORTH_WAITING {
+            // A slow or frozen member must not hold up the change.
+            let _ = timeout(2 * took, others).await;
+        }
+    }
+
+    /// Prepares a command for the leader, once this node has applied the log up to `index`.
+    pub(in crate::raft) async fn prepare_at(&self, index: u64, proposal: Proposal) {
+        let mut applied = self.view.watch_applied();
+        let reached = applied.wait_for(|applied| *applied >= Some(index));
+        if timeout(CATCH_UP_TIMEOUT, reached).await.is_ok() {
+            self.prepare(proposal).await;
+        }
+    }
+
+    async fn prepare(&self, proposal: Proposal) {
+        let view = Arc::clone(&self.view);
+        let work = move || {
+            let state = view.state();
+            let prepared = state.prepare(&proposal);
+            // If the command was applied meanwhile, nothing would free the result.
+            if view.state().config_index == state.config_index {
+                view.set_prepared(prepared);
+            }
+        };
+        if let Err(error) = in_low_priority(work).await {
+            tracing::warn!(%error, "cannot prepare a configuration in the background");
+        }
+    }
+}

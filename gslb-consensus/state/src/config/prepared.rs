@@ -1,0 +1,122 @@
+//! Computes the expensive parts of a new configuration before its command is applied.
+//!
+//! Log entries are applied in order, so a slow `apply` delays every health report and drain behind it. Decoding and
+//! checking a configuration, and computing its history entry, do not depend on the traffic state. A node can do that
+//! work in the background. `apply` gives the same result with or without it.
+
+use super::changed_objects::{ChangedObject, changed_objects};
+use super::serials::zones_with_other_names;
+use crate::history::{AppliedConfigs, ReverseDelta};
+use crate::{Command, Proposal, Revision, State};
+use gslb_model::{Config, DnsName, Fault, check};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The part of replacing one configuration by another that depends on these two alone.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Replacement {
+    base: Arc<Config>,
+    /// The new configuration, which shares its unchanged objects with `base`.
+    pub(crate) next: Arc<Config>,
+    pub(crate) errors: Vec<Fault>,
+    /// `None` if the configurations are equal or the new one has errors.
+    pub(crate) reverse: Option<ReverseDelta>,
+    /// The zones that gain or lose steered names.
+    pub(super) zones_with_other_names: BTreeSet<DnsName>,
+    /// The changed objects. Only [`State::prepare`] computes them in advance.
+    pub(super) objects: Option<Vec<ChangedObject>>,
+}
+
+impl Replacement {
+    pub(super) fn new(base: &Arc<Config>, next: &Config) -> Self {
+        let mut next = next.clone();
+        share(base, &mut next);
+        let errors = check::check_next(base, &next).0;
+        let is_change = errors.is_empty() && next != **base;
+        let reverse = is_change.then(|| ReverseDelta::new(base, &next));
+        let zones_with_other_names = zones_with_other_names(base, &next);
+        Self {
+            base: Arc::clone(base),
+            next: Arc::new(next),
+            errors,
+            reverse,
+            zones_with_other_names,
+            objects: None,
+        }
+    }
+
+    pub(super) fn starts_from(&self, config: &Arc<Config>) -> bool {
+        Arc::ptr_eq(&self.base, config)
+    }
+}
+
+/// A staged configuration or a rollback that is ready to be applied.
+#[derive(Debug)]
+pub struct PreparedConfig {
+    proposal: Proposal,
+    /// The revision of the configuration that it replaces.
+    base: Revision,
+    applied: Arc<AppliedConfigs>,
+    resolved: Proposal,
+}
+
+impl PreparedConfig {
+    /// Returns the result of [`State::resolved`] if it was prepared for this proposal and still holds.
+    pub(crate) fn resolved(&self, state: &State, proposal: &Proposal) -> Option<Proposal> {
+        let has_chunks = match &proposal.command {
+            Command::PutStaged(put) => put.chunks.iter().all(|name| state.staged.contains(name)),
+            _ => true,
+        };
+        let holds = self.proposal == *proposal
+            && self.base == state.config_revision()
+            && Arc::ptr_eq(&self.applied, &state.applied)
+            && has_chunks;
+        holds.then(|| self.resolved.clone())
+    }
+}
+
+impl State {
+    /// Prepares a proposal for [`State::apply_prepared`]. Returns `None` unless it resolves to a configuration.
+    pub fn prepare(&self, proposal: &Proposal) -> Option<PreparedConfig> {
+        let mut resolved = self.resolved(proposal).ok()??;
+        let Command::PutConfig(put) = &mut resolved.command else { return None };
+        let mut replacement = Replacement::new(&self.config, &put.config);
+        replacement.objects = Some(changed_objects(&self.config, &replacement.next));
+        // The indexes are built at their first use.
+        replacement.next.pools.index();
+        replacement.next.names.index();
+        put.config = Arc::clone(&replacement.next);
+        put.prepared = Some(Arc::new(replacement));
+        let (base, applied) = (self.config_revision(), Arc::clone(&self.applied));
+        Some(PreparedConfig { proposal: proposal.clone(), base, applied, resolved })
+    }
+
+    fn config_revision(&self) -> Revision {
+        Revision { history: self.history, index: self.config_index }
+    }
+}
+
+/// Makes `next` share the objects that equal those of `old`, so that the compiler can compare pointers.
+fn share(old: &Config, next: &mut Config) {
+    fn keep<K: Ord, V: PartialEq>(old: &BTreeMap<K, Arc<V>>, next: &mut BTreeMap<K, Arc<V>>) {
+        let mut olds = old.iter().peekable();
+        for (key, value) in next {
+            while olds.next_if(|(old, _)| *old < key).is_some() {}
+            if let Some((_, same)) = olds.next_if(|(old, _)| *old == key)
+                && !Arc::ptr_eq(same, value)
+                && same == value
+            {
+                *value = Arc::clone(same);
+            }
+        }
+    }
+    keep(&old.zones, &mut next.zones);
+    keep(&old.regions, &mut next.regions);
+    keep(&old.monitors, &mut next.monitors);
+    keep(&old.pools, &mut next.pools);
+    keep(&old.policies, &mut next.policies);
+    keep(&old.names, &mut next.names);
+    if old.places == next.places {
+        next.places = old.places.clone();
+    }
+}
