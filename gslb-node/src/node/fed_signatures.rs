@@ -16,6 +16,7 @@ use gslb_state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -283,10 +284,15 @@ impl SignatureFeed {
     }
 
     /// Fetches what would be answered if regions failed, as far as it is there.
-    pub(super) async fn fetch_ahead(&self, compiling: Compiling, state: Arc<State>) {
+    pub(super) async fn fetch_ahead(
+        &self,
+        compiling: Compiling,
+        state: Arc<State>,
+        is_cancelled: Arc<AtomicBool>,
+    ) {
         let signer = FedSigner::collecting(&self.store);
         let keys = keys(&state, fed(&self.store), |_| Arc::clone(&signer) as Arc<dyn Sign>);
-        let signed = aside(move || compiling.sign_ahead(Arc::new(keys), &state));
+        let signed = aside(move || compiling.sign_ahead(Arc::new(keys), &state, &is_cancelled));
         if let Err(error) = signed.await {
             tracing::warn!(error, "cannot find out which signatures may be needed");
         }

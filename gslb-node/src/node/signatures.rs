@@ -6,7 +6,7 @@ use gslb_data_path::compile::ZoneKeys;
 use gslb_state::State;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -45,19 +45,20 @@ impl Signatures {
         Self { feed, ..self }
     }
 
-    /// Has what would be answered if regions failed signed, and keeps all signatures.
+    /// Pre-signs failover answers in the background, and then saves all signatures.
     pub(super) async fn sign_ahead(
         self,
         compiling: Compiling,
         keys: Arc<ZoneKeys>,
         state: Arc<State>,
+        is_cancelled: Arc<AtomicBool>,
     ) {
         let signed = match &self.feed {
             Some(feed) => {
-                feed.fetch_ahead(compiling, state).await;
+                feed.fetch_ahead(compiling, state, is_cancelled).await;
                 Ok(())
             }
-            None => aside(move || compiling.sign_ahead(keys, &state)).await,
+            None => aside(move || compiling.sign_ahead(keys, &state, &is_cancelled)).await,
         };
         if let Err(error) = signed {
             tracing::warn!(error, "cannot sign answers ahead");

@@ -153,8 +153,10 @@ impl<'b> Worker<'b> {
         }
         // This makes a new table at once, instead of after ten minutes.
         self.cluster.operator.attempt("latency resume", &[]);
-        self.cluster.operator.until("the new table", "latency status", |status| {
-            status["measured"]["networks"].as_u64() > Some(450 * groups as u64)
+        wait::until_within(TIMEOUT, "the new table", || {
+            let status = self.cluster.operator.attempt("latency status", &["--json"]).json();
+            let networks = status["measured"]["networks"].as_u64();
+            if networks > Some(450 * groups as u64) { Ok(()) } else { Err(networks) }
         });
     }
 

@@ -1,88 +1,66 @@
 //! Finds the pools that a change of the traffic state affects, so that the others need not be looked at.
 
-use gslb_model::{Config, PolicyId, PoolId, RegionId, differing};
+use gslb_model::{PoolId, RegionId, differing};
 use gslb_state::{OverrideTarget, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The pools whose view may have changed, and the policies that fall back to one of them.
-#[derive(Debug, Default)]
-pub(super) struct ChangedPools {
-    pools: BTreeSet<PoolId>,
-    policies: BTreeSet<PolicyId>,
-}
-
-impl ChangedPools {
-    /// Compares two states. Returns `None` if any pool may have changed.
-    ///
-    /// It must cover every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
-    pub(super) fn between(old: &State, new: &State) -> Option<Self> {
-        let has_weights =
-            |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
-        let is_comparable = Arc::ptr_eq(&old.config, &new.config)
-            && Arc::ptr_eq(&old.latency.measured, &new.latency.measured)
-            && old.hosts == new.hosts
-            && old.drills.running == new.drills.running;
-        if !is_comparable {
-            return None;
-        }
-        let mut endpoints = BTreeSet::new();
-        if !Arc::ptr_eq(&old.health, &new.health) {
-            endpoints.extend(differing(&old.health.agreed, &new.health.agreed));
-        }
-        endpoints.extend(differing(&old.server_shares, &new.server_shares));
-        endpoints.extend(old.disputed.symmetric_difference(&new.disputed));
-
-        let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
-        regions.extend(differing(&old.weights.regions, &new.weights.regions));
-        regions.extend(differing(&old.load_shedding, &new.load_shedding));
-
-        let pairs = differing(&old.weights.pools, &new.weights.pools).into_iter();
-        let pairs = pairs.chain(differing(&old.slow_starts, &new.slow_starts));
-        let pairs = pairs.chain(differing(&old.awaiting_failback, &new.awaiting_failback));
-        let mut pools: BTreeSet<PoolId> = pairs.map(|(pool, _)| pool.clone()).collect();
-
-        regions
-            .extend(old.weights.dials.symmetric_difference(&new.weights.dials).map(|(_, id)| id));
-        for target in differing(&old.overrides, &new.overrides) {
-            match target {
-                OverrideTarget::Region(region) => regions.insert(region),
-                OverrideTarget::Endpoint(endpoint) => endpoints.insert(endpoint),
-                OverrideTarget::Pool(pool, _) => pools.insert(pool.clone()),
-            };
-        }
-        let config = &new.config;
-        pools
-            .extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
-        // The first runtime weight changes the unit of the shares that pools declare.
-        let is_rescaled = has_weights(old) != has_weights(new);
-        if is_rescaled || !regions.is_empty() {
-            let touched = config.pools.values().filter(|pool| {
-                (is_rescaled && !pool.weights.is_empty())
-                    || pool.endpoints.iter().any(|endpoint| regions.contains(&endpoint.region))
-            });
-            pools.extend(touched.map(|pool| pool.id.clone()));
-        }
-        Some(Self { policies: falling_back_to(config, &pools), pools })
+/// Returns the pools whose view may differ between two states, or `None` if that is all of them.
+///
+/// It must cover every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
+pub(super) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
+    let has_weights =
+        |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
+    let is_comparable = Arc::ptr_eq(&old.config, &new.config)
+        && Arc::ptr_eq(&old.latency.measured, &new.latency.measured)
+        && old.hosts == new.hosts
+        && old.drills.running == new.drills.running;
+    if !is_comparable {
+        return None;
     }
-
-    /// Returns whether the answers from this pool under this policy may have changed.
-    pub(super) fn contains(&self, pool: &PoolId, policy: Option<&PolicyId>) -> bool {
-        self.pools.contains(pool) || policy.is_some_and(|policy| self.policies.contains(policy))
+    let mut endpoints = BTreeSet::new();
+    if !Arc::ptr_eq(&old.health, &new.health) {
+        endpoints.extend(differing(&old.health.agreed, &new.health.agreed));
     }
-}
+    endpoints.extend(differing(&old.server_shares, &new.server_shares));
+    endpoints.extend(old.disputed.symmetric_difference(&new.disputed));
 
-fn falling_back_to(config: &Config, pools: &BTreeSet<PoolId>) -> BTreeSet<PolicyId> {
-    let policies = config.policies.iter().take_while(|_| !pools.is_empty());
-    let policies =
-        policies.filter(|(_, policy)| policy.all_down.pool().is_some_and(|id| pools.contains(id)));
-    policies.map(|(id, _)| id.clone()).collect()
+    let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
+    regions.extend(differing(&old.weights.regions, &new.weights.regions));
+    regions.extend(differing(&old.load_shedding, &new.load_shedding));
+
+    let pairs = differing(&old.weights.pools, &new.weights.pools).into_iter();
+    let pairs = pairs.chain(differing(&old.slow_starts, &new.slow_starts));
+    let pairs = pairs.chain(differing(&old.awaiting_failback, &new.awaiting_failback));
+    let mut pools: BTreeSet<PoolId> = pairs.map(|(pool, _)| pool.clone()).collect();
+
+    regions.extend(old.weights.dials.symmetric_difference(&new.weights.dials).map(|(_, id)| id));
+    for target in differing(&old.overrides, &new.overrides) {
+        match target {
+            OverrideTarget::Region(region) => regions.insert(region),
+            OverrideTarget::Endpoint(endpoint) => endpoints.insert(endpoint),
+            OverrideTarget::Pool(pool, _) => pools.insert(pool.clone()),
+        };
+    }
+    let config = &new.config;
+    pools.extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
+    // The first runtime weight changes the unit of the shares that pools declare.
+    let is_rescaled = has_weights(old) != has_weights(new);
+    if is_rescaled || !regions.is_empty() {
+        let touched = config.pools.values().filter(|pool| {
+            (is_rescaled && !pool.weights.is_empty())
+                || pool.endpoints.iter().any(|endpoint| regions.contains(&endpoint.region))
+        });
+        pools.extend(touched.map(|pool| pool.id.clone()));
+    }
+    Some(pools)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::compile::AnswerSource;
+    use crate::compile::name_index::NameIndex;
     use crate::tests::{agree, state};
     use gslb_state::command::{ClearOverride, SetOverride, SetWeight};
     use gslb_state::{Command, OverrideKind, SlowStart};
@@ -170,10 +148,10 @@ mod tests {
             let mut old = state(FILE);
             for change in changes {
                 let new = changed(&old, change);
-                let found = ChangedPools::between(&old, &new).unwrap();
-                for name in new.config.names.values() {
+                let found = NameIndex::new(&new.config).served_by(&changed_pools(&old, &new).unwrap());
+                for (position, name) in new.config.names.values().enumerate() {
                     let is_same = AnswerSource::of_name(&old, name) == AnswerSource::of_name(&new, name);
-                    prop_assert!(is_same || found.contains(&name.pool, name.policy.as_ref()), "{}", name.name);
+                    prop_assert!(is_same || found.contains(&position), "{}", name.name);
                 }
                 old = new;
             }
@@ -183,8 +161,8 @@ mod tests {
     #[test]
     fn failed_endpoint_affects_only_its_pool() {
         let old = state(FILE);
-        let found = ChangedPools::between(&old, &changed(&old, (0, 1, false))).unwrap();
-        assert_eq!(found.pools, ["p1".parse().unwrap()].into());
-        assert!(found.policies.is_empty());
+        let found = changed_pools(&old, &changed(&old, (0, 1, false))).unwrap();
+        assert_eq!(found, ["p1".parse().unwrap()].into());
+        assert_eq!(NameIndex::new(&old.config).served_by(&found), [1]);
     }
 }

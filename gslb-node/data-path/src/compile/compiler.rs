@@ -1,13 +1,14 @@
 //! From the agreed state and the place data to the serving set, building anew only what changed.
 
+use super::answer_bodies::AnswerBodies;
 use super::built_names::BuiltNames;
-use super::declared_names::{DeclaredNames, resolved_names};
+use super::decisions::every_region;
+use super::declared_names::DeclaredNames;
 use super::inputs::Inputs;
 use super::maps::{Map, Maps, MissingMap, TableLimits};
 use super::published::{Published, Revision, Steered};
-use super::signed_answers::sign_ahead;
 use super::signed_names::{SignedNames, SigningBacklog, SigningLimit};
-use super::signing::{ZoneKey, ZoneKeys};
+use super::signing::{Signer, ZoneKey, ZoneKeys};
 use super::steered_ids::SteeredIds;
 use super::table::TableFault;
 use super::zone::ZoneFault;
@@ -18,6 +19,10 @@ use gslb_state::State;
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The number of tables whose answers are kept for further names during pre-signing.
+const CACHED_BODIES_MAX: usize = 64;
 
 /// Why a state cannot be compiled. What the model lets through must not end here: it is a bug.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -192,20 +197,29 @@ impl Compiler {
         self.signed.prioritize(queries);
     }
 
-    /// Signs what would be answered if other regions of a pool were chosen, so that it is there when one fails. To be
-    /// called once a state is served: nobody waits for it.
-    pub fn sign_ahead(&self, state: &State) {
-        let resolved = resolved_names(state);
+    /// Pre-signs the answers of every region of a pool, so that the failure of a region needs no new signature.
+    ///
+    /// It stops early once `is_cancelled` is set.
+    pub fn sign_ahead(&self, state: &State, is_cancelled: &AtomicBool) {
         let declared: Vec<_> = state.config.names.values().collect();
         let copies = self.names.iter().flat_map(|known| known.ids.copies());
         let copies = copies.filter(|copy| copy.rtype.is_none());
         let copies =
             copies.filter_map(|copy| Some((copy.name, *declared.get(copy.of.0 as usize)?)));
-        for (owner, name) in state.config.names.iter().chain(copies) {
+        let mut bodies = HashMap::new();
+        let names = state.config.names.iter().chain(copies);
+        for (owner, name) in names.take_while(|_| !is_cancelled.load(Ordering::Relaxed)) {
             let Some((apex, key)) = signing_key(state, &self.keys, owner) else { continue };
-            if let Some((source, ttl)) = self.declared.source(name, resolved.contains(&name.name)) {
-                let most = source.policy.as_ref().map_or(ANSWERS_MAX, |of| of.max_answers);
-                sign_ahead((apex, owner.wire()), key, &source.view, usize::from(most), ttl);
+            let Some((source, ttl)) = self.declared.source(name) else { continue };
+            let most = source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
+            if bodies.len() == CACHED_BODIES_MAX {
+                bodies.clear();
+            }
+            let bodies = bodies.entry(std::ptr::from_ref(source));
+            let bodies = bodies.or_insert_with(|| every_region(&source.view, most.into(), ttl));
+            // Errors are reported when the answer is needed.
+            for (_, set, rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
+                let _ = Signer { apex, key }.sign(owner.wire(), set, &rdatas);
             }
         }
     }

@@ -1,11 +1,12 @@
 //! Builds the decision tables of the declared names, and reuses the tables that a change does not affect.
 
 use super::answer_source::{AnswerSource, Group};
-use super::changed_pools::ChangedPools;
+use super::changed_pools::changed_pools;
 use super::compiler::CompileFault;
 use super::decisions::{self, Decided, ONE_CLASS};
 use super::known_tables::KnownTables;
 use super::maps::{Classes, Maps};
+use super::name_index::{Entry, NameIndex};
 use super::pool_view::PoolView;
 use super::published::Steered;
 use super::region_records::RecordsOf;
@@ -30,6 +31,7 @@ struct LastUpdate {
     state: State,
     places: Arc<PlaceTable>,
     steered: Vec<Steered>,
+    index: Arc<NameIndex>,
 }
 
 #[derive(Clone, Debug)]
@@ -39,8 +41,10 @@ struct BuiltTable {
     decided: Decided,
 }
 
-/// Tables by pool, policy, TTL, and whether aliases are resolved: names that agree in these share one.
-type Tables = HashMap<(PoolId, Option<PolicyId>, u32, bool), BuiltTable>;
+/// The pool, policy and TTL, and whether aliases are resolved. Names that agree in these share a table.
+type TableKey = (PoolId, Option<PolicyId>, u32, bool);
+
+type Tables = HashMap<TableKey, BuiltTable>;
 
 /// Tables of records that names have by region, with what they were built of.
 type RecordTables = HashMap<(DnsName, u16), (Arc<SteeredName>, BuiltTable)>;
@@ -54,14 +58,13 @@ impl DeclaredNames {
         regions: &[RegionId],
         maps: &Maps,
     ) -> Result<Vec<Steered>, CompileFault> {
-        let last = self.last.as_deref().filter(|last| Arc::ptr_eq(&last.places, &places));
-        let changed = last.and_then(|last| ChangedPools::between(&last.state, state));
-        let is_unchanged = |pool: &PoolId, policy: &Option<PolicyId>| {
-            changed.as_ref().is_some_and(|changed| !changed.contains(pool, policy.as_ref()))
+        let last = self.last.as_deref();
+        let index = match last.filter(|last| Arc::ptr_eq(&last.state.config, &state.config)) {
+            Some(last) => Arc::clone(&last.index),
+            None => Arc::new(NameIndex::new(&state.config)),
         };
-        let kept = |name: &SteeredName, id: usize| {
-            last?.steered.get(id).filter(|_| is_unchanged(&name.pool, &name.policy)).cloned()
-        };
+        let last = last.filter(|last| Arc::ptr_eq(&last.places, &places));
+        let changed = last.and_then(|last| Some((last, changed_pools(&last.state, state)?)));
         let mut build = Build {
             state,
             regions: regions.iter().zip(0..).collect(),
@@ -71,43 +74,53 @@ impl DeclaredNames {
             old_records: &self.records,
             records: RecordTables::new(),
             views: HashMap::new(),
-            resolved: resolved_names(state),
+            resolved: &index.resolved,
             answered: HashMap::new(),
             known_tables: KnownTables::default(),
         };
-        let mut steered = Vec::with_capacity(state.config.names.len());
-        for name in state.config.names.values() {
-            steered.push(kept(name, steered.len()).map_or_else(|| build.steered(name), Ok)?);
-        }
-        for (name, rtype, data) in state.config.region_records() {
-            let built = || build.records(name, RecordsOf { rtype, data });
-            steered.push(kept(name, steered.len()).map_or_else(built, Ok)?);
-        }
-        let Build { tables, records, .. } = build;
-        self.tables.retain(|(pool, policy, ..), _| is_unchanged(pool, policy));
-        self.tables.extend(tables);
-        self.records.retain(|_, (name, _)| is_unchanged(&name.pool, &name.policy));
-        self.records.extend(records);
-        let last = LastUpdate { state: state.clone(), places, steered: steered.clone() };
+        let steered = if let Some((last, pools)) = changed {
+            let (mut steered, positions) = (last.steered.clone(), index.served_by(&pools));
+            for position in &positions {
+                if let Some((slot, entry)) =
+                    steered.get_mut(*position).zip(index.entries.get(*position))
+                {
+                    *slot = build.entry(entry)?;
+                }
+            }
+            let Build { tables, records, .. } = build;
+            // A new table may have the other one of a name's two TTLs.
+            let entries = positions.iter().filter_map(|position| index.entries.get(*position));
+            for key in entries.flat_map(|entry| table_keys(&entry.name, &index)) {
+                self.tables.remove(&key);
+            }
+            self.tables.extend(tables);
+            self.records.extend(records);
+            steered
+        } else {
+            let steered = index.entries.iter().map(|entry| build.entry(entry));
+            let steered = steered.collect::<Result<Vec<_>, _>>()?;
+            let Build { tables, records, .. } = build;
+            (self.tables, self.records) = (tables, records);
+            steered
+        };
+        let last = LastUpdate { state: state.clone(), places, steered: steered.clone(), index };
         self.last = Some(Arc::new(last));
         Ok(steered)
     }
 
     /// Returns the answer source and the TTL of a name's table.
-    pub(super) fn source(
-        &self,
-        name: &SteeredName,
-        is_resolved: bool,
-    ) -> Option<(&AnswerSource, u32)> {
-        [name.ttl, name.ttl_min()].into_iter().find_map(|ttl| {
-            let key = (name.pool.clone(), name.policy.clone(), ttl, is_resolved);
-            self.tables.get(&key).map(|built| (&built.answer_source, ttl))
+    pub(super) fn source(&self, name: &SteeredName) -> Option<(&AnswerSource, u32)> {
+        table_keys(name, &self.last.as_ref()?.index).into_iter().find_map(|key| {
+            let (_, _, ttl, _) = key;
+            Some((&self.tables.get(&key)?.answer_source, ttl))
         })
     }
 }
 
-pub(super) fn resolved_names(state: &State) -> HashSet<&DnsName> {
-    state.config.resolved_names().into_iter().map(|name| &name.name).collect()
+/// Returns the keys that the table of a name can have.
+fn table_keys(name: &SteeredName, index: &NameIndex) -> [TableKey; 2] {
+    let is_resolved = index.resolved.contains(&name.name);
+    [name.ttl, name.ttl_min()].map(|ttl| (name.pool.clone(), name.policy.clone(), ttl, is_resolved))
 }
 
 /// One compilation: what is there already, and what is being collected.
@@ -121,7 +134,7 @@ struct Build<'a> {
     records: RecordTables,
     views: HashMap<(PoolId, bool), Arc<PoolView>>,
     /// The names that are answered with the addresses behind aliases.
-    resolved: HashSet<&'a DnsName>,
+    resolved: &'a HashSet<DnsName>,
     /// What is decided for names by pool, policy and TTLs: there may be very many names, and few of these.
     answered: HashMap<AnsweredBy<'a>, Answered>,
     known_tables: KnownTables,
@@ -140,6 +153,13 @@ fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
 type Answered = (Option<u16>, Decided);
 
 impl<'a> Build<'a> {
+    fn entry(&mut self, Entry { name, records }: &'a Entry) -> Result<Steered, CompileFault> {
+        match records {
+            None => self.steered(name),
+            Some((rtype, data)) => self.records(name, RecordsOf { rtype: *rtype, data }),
+        }
+    }
+
     fn steered(&mut self, name: &'a SteeredName) -> Result<Steered, CompileFault> {
         let is_resolved = self.resolved.contains(&name.name);
         let by = ((&name.pool, name.policy.as_ref()), (name.ttl, name.ttl_min()), is_resolved);

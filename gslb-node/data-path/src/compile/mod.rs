@@ -38,6 +38,7 @@ mod inputs;
 mod known_tables;
 mod maps;
 mod name_hash;
+mod name_index;
 pub mod names;
 pub mod pending_change;
 pub mod pool_view;

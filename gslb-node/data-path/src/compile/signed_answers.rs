@@ -2,10 +2,8 @@
 
 use super::answer_bodies::{AnswerBodies, AnswerId};
 use super::bodies::StoredBody;
-use super::decisions;
 use super::names::RecordBytes;
-use super::pool_view::PoolView;
-use super::signing::{Signer, ZoneKey, put_record};
+use super::signing::{Signer, put_record};
 use super::stand_ins::{StandIn, StandIns};
 use super::zone::ZoneFault;
 use crate::wire::code::rtype;
@@ -35,7 +33,7 @@ pub(super) struct Interim {
     pub(super) stand_ins: Arc<StandIns>,
     /// The signatures of [`StandIns::previous`].
     pub(super) previous: Arc<SignedAnswers>,
-    /// One signed answer for each group in [`StandIns::unsigned`].
+    /// One signed answer for each of the [`StandIns::unsigned`] groups.
     pub(super) signed_first: Box<[SignedAnswer]>,
 }
 
@@ -123,21 +121,5 @@ impl AnswerSignatures {
     #[inline]
     fn bytes(&self) -> RecordBytes<'_> {
         RecordBytes { bytes: &self.records, count: self.count }
-    }
-}
-
-/// Signs the answers of every region of a pool, so that the failure of a region needs no new signature.
-pub(super) fn sign_ahead(
-    (apex, owner): (&[u8], &[u8]),
-    key: &ZoneKey,
-    view: &PoolView,
-    most: usize,
-    ttl: u32,
-) {
-    let signer = Signer { apex, key };
-    // Errors are reported when the answer is needed.
-    let Ok(bodies) = decisions::every_region(view, most, ttl) else { return };
-    for (_, set, rdatas) in bodies.rrsets() {
-        let _ = signer.sign(owner, set, &rdatas);
     }
 }

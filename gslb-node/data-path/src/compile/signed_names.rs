@@ -9,6 +9,9 @@
 //!
 //! An *outdated* name still serves its previous answers. An *interim* name serves its current answers to queries
 //! without the DO bit, and [stand-ins](super::stand_ins) from the same regions to the others.
+//!
+//! Every further failure invalidates more stand-ins. So that they do not run out for all names at once, each interim name
+//! signs one spare answer before any name is completed.
 
 use super::answer_bodies::AnswerBodies;
 use super::answer_source::AnswerSource;
@@ -35,6 +38,8 @@ pub enum SigningLimit {
     All,
     /// Just enough that no name is outdated.
     Outdated,
+    /// About this many signatures, for outdated names only.
+    SomeOutdated(usize),
     /// About this many signatures, for outdated names first.
     Signatures(usize),
 }
@@ -56,6 +61,8 @@ pub(super) struct SignedNames {
     /// Indexes into `entries`, in signing order.
     outdated: VecDeque<usize>,
     interim: VecDeque<usize>,
+    /// The names that may lack a spare answer.
+    without_spare: Vec<usize>,
 }
 
 /// A steered name, with the record type unless it is the name's addresses.
@@ -79,7 +86,7 @@ struct Entry {
 struct Work {
     current: Steered,
     stand_ins: Arc<StandIns>,
-    /// One signed answer for each group in [`StandIns::unsigned`], as far as there is one.
+    /// One signed answer for each group in [`StandIns::groups`], as far as there is one.
     signed_first: Vec<Option<SignedAnswer>>,
     /// `None` while the name is outdated.
     interim: Option<Arc<SignedAnswers>>,
@@ -141,7 +148,18 @@ impl SignedNames {
                 .collect()
         };
         let (outdated, interim) = (queue(false), queue(true));
-        *self = Self { keys: Arc::clone(keys), entries: Arc::new(entries), outdated, interim };
+        let lacks_spare = |entry: &Entry| {
+            entry.work.as_ref().is_some_and(|work| work.signed_first.iter().any(Option::is_none))
+        };
+        let without_spare = (0..).zip(&entries).filter(|(_, entry)| lacks_spare(entry));
+        let without_spare = without_spare.map(|(index, _)| index).collect();
+        *self = Self {
+            keys: Arc::clone(keys),
+            entries: Arc::new(entries),
+            outdated,
+            interim,
+            without_spare,
+        };
         Ok(())
     }
 
@@ -168,7 +186,7 @@ impl SignedNames {
         limit: SigningLimit,
     ) -> Result<(), ZoneFault> {
         let mut budget = match limit {
-            SigningLimit::Signatures(count) => count,
+            SigningLimit::Signatures(count) | SigningLimit::SomeOutdated(count) => count,
             SigningLimit::All | SigningLimit::Outdated => usize::MAX,
         };
         let (mut result, mut promoted) = (Ok(()), Vec::new());
@@ -183,8 +201,12 @@ impl SignedNames {
             }
         }
         self.interim.extend(promoted);
-        let count = if limit == SigningLimit::Outdated { 0 } else { self.interim.len() };
-        for _ in 0..count {
+        match limit {
+            SigningLimit::Outdated | SigningLimit::SomeOutdated(_) => return result,
+            SigningLimit::Signatures(_) => result = self.sign_spares(&mut budget).and(result),
+            SigningLimit::All => {}
+        }
+        for _ in 0..self.interim.len() {
             let Some(index) = self.interim.pop_front_if(|_| budget > 0) else { break };
             match self.advance(index, steered, &mut budget) {
                 Ok(true) => {}
@@ -193,6 +215,21 @@ impl SignedNames {
                     self.interim.push_back(index);
                     result = Err(error);
                 }
+            }
+        }
+        result
+    }
+
+    /// Signs spare answers. A spare that cannot be signed is not retried until the answers change again.
+    fn sign_spares(&mut self, budget: &mut usize) -> Result<(), ZoneFault> {
+        let mut result = Ok(());
+        while let Some(index) = self.without_spare.pop_if(|_| *budget > 0) {
+            if let Some(entry) = Arc::make_mut(&mut self.entries).get_mut(index)
+                && let Some(work) = entry.work.as_mut().filter(|work| work.interim.is_some())
+                && let Some(signer) = signer(&self.keys, &entry.apex)
+            {
+                let groups = work.signed_first.len();
+                result = work.sign_first(signer, entry.owner.0.wire(), groups, budget).and(result);
             }
         }
         result
@@ -239,26 +276,30 @@ impl Entry {
         current: &Steered,
         plan: impl FnOnce() -> &'p mut Plan,
     ) -> Self {
-        let mut entry = Self { id, ..self.clone() };
+        let with = |served, work| Self {
+            owner: self.owner.clone(),
+            apex: self.apex.clone(),
+            id,
+            served,
+            bodies: Arc::clone(&self.bodies),
+            signatures: Arc::clone(&self.signatures),
+            work,
+        };
         if Arc::ptr_eq(&self.bodies, &current.bodies) {
-            return Self {
-                served: with_signatures(current, &self.signatures),
-                work: None,
-                ..entry
-            };
+            return with(with_signatures(current, &self.signatures), None);
         }
-        let work = match entry.work.take() {
+        let work = match self.work.as_deref() {
             Some(work) if Arc::ptr_eq(&work.current.bodies, &current.bodies) => {
-                Work { current: current.clone(), ..*work }
+                Work { current: current.clone(), ..work.clone() }
             }
             earlier => {
                 let plan = plan();
                 // When endpoints fail one after the other, most names can keep the answer that they signed first.
-                let mut signed_first = vec![None; plan.stand_ins.unsigned.len()];
-                for answer in earlier.into_iter().flat_map(|work| work.signed_first).flatten() {
+                let mut signed_first = vec![None; plan.stand_ins.groups.len()];
+                for answer in earlier.into_iter().flat_map(|work| &work.signed_first).flatten() {
                     let group = plan.group_for(&answer.bodies, answer.signatures.answer);
                     if let Some(slot) = group.and_then(|group| signed_first.get_mut(group)) {
-                        *slot = Some(answer);
+                        *slot = Some(answer.clone());
                     }
                 }
                 let stand_ins = Arc::clone(&plan.stand_ins);
@@ -272,10 +313,11 @@ impl Entry {
                 }
             }
         };
-        if let Some(interim) = &work.interim {
-            entry.served = with_signatures(current, interim);
-        }
-        Self { work: Some(Box::new(work)), ..entry }
+        let served = match &work.interim {
+            Some(interim) => with_signatures(current, interim),
+            None => self.served.clone(),
+        };
+        with(served, Some(Box::new(work)))
     }
 
     /// Returns `None` if a group still lacks a signed answer.
@@ -285,7 +327,11 @@ impl Entry {
         signed_first: &[Option<SignedAnswer>],
     ) -> Option<Arc<SignedAnswers>> {
         Some(Arc::new(SignedAnswers::interim(Interim {
-            signed_first: signed_first.iter().cloned().collect::<Option<_>>()?,
+            signed_first: signed_first
+                .iter()
+                .take(stand_ins.unsigned)
+                .cloned()
+                .collect::<Option<_>>()?,
             stand_ins: Arc::clone(stand_ins),
             previous: Arc::clone(&self.signatures),
         })))
@@ -297,7 +343,7 @@ impl Entry {
         geo::checkpoint::begin("steered name", &owner);
         let name = owner.wire();
         let result = if work.interim.is_none() {
-            let result = work.sign_first(signer, name, budget);
+            let result = work.sign_first(signer, name, work.stand_ins.unsigned, budget);
             work.interim = self.interim(&work.stand_ins, &work.signed_first);
             if let Some(interim) = &work.interim {
                 self.served = with_signatures(&work.current, interim);
@@ -319,16 +365,17 @@ impl Entry {
 
 // Both methods go on after an error: an observer records each signature that it lacks, and fetches them together.
 impl Work {
-    /// Signs one answer of each group that has no stand-in. Names choose different ones, to spread their traffic.
+    /// Signs one answer of each of the first `groups`. Names choose different ones, to spread their traffic.
     fn sign_first(
         &mut self,
         signer: Signer<'_>,
         name: &[u8],
+        groups: usize,
         budget: &mut usize,
     ) -> Result<(), ZoneFault> {
         let (bodies, spread) = (&self.current.bodies, self.current.key as usize);
         let mut result = Ok(());
-        for (group, slot) in self.stand_ins.unsigned.iter().zip(&mut self.signed_first) {
+        for (group, slot) in self.stand_ins.groups.iter().zip(&mut self.signed_first).take(groups) {
             let Some(answer) = group.get(spread % group.len()).filter(|_| slot.is_none()) else {
                 continue;
             };

@@ -19,8 +19,11 @@ pub(super) struct StandIns {
     pub(super) current: Arc<AnswerBodies>,
     /// Sorted by the ID of the current answer.
     pub(super) choices: Box<[(AnswerId, StandIn)]>,
-    /// Groups of interchangeable current answers that no previous answer can replace.
-    pub(super) unsigned: Vec<Vec<AnswerId>>,
+    /// Groups of interchangeable current answers, of which each name signs one answer before the others.
+    pub(super) groups: Vec<Vec<AnswerId>>,
+    /// The number of leading groups that no previous answer can replace. The signed answer of any other group is a
+    /// *spare*, for the time when further failures have left no usable previous answer.
+    pub(super) unsigned: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +32,7 @@ pub(super) enum StandIn {
     Identical(AnswerId),
     /// A previous answer with other endpoints of the same regions, or with another TTL.
     Similar(AnswerId),
-    /// An index into [`StandIns::unsigned`]. One answer of that group must be signed first.
+    /// An index into [`StandIns::groups`]. One answer of that group must be signed first.
     Unsigned(usize),
 }
 
@@ -37,7 +40,7 @@ pub(super) enum StandIn {
 pub(super) struct Plan {
     pub(super) stand_ins: Arc<StandIns>,
     roles: Roles,
-    /// Indexes into [`StandIns::unsigned`].
+    /// Indexes into [`StandIns::groups`].
     groups: BTreeMap<Kind, usize>,
     /// The results of [`Self::group_for`], by the address of the bodies.
     fits: HashMap<(usize, AnswerId), Option<usize>>,
@@ -80,6 +83,7 @@ impl Plan {
         }
         let (mut choices, mut unsigned) = (Vec::new(), Vec::<Vec<AnswerId>>::new());
         let mut groups: BTreeMap<Kind, usize> = BTreeMap::new();
+        let mut replaceable: BTreeMap<Kind, Vec<AnswerId>> = BTreeMap::new();
         for (id, (rtype, ttl), mut rdatas) in current.rrsets() {
             let kind = kind(&roles, rtype, &rdatas);
             // Rotating through the candidates spreads the traffic over all of them.
@@ -88,7 +92,11 @@ impl Plan {
             rdatas.sort_unstable();
             let choice = match (by_records.get(&(rtype, rdatas)), similar) {
                 (Some((same, same_ttl)), _) if *same_ttl == ttl => StandIn::Identical(*same),
-                (Some((other, _)), _) | (None, Some(other)) => StandIn::Similar(*other),
+                (Some((other, _)), _) => StandIn::Similar(*other),
+                (None, Some(other)) => {
+                    kind.into_iter().for_each(|kind| replaceable.entry(kind).or_default().push(id));
+                    StandIn::Similar(*other)
+                }
                 (None, None) => {
                     let next = unsigned.len();
                     let group = kind.map_or(next, |kind| *groups.entry(kind).or_insert(next));
@@ -101,12 +109,23 @@ impl Plan {
             };
             choices.push((id, choice));
         }
+        let (unsigned, mut all) = (unsigned.len(), unsigned);
+        for (kind, answers) in replaceable {
+            groups.insert(kind, all.len());
+            all.push(answers);
+        }
         let (previous, current) = (Arc::clone(previous), Arc::clone(current));
-        let stand_ins = Arc::new(StandIns { previous, current, choices: choices.into(), unsigned });
+        let stand_ins = Arc::new(StandIns {
+            previous,
+            current,
+            choices: choices.into(),
+            groups: all,
+            unsigned,
+        });
         Self { stand_ins, roles, groups, fits: HashMap::new() }
     }
 
-    /// Returns the group of [`StandIns::unsigned`] for which an answer of any earlier `bodies` can stand in.
+    /// Returns the group of [`StandIns::groups`] for which an answer of any earlier `bodies` can stand in.
     pub(super) fn group_for(
         &mut self,
         bodies: &Arc<AnswerBodies>,

@@ -160,6 +160,22 @@ fn second_failure_during_signing_needs_no_signature_either() {
 }
 
 #[test]
+fn spare_answers_serve_when_the_previous_answers_run_out() {
+    let mut zone = Zone::new(120);
+    // The subsets take every 15th endpoint, so only one of them survives.
+    zone.set_health("fra", 1..=14, false);
+    assert_eq!(zone.sign(SigningLimit::SomeOutdated(100)), 0);
+    assert_eq!(zone.sign(SigningLimit::Signatures(NAMES)), NAMES);
+    zone.set_health("fra", 15..=15, false);
+    let outdated = zone.compiler.signing_backlog().outdated;
+    assert!(outdated < NAMES / 2, "{outdated}");
+    assert_eq!(zone.sign(SigningLimit::SomeOutdated(100)), outdated);
+    for n in 0..NAMES {
+        assert!(zone.answered(&format!("n{n}")).is_subset(&hosts(1, 16..=120)));
+    }
+}
+
+#[test]
 fn failed_region_needs_one_signature_per_name() {
     let mut zone = Zone::new(40);
     zone.set_health("fra", 1..=40, false);

@@ -11,8 +11,10 @@ use super::inputs::Inputs;
 use crate::node::compiling::build_maps;
 use crate::node::demand::Demand;
 
-/// The number of signatures in one step of the fast lane: about 15 ms of CPU with ECDSA P-256.
-const SIGNATURES_PER_STEP: usize = 500;
+/// The number of signatures in a step for outdated names: about 20 ms of CPU with ECDSA P-256.
+const URGENT_SIGNATURES: usize = 500;
+/// The number of signatures in any other step. A failover may have to wait for such a step.
+const BACKGROUND_SIGNATURES: usize = 100;
 
 #[derive(Clone)]
 pub(super) struct Compiled {
@@ -72,6 +74,11 @@ impl Compiled {
         self.can_follow(latest) && !self.traffic_from.has_same_traffic(latest)
     }
 
+    /// Returns whether clients wait for the next step.
+    fn is_urgent(&self, latest: &Inputs) -> bool {
+        self.needs_update(latest) || self.backlog.outdated > 0
+    }
+
     pub(super) fn has_backlog(&self) -> bool {
         self.backlog != SigningBacklog::default()
     }
@@ -88,7 +95,11 @@ impl Compiled {
         latest: Inputs,
         demand: &Demand,
     ) -> Result<Self, String> {
-        self.update(compiler, latest, demand, SigningLimit::Signatures(SIGNATURES_PER_STEP))
+        let limit = match self.is_urgent(&latest) {
+            true => SigningLimit::SomeOutdated(URGENT_SIGNATURES),
+            false => SigningLimit::Signatures(BACKGROUND_SIGNATURES),
+        };
+        self.update(compiler, latest, demand, limit)
     }
 
     /// Applies the traffic state of `latest` to a set that is not served yet.

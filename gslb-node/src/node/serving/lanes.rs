@@ -5,6 +5,7 @@ use futures::future::OptionFuture;
 use geo::PlaceTable;
 use gslb_api::PendingChange;
 use gslb_clock as clock;
+use gslb_consensus::background::{Priority, on_thread};
 use gslb_consensus::raft::Reading;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{Compiler, OwnVerdicts, Published, SigningLimit};
@@ -22,7 +23,7 @@ use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
 use super::signing_pace::SigningPace;
 use super::upkeep::{Upkeep, until};
-use crate::node::compiling::{Compiling, Priority, aside, on_thread};
+use crate::node::compiling::{Compiling, aside};
 use crate::node::demand::Demand;
 use crate::node::fed_signatures::SignatureFeed;
 use crate::node::signatures::Signatures;
@@ -235,19 +236,18 @@ impl Running {
         } else if !active.has_backlog() || !self.pace.is_ready() {
             return;
         }
-        let is_urgent = is_update || active.backlog.outdated > 0;
-        let priority = if is_urgent { Priority::Normal } else { Priority::Low };
         let (active, inputs, began) = (active.clone(), latest.clone(), clock::now());
         let (compiling, demand) = (self.lanes.compiling.clone(), self.lanes.demand.clone());
         let step = move || compiling.with_active(|compiler| active.step(compiler, inputs, &demand));
-        match on_thread(priority, step).await.flatten() {
+        match on_thread(Priority::Normal, step).await.map_err(|error| error.to_string()).flatten() {
             Ok(compiled) => {
-                self.pace.after_step(&compiled);
+                let took = clock::now().saturating_duration_since(began);
+                self.pace.after_step(&compiled, took);
                 self.lanes.publish(compiled);
                 self.upkeep.published(&self.lanes.active);
                 if is_update {
                     self.lanes.sources.fallback.note_traffic(&self.lanes.active.state);
-                    self.lanes.metrics.compiled(clock::now().saturating_duration_since(began));
+                    self.lanes.metrics.compiled(took);
                 }
             }
             Err(error) => {
@@ -308,7 +308,11 @@ impl Running {
                 let demand = self.lanes.demand.clone();
                 let catch_up =
                     on_thread(Priority::Normal, move || candidate.catch_up(latest, &demand));
-                catch_up.await.flatten().map_err(BuildError::Temporary)
+                catch_up
+                    .await
+                    .map_err(|error| error.to_string())
+                    .flatten()
+                    .map_err(BuildError::Temporary)
             }
             other => other,
         };

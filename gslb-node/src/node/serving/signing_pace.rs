@@ -11,7 +11,7 @@ use crate::node::fed_signatures::SignatureFeed;
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Lets the next step follow at once, unless the last one lacked a signature.
+/// Pauses after a step that lacked a signature, and after one that was not urgent.
 pub(super) struct SigningPace {
     /// The source of an observer's signatures.
     feed: Option<SignatureFeed>,
@@ -30,8 +30,15 @@ impl SigningPace {
         (self.waiting, self.pause) = (JoinSet::new(), FIRST_PAUSE);
     }
 
-    pub(super) fn after_step(&mut self, compiled: &Compiled) {
+    pub(super) fn after_step(&mut self, compiled: &Compiled, took: Duration) {
         if !compiled.lacks_signature {
+            // Steps have normal priority, because a failover may have to wait for one. Pauses leave CPU time to queries.
+            if compiled.backlog.outdated == 0 && compiled.has_backlog() {
+                self.waiting.spawn(async move {
+                    sleep(took.min(LONGEST_PAUSE)).await;
+                    FIRST_PAUSE
+                });
+            }
             return;
         }
         let (feed, pause) = (self.feed.clone(), self.pause);

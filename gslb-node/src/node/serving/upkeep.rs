@@ -4,6 +4,7 @@ use gslb_clock as clock;
 use gslb_data_path::compile::Compiler;
 use gslb_serve::{Publication, give_back_memory};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -22,6 +23,8 @@ pub(super) struct Upkeep {
     signatures: Signatures,
     publication: Arc<Publication>,
     presigning: JoinSet<()>,
+    /// Ends pre-signing early.
+    has_backlog: Arc<AtomicBool>,
     /// The set to pre-sign for next.
     presign_for: Option<Compiled>,
     compacting: JoinSet<Option<Compiler>>,
@@ -42,6 +45,7 @@ impl Upkeep {
             signatures: signatures.clone(),
             publication: Arc::clone(publication),
             presigning: JoinSet::new(),
+            has_backlog: Arc::default(),
             presign_for: None,
             compacting: JoinSet::new(),
             compact_at: None,
@@ -54,6 +58,7 @@ impl Upkeep {
     pub(super) fn published(&mut self, compiled: &Compiled) {
         self.sweep_at = Some(Instant::now() + SETTLE);
         // The backlog comes first: pre-signing would make the same signatures again.
+        self.has_backlog.store(compiled.has_backlog(), Ordering::Relaxed);
         let is_wanted = !compiled.keys.is_empty() && !compiled.has_backlog();
         self.presign_for = is_wanted.then(|| compiled.clone());
         self.presign();
@@ -94,7 +99,9 @@ impl Upkeep {
     fn presign(&mut self) {
         if let Some(compiled) = self.presign_for.take_if(|_| self.presigning.is_empty()) {
             let (signatures, compiling) = (self.signatures.clone(), self.compiling.clone());
-            self.presigning.spawn(signatures.sign_ahead(compiling, compiled.keys, compiled.state));
+            let (Compiled { keys, state, .. }, is_cancelled) =
+                (compiled, Arc::clone(&self.has_backlog));
+            self.presigning.spawn(signatures.sign_ahead(compiling, keys, state, is_cancelled));
         }
     }
 
