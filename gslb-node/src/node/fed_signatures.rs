@@ -24,6 +24,7 @@ use tokio::time::sleep;
 
 use super::compiling::{Compiling, aside};
 use super::signature_validity::GOOD_FOR_S;
+use super::zone_keys;
 
 /// How often an observer asks which zones are signed.
 const LOOK: Duration = Duration::from_secs(5);
@@ -260,6 +261,8 @@ impl SignatureFeed {
         let keys = keys(state, known, |zone| {
             Arc::clone(signers.get(zone).unwrap_or(&none)) as Arc<dyn Sign>
         });
+        // A store that is still sized for the previous state would evict the new signatures as they arrive.
+        self.store.need(zone_keys::needed(state, &keys));
         let (compiling, state) = (compiling.clone(), Arc::clone(state));
         let (own, table) = (own.clone(), Arc::clone(table));
         let tried = aside(move || {

@@ -39,7 +39,7 @@ struct Inner {
 
 /// How many signatures the signed zones need at most: one for each set of records and its proof, and for each steered
 /// name those of every region.
-fn needed(state: &State, keys: &ZoneKeys) -> usize {
+pub(super) fn needed(state: &State, keys: &ZoneKeys) -> usize {
     let signed = |zone: &DnsName| keys.contains_key(zone);
     let zones = keys.keys().filter_map(|apex| state.zone(apex));
     let declared: usize = zones.map(|zone| 2 * zone.records.len() + 8).sum();
