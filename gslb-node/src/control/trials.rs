@@ -333,7 +333,7 @@ impl Api {
             let (mib, node) = (cost.peak_bytes >> 20, &self.parts.identity.name);
             let message = format!(
                 "{what} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
-                 memory, or use a node that has more",
+                 memory, or use a node that has more. Under ulimit, restarting the node frees the memory of earlier trials",
                 gslb_budget::room()
             );
             ApiError::refused(RefusalCode::Limit, message)

@@ -46,7 +46,8 @@ impl Overrun {
         match self.stop {
             Stop::MemoryLimit => format!("{needs}, and {allows}"),
             Stop::OutOfMemory => format!(
-                "{needs}; {allows}, but the node that tried it had no more memory ({})",
+                "{needs}; {allows}, but the trial was stopped earlier, because its node had no more memory (after the \
+                 trial: {})",
                 room()
             ),
             Stop::CpuLimit => format!(

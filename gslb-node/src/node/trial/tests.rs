@@ -221,7 +221,9 @@ fn a_stop_at_the_reserve_gives_the_budget_and_the_limit_of_the_node() {
     let overrun = Overrun { stop: Stop::OutOfMemory, in_use_bytes: 0, cost: Cost::default() };
     let reply = overrun.refusal(&change, &budget, &Comparison::default());
     let message = refusal(Err(reply), RefusalCode::Limit);
-    for part in ["node a allows 50.0 MiB", "no more memory (limit ", "MiB reserved)"] {
+    for part in
+        ["node a allows 50.0 MiB", "no more memory (after the trial: limit ", "MiB reserved)"]
+    {
         assert!(message.contains(part), "{message}");
     }
 }
