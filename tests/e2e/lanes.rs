@@ -8,6 +8,7 @@ use gslb_tests::{programs, wait};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::process::Command;
+use std::time::Duration;
 
 /// Returns the usual traffic file, with names for one region whose endpoints do not fit into one answer.
 fn with_large_pool(names: usize, endpoints: usize) -> String {
@@ -59,6 +60,23 @@ fn signed_endpoint_leaves_members_and_observers_at_once() {
             |all| *all == healthy,
         );
     }
+}
+
+#[test]
+fn observer_fetches_more_signatures_than_its_empty_store_holds() {
+    let setup = Setup { nodes: 1, ..Setup::default() };
+    let mut cluster = Cluster::form(&setup);
+    let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
+    // These names need 25,000 signatures. Without a signed zone, the store holds 20,000 at most.
+    cluster.apply(&with_large_pool(200, 125));
+    cluster.operator.run("dnssec enable shop.example --reason", &["CHG-1"]);
+    for node in [&cluster.nodes[0], &observer] {
+        wait::until_within(Duration::from_secs(180), "the signed zone", || {
+            let keys = Query::new("shop.example.", "DNSKEY").ask(node.dns());
+            if keys.answers.is_empty() { Err(keys.rcode) } else { Ok(()) }
+        });
+    }
+    assert!(!signed_addresses(&observer, 20).is_empty());
 }
 
 #[test]
