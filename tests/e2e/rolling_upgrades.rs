@@ -184,7 +184,8 @@ fn the_previous_gslbctl_saves_backups_until_they_need_the_new_format() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, programs: old.clone(), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
     cluster.nodes[0].program = Programs::built().node();
-    cluster.nodes[0].restart_with(str::to_owned);
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start();
     let new = Operator::new(cluster.operator.context());
     new.until("the generation to rise", "status", |status| {
         status["generation"] == Generation::NEWEST.number()
