@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use futures::future::OptionFuture;
 use gslb_clock as clock;
+use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::compile::{Compiler, SigningLimit, ZoneKeys};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -143,7 +144,9 @@ impl Builder {
         let limit =
             if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
         let compiling = self.compiling.clone();
-        let built = aside(move || {
+        // DNS is closed until the first build ends, so there is nothing to yield to.
+        let priority = if active.state.index == 0 { Priority::Normal } else { Priority::Low };
+        let built = on_thread(priority, move || {
             let mut compiler = compiling.for_next_build();
             compacted.into_iter().for_each(|copy| compiler.take_over_names(copy));
             let keys = compiling.keys.of(&inputs.state, fetched);
@@ -153,7 +156,8 @@ impl Builder {
             Ok(Candidate { compiler, compiled, began, attempt })
         });
         let failed = if is_observer { BuildError::Temporary } else { BuildError::Unservable };
-        let mut candidate = built.await.map_err(BuildError::Temporary)?.map_err(failed)?;
+        let built = built.await.map_err(|error| BuildError::Temporary(error.to_string()))?;
+        let mut candidate = built.map_err(failed)?;
         let mut round_began = began;
         for _ in 0..CATCH_UP_ROUNDS {
             let (latest, now) = (self.sources.read(), clock::now());
