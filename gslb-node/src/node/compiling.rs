@@ -45,6 +45,11 @@ impl Compiling {
     /// Whether a state that may come next can be served. What is built for that is there when it comes.
     pub(super) fn try_next(&self, state: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
         let mut copy = self.copy();
+        // The leader reuses its trial when it builds a pending table. A trial must measure the whole cost.
+        if !gslb_budget::is_measuring() {
+            let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            tried.into_iter().for_each(|tried| copy.take_over(tried));
+        }
         compile(&mut copy, state, table)?;
         let _previous = self.tried.lock().unwrap_or_else(PoisonError::into_inner).replace(copy);
         Ok(())
