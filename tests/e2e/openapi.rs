@@ -139,6 +139,8 @@ fn parts(of: &Type) -> (String, Vec<&Type>) {
 /// The types that schemas are made of, and those that are needed.
 struct Types {
     items: BTreeMap<String, Item>,
+    /// The enums defined with `string_enum!`. They are plain strings, because newer nodes may add values.
+    string_enums: BTreeSet<String>,
     needed: BTreeSet<String>,
 }
 
@@ -149,12 +151,18 @@ impl Types {
             false => tree::files(source, ".rs"),
         });
         let mut items = BTreeMap::new();
+        let mut string_enums = BTreeSet::new();
         for file in files {
             let source = syn::parse_file(&std::fs::read_to_string(file).unwrap()).unwrap();
             for item in source.items {
                 let name = match &item {
                     Item::Struct(of) => of.ident.to_string(),
                     Item::Enum(of) => of.ident.to_string(),
+                    Item::Macro(call) if call.mac.path.is_ident("string_enum") => {
+                        let definition: syn::ItemEnum = call.mac.parse_body().unwrap();
+                        string_enums.insert(definition.ident.to_string());
+                        continue;
+                    }
                     _ => continue,
                 };
                 items.insert(name, item);
@@ -162,13 +170,15 @@ impl Types {
         }
         let changes = table_of_changes();
         items.insert(changes.ident.to_string(), Item::Enum(changes));
-        Self { items, needed: BTreeSet::new() }
+        Self { items, string_enums, needed: BTreeSet::new() }
     }
 
     fn schema(&mut self, of: &Type) -> Value {
         let (name, inner) = parts(of);
         match name.as_str() {
-            text if TEXTS.contains(&text) => json!({"type": "string"}),
+            text if TEXTS.contains(&text) || self.string_enums.contains(text) => {
+                json!({"type": "string"})
+            }
             "bool" => json!({"type": "boolean"}),
             "u8" | "u16" | "u32" | "u64" | "usize" | "Generation" => {
                 json!({"type": "integer", "minimum": 0})

@@ -1,7 +1,7 @@
 //! Users, tokens and roles.
 
 use super::{ReadLabel, revision};
-use gslb_state::{Grant, Revision};
+use gslb_state::{Grant, Revision, Role};
 use serde::{Deserialize, Serialize};
 
 /// A role, and what it is limited to.
@@ -16,6 +16,13 @@ pub struct GrantShape {
     /// The regions that an operator may change.
     #[serde(default)]
     pub regions: Vec<String>,
+}
+
+impl GrantShape {
+    /// Returns whether this grant is for exactly `role`.
+    pub fn has_role(&self, role: Role) -> bool {
+        self.role.parse::<Role>().is_ok_and(|own| own == role)
+    }
 }
 
 impl From<&Grant> for GrantShape {

@@ -2,6 +2,7 @@
 
 use super::{ReadLabel, revision};
 use gslb_state::Revision;
+use gslb_state::anycast::Route;
 use serde::{Deserialize, Serialize};
 
 /// Where a node asks another one whether it stays announced; `ipv4` or `ipv6` follows.
@@ -32,7 +33,7 @@ pub struct SiteLine {
     pub site: String,
     /// What the cluster agreed on last; `nodes` says what is announced now. `announced`; `kept`: it would be withdrawn, but too few sites would be left; `draining`, then `drained`;
     /// `withdrawn`; `gone`: none of its nodes answers and reaches a router.
-    pub route: String,
+    pub route: RouteState,
     /// Since when.
     pub since_ms: u64,
     /// Why, unless it is announced.
@@ -64,7 +65,7 @@ pub struct AnycastReport {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<SiteCondition>,
     /// `announced`, `draining` or `withdrawn`; if IPv4 and IPv6 differ, what is announced more.
-    pub route: String,
+    pub route: RouteState,
     /// The same of each family that it has prefixes of; none: it runs a version that does not tell.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub families: Vec<FamilyLine>,
@@ -82,9 +83,9 @@ pub struct AnycastReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FamilyLine {
     /// `ipv4` or `ipv6`.
-    pub family: String,
+    pub family: AddressFamily,
     /// `announced`, `draining` or `withdrawn`.
-    pub route: String,
+    pub route: RouteState,
     /// Whether answers fail there.
     pub fails: bool,
 }
@@ -113,4 +114,47 @@ pub struct RouterLine {
     pub since_ms: u64,
     /// What stands in the way.
     pub problem: Option<String>,
+}
+
+string_enum! {
+    /// The state of the anycast routes of a site or node. See [`SiteLine::route`].
+    pub enum RouteState {
+        Announced = "announced",
+        Kept = "kept",
+        Draining = "draining",
+        Drained = "drained",
+        Withdrawn = "withdrawn",
+        Gone = "gone",
+    }
+}
+
+string_enum! {
+    /// An IP version.
+    pub enum AddressFamily {
+        Ipv4 = "ipv4",
+        Ipv6 = "ipv6",
+    }
+}
+
+impl From<Route> for RouteState {
+    fn from(route: Route) -> Self {
+        match route {
+            Route::Announced => Self::Announced,
+            Route::Kept => Self::Kept,
+            Route::Drained => Self::Drained,
+            Route::Withdrawn => Self::Withdrawn,
+            Route::Gone => Self::Gone,
+        }
+    }
+}
+
+impl AddressFamily {
+    /// Returns the spelling for messages, such as `IPv4`.
+    pub fn label(&self) -> &str {
+        match self {
+            Self::Ipv4 => "IPv4",
+            Self::Ipv6 => "IPv6",
+            Self::Other(text) => text,
+        }
+    }
 }

@@ -41,9 +41,9 @@ pub struct Explanation {
     /// One step a filter, then the weights.
     pub steps: Vec<ExplainedStep>,
     /// `up`, `all-sick` (nothing is up) or `all-out` (operators took everything out).
-    pub basis: String,
+    pub basis: DecisionBasis,
     /// What was resorted to, if no region is up: `all`, `last_good`, `fallback`, `nodata` or `servfail`.
-    pub all_down: Option<String>,
+    pub all_down: Option<AllDownAction>,
     /// The regions of the pool, and what counts of each.
     pub regions: Vec<ExplainedRegion>,
     /// What is given instead of the pool.
@@ -65,7 +65,7 @@ pub struct ExplainedFallback {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ExplainedStep {
     /// The filter's word.
-    pub filter: String,
+    pub filter: StepFilter,
     /// Its tiers after this step, best first.
     pub tiers: Vec<Vec<String>>,
     /// Why, a line for each region that was set apart.
@@ -115,4 +115,32 @@ pub struct ExplainedEndpoint {
     pub state: String,
     /// Whether it can be in the answer to this client.
     pub given: bool,
+}
+
+string_enum! {
+    /// The set of endpoints that an answer is drawn from. See [`Explanation::basis`].
+    pub enum DecisionBasis {
+        Up = "up",
+        AllSick = "all-sick",
+        AllOut = "all-out",
+    }
+}
+
+string_enum! {
+    /// The answer that clients get while no region of a pool is up.
+    pub enum AllDownAction {
+        All = "all",
+        LastGood = "last_good",
+        Fallback = "fallback",
+        Nodata = "nodata",
+        Servfail = "servfail",
+    }
+}
+
+string_enum! {
+    /// The filter of a step. Filters that need no special presentation are `Other`.
+    pub enum StepFilter {
+        Failover = "failover",
+        Weighted = "weighted",
+    }
 }

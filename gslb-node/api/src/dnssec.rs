@@ -115,7 +115,7 @@ pub struct RolloverLine {
     pub tag: u16,
     /// `next`: it will sign once caches know it; `previous`: the parent still has its DS record; `retired`: caches may
     /// still need it. One of another algorithm signs all besides, before (`signing`) and after (`leaving`) it is published.
-    pub stage: String,
+    pub stage: RolloverStage,
     /// Since when.
     pub since_ms: u64,
     /// Until when, at the earliest; none: until the parent has the DS record of the key that signs.
@@ -129,4 +129,15 @@ pub struct DisablingLine {
     pub since_ms: u64,
     /// Until when it is signed: then caches have forgotten that record and the keys; none: the parent may still have it.
     pub until_ms: Option<u64>,
+}
+
+string_enum! {
+    /// The stage of a KSK rollover. See [`RolloverLine::stage`].
+    pub enum RolloverStage {
+        Next = "next",
+        Previous = "previous",
+        Retired = "retired",
+        Signing = "signing",
+        Leaving = "leaving",
+    }
 }

@@ -1,13 +1,14 @@
 //! What went wrong, for programs and people.
 
 use gslb_model::Fault;
+use gslb_state::RefusalCode;
 use serde::{Deserialize, Serialize};
 
 /// The body of every answer that is no success.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorBody {
     /// For programs; the names are stable.
-    pub code: String,
+    pub code: ErrorCode,
     /// For people: what is wrong and what to do.
     pub message: String,
     /// Each fault of what was sent, if there are several.
@@ -19,8 +20,8 @@ pub struct ErrorBody {
 }
 
 impl ErrorBody {
-    pub fn new(code: &str, message: impl Into<String>) -> Self {
-        Self { code: code.to_owned(), message: message.into(), faults: Vec::new(), leader: None }
+    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
+        Self { code, message: message.into(), faults: Vec::new(), leader: None }
     }
 }
 
@@ -33,4 +34,65 @@ pub struct LeaderHint {
     pub name: Option<String>,
     /// `host:port` of its API.
     pub api: Option<String>,
+}
+
+string_enum! {
+    /// The stable code of an error. The codes from `Usage` on come from `gslbctl`, not from a node.
+    pub enum ErrorCode {
+        BadRequest = "bad_request",
+        Unauthorized = "unauthorized",
+        Forbidden = "forbidden",
+        NotFound = "not_found",
+        MethodNotAllowed = "method_not_allowed",
+        Conflict = "conflict",
+        TooLarge = "too_large",
+        Invalid = "invalid",
+        Limit = "limit",
+        TooManyRequests = "too_many_requests",
+        Busy = "busy",
+        NotStaged = "not_staged",
+        UpgradeUnfinished = "upgrade_unfinished",
+        Drill = "drill",
+        SafetyRule = "safety_rule",
+        Overload = "overload",
+        NoSpace = "no_space",
+        Internal = "internal",
+        Storage = "storage",
+        Starting = "starting",
+        Observer = "observer",
+        Removed = "removed",
+        Behind = "behind",
+        CannotSign = "cannot_sign",
+        NoQuorum = "no_quorum",
+        NoLeader = "no_leader",
+        Stopped = "stopped",
+        Unsupported = "unsupported",
+        UnknownOutcome = "unknown_outcome",
+        Usage = "usage",
+        Context = "context",
+        File = "file",
+        Unreachable = "unreachable",
+        Answer = "answer",
+        Identity = "identity",
+        Declined = "declined",
+        Failed = "failed",
+    }
+}
+
+impl From<RefusalCode> for ErrorCode {
+    fn from(code: RefusalCode) -> Self {
+        match code {
+            RefusalCode::Conflict => Self::Conflict,
+            RefusalCode::NotFound => Self::NotFound,
+            RefusalCode::Invalid => Self::Invalid,
+            RefusalCode::Limit => Self::Limit,
+            RefusalCode::NoSpace => Self::NoSpace,
+            RefusalCode::Forbidden => Self::Forbidden,
+            RefusalCode::UpgradeUnfinished => Self::UpgradeUnfinished,
+            RefusalCode::NotStaged => Self::NotStaged,
+            RefusalCode::Drill => Self::Drill,
+            RefusalCode::SafetyRule => Self::SafetyRule,
+            RefusalCode::Overload => Self::Overload,
+        }
+    }
 }

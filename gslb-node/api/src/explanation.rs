@@ -1,6 +1,6 @@
 //! Why a client gets the answer that it gets.
 
-use super::{Explanation, PlaceEdition, revision};
+use super::{Explanation, PlaceEdition, StepFilter, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -117,7 +117,7 @@ pub enum AnswerKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepReasons {
     /// The filter's word.
-    pub filter: String,
+    pub filter: StepFilter,
     /// A line for each region.
     pub regions: Vec<RegionReason>,
 }

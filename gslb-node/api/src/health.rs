@@ -1,7 +1,7 @@
 //! Endpoints by probing node.
 
-use super::{FrozenPool, HealthState, OverrideWord, ProbeLine, ReadLabel, revision};
-use gslb_state::Revision;
+use super::{FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, revision};
+use gslb_state::{Revision, Why};
 use serde::{Deserialize, Serialize};
 
 /// The answer to `GET /v1/health`.
@@ -55,7 +55,7 @@ pub struct EndpointHealth {
     /// How it is.
     pub state: HealthState,
     /// Why it is in that state.
-    pub why: String,
+    pub why: EndpointCause,
     /// What the probing nodes agree on, whatever an override says; none: nobody has voted.
     pub agreed_up: Option<bool>,
     /// Since when an operator says that state, or else they do.
@@ -84,6 +84,9 @@ pub struct DownEndpoint {
     pub since_ms: Option<u64>,
     /// What the probing nodes saw, the most of them first.
     pub reason: String,
+    /// Whether the probes of the queried node succeed again. Older releases omit this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub recovering: bool,
 }
 
 /// What one probing node says.
@@ -103,7 +106,7 @@ pub struct VoteLine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverrideLine {
     /// `region`, `pool` (of a region one pool only) or `endpoint`.
-    pub scope: String,
+    pub scope: OverrideScope,
     /// Its id; of a pool's the region.
     pub target: String,
     /// The pool, if it is about one only.
@@ -124,14 +127,87 @@ pub struct OverrideLine {
     pub changed: Revision,
 }
 
-/// What to add to why an endpoint is down, if the probes of the nodes that call it down, by their phases, succeed again.
-pub fn recovery<'p>(phases: impl Iterator<Item = Option<&'p str>>) -> &'static str {
-    let phases: Vec<Option<&str>> = phases.collect();
-    if phases.iter().all(|phase| *phase == Some("held")) {
-        "; recovered, held down for the cooldown"
-    } else if phases.iter().all(|phase| matches!(phase, Some("held" | "rising"))) {
-        "; recovering, up after a few more good probes"
-    } else {
-        ""
+/// The progress of an endpoint that is still down although its probes succeed again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    /// More successful probes are needed.
+    Rising,
+    /// Only the cooldown remains.
+    Held,
+}
+
+impl Recovery {
+    /// Combines the probe phases of the nodes that consider an endpoint down.
+    ///
+    /// Returns `None` unless every phase is known and shows a recovery.
+    pub fn from_phases<'p>(phases: impl Iterator<Item = Option<&'p ProbePhase>>) -> Option<Self> {
+        let mut recovery = Self::Held;
+        for phase in phases {
+            match phase? {
+                ProbePhase::Held => {}
+                ProbePhase::Rising => recovery = Self::Rising,
+                _ => return None,
+            }
+        }
+        Some(recovery)
+    }
+
+    /// Returns the text to append to the reason why the endpoint is down.
+    pub fn suffix(self) -> &'static str {
+        match self {
+            Self::Rising => "; recovering, up after a few more good probes",
+            Self::Held => "; recovered, held down for the cooldown",
+        }
+    }
+}
+
+string_enum! {
+    /// The kind of object that an override applies to.
+    pub enum OverrideScope {
+        Region = "region",
+        Pool = "pool",
+        Endpoint = "endpoint",
+    }
+}
+
+string_enum! {
+    /// The input that determines the state of an endpoint.
+    pub enum EndpointCause {
+        Probes = "by probes",
+        NoVerdictYet = "no verdict yet",
+        NoMonitor = "no monitor",
+        OwnOverride = "override",
+        RegionOverride = "override of its region",
+        PoolOverride = "override of its pool in its region",
+        Drill = "drill of its region",
+        Frozen = "frozen by the brake",
+    }
+}
+
+impl From<Why> for EndpointCause {
+    fn from(cause: Why) -> Self {
+        match cause {
+            Why::Probes => Self::Probes,
+            Why::NoVerdictYet => Self::NoVerdictYet,
+            Why::NoMonitor => Self::NoMonitor,
+            Why::OwnOverride => Self::OwnOverride,
+            Why::RegionOverride => Self::RegionOverride,
+            Why::PoolOverride => Self::PoolOverride,
+            Why::Drill => Self::Drill,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recovery_needs_every_probe_to_succeed() {
+        let recovery = |phases: &[ProbePhase]| Recovery::from_phases(phases.iter().map(Some));
+        assert_eq!(recovery(&[ProbePhase::Held]), Some(Recovery::Held));
+        assert_eq!(recovery(&[ProbePhase::Rising, ProbePhase::Held]), Some(Recovery::Rising));
+        assert_eq!(recovery(&[ProbePhase::Held, ProbePhase::Down]), None);
+        assert_eq!(Recovery::from_phases([None].into_iter()), None);
     }
 }

@@ -15,6 +15,11 @@ pub const PERSON_HEADER: &str = "gslb-person";
 /// The OpenAPI 3.1 document of the API, made from this crate and the routes.
 pub const OPENAPI: &str = include_str!("openapi.json");
 
+#[macro_use]
+mod string_enum;
+
+pub mod released_text;
+
 mod access;
 mod anycast;
 mod applied;

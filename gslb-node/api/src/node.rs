@@ -19,7 +19,7 @@ pub struct NodeReport {
     /// Its software.
     pub version: String,
     /// `leader`, `candidate`, `follower`, `learner`, `observer` or `stopped`.
-    pub role: String,
+    pub role: NodeRole,
     /// Whom it takes for the leader.
     pub leader: Option<u64>,
     /// Raft's term.
@@ -253,7 +253,7 @@ pub struct NodeLine {
     pub api: String,
     /// `voter`, `learner`, `added` while it has not joined, or `observer`; an observer that is asked
     /// takes all others for `member`.
-    pub member: String,
+    pub member: MemberKind,
     /// Whether the node that was asked takes it for the leader.
     pub leads: bool,
     /// What an operator wants of it.
@@ -294,5 +294,28 @@ impl SigningReport {
         let zone = zone.to_string();
         let changed = self.changed.iter().find(|of| of.zone == zone);
         changed.map_or(self.for_s, |of| of.for_s)
+    }
+}
+
+string_enum! {
+    /// The part that a node has in the cluster. See [`NodeLine::member`].
+    pub enum MemberKind {
+        Voter = "voter",
+        Learner = "learner",
+        Added = "added",
+        Observer = "observer",
+        Member = "member",
+    }
+}
+
+string_enum! {
+    /// The Raft role that a node reports for itself.
+    pub enum NodeRole {
+        Leader = "leader",
+        Candidate = "candidate",
+        Follower = "follower",
+        Learner = "learner",
+        Observer = "observer",
+        Stopped = "stopped",
     }
 }

@@ -42,7 +42,7 @@ pub struct ProbeLine {
     /// The monitor.
     pub monitor: String,
     /// Where its verdict stands: `up`, `falling`, `down`, `rising`, `held` or `unknown`.
-    pub phase: String,
+    pub phase: ProbePhase,
     /// How often it went down without a stable period in between.
     pub flaps: u32,
     /// Probes made since it is probed.
@@ -137,4 +137,16 @@ pub struct TurnLine {
 pub struct PulseReply {
     /// The nodes that recorded it.
     pub heard_by: Vec<u64>,
+}
+
+string_enum! {
+    /// The state of one node's verdict on one endpoint.
+    pub enum ProbePhase {
+        Unknown = "unknown",
+        Up = "up",
+        Falling = "falling",
+        Down = "down",
+        Rising = "rising",
+        Held = "held",
+    }
 }

@@ -59,7 +59,7 @@ pub struct StatusReply {
     pub warnings: Vec<String>,
     /// What each of them is about, for programs: in the same order, and of words that stay.
     #[serde(default)]
-    pub codes: Vec<String>,
+    pub codes: Vec<WarningCode>,
 }
 
 /// One node, as far as it was heard.
@@ -155,4 +155,44 @@ pub struct RuntimeWeightLine {
     /// Where it was set: what `set-weight --expect` takes.
     #[serde(with = "revision")]
     pub changed: Revision,
+}
+
+string_enum! {
+    /// The subject of a warning in [`StatusReply::warnings`].
+    pub enum WarningCode {
+        Node = "node",
+        AllDown = "all_down",
+        BuildFailed = "build_failed",
+        SecondaryZone = "secondary_zone",
+        HostNames = "host_names",
+        ParentDs = "parent_ds",
+        VerdictsFrozen = "verdicts_frozen",
+        RegionOut = "region_out",
+        NamesStay = "names_stay",
+        FamilyOut = "family_out",
+        RegionLeft = "region_left",
+        TierShort = "tier_short",
+        Capacity = "capacity",
+        RateLimited = "rate_limited",
+        ForcedUp = "forced_up",
+        Anycast = "anycast",
+        Freeze = "freeze",
+        Drill = "drill",
+        ProbesPaused = "probes_paused",
+        DrillSkipped = "drill_skipped",
+        Override = "override",
+        OldWeight = "old_weight",
+        SecretHeaders = "secret_headers",
+        VantageOut = "vantage_out",
+        ProbesDiffer = "probes_differ",
+        PlacesMissing = "places_missing",
+        PlacesRefused = "places_refused",
+        PlacesDiffer = "places_differ",
+        LateBuild = "late_build",
+        OverBudget = "over_budget",
+        Observer = "observer",
+        Secondary = "secondary",
+        ZoneKeys = "zone_keys",
+        Certificate = "certificate",
+    }
 }

@@ -5,7 +5,9 @@ use crate::change::route;
 use crate::context::Context;
 use crate::print::Output;
 use crate::{CtlError, Result};
-use gslb_api::{ChangeRequest, ErrorBody, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply};
+use gslb_api::{
+    ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
+};
 use gslb_identity::crypto::random;
 use gslb_identity::tls_trouble;
 use jiff::fmt::rfc2822::DateTimeParser;
@@ -250,7 +252,7 @@ impl Client {
                 let pause = retry_after(answer.headers());
                 let (status, body) = refusal(server, answer).await;
                 // This caller asks too often: it would at the next node, too.
-                let is_caller = body.code == "too_many_requests";
+                let is_caller = body.code == ErrorCode::TooManyRequests;
                 match (status, pause) {
                     (429 | 503, Some(pause)) => {
                         busy = busy.filter(|(_, least)| *least <= pause).or(Some((server, pause)));
@@ -335,7 +337,7 @@ impl Failed {
                  have been made. Check gslbctl audit before you try again",
                 why(error)
             );
-            self.refuse(UNKNOWN, ErrorBody::new("unknown_outcome", message));
+            self.refuse(UNKNOWN, ErrorBody::new(ErrorCode::UnknownOutcome, message));
         }
     }
 
@@ -356,7 +358,7 @@ async fn refusal(server: &str, answer: Response) -> (u16, ErrorBody) {
     let status = answer.status().as_u16();
     let text = answer.text().await.unwrap_or_default();
     let body = serde_json::from_str::<ErrorBody>(&text).unwrap_or_else(|_| {
-        ErrorBody::new("answer", format!("{server} answered {status}: {}", text.trim()))
+        ErrorBody::new(ErrorCode::Answer, format!("{server} answered {status}: {}", text.trim()))
     });
     (status, body)
 }
@@ -433,13 +435,13 @@ mod tests {
 
     #[test]
     fn an_unknown_outcome_is_not_covered_by_a_later_refusal() {
-        let body = |code: &str| ErrorBody::new(code, "");
+        let body = |code: &str| ErrorBody::new(code.into(), "");
         let mut failed = Failed::default();
         failed.refuse(503, body("no_leader"));
         failed.refuse(504, body("unknown_outcome"));
         failed.refuse(503, body("no_quorum"));
-        assert_eq!(failed.into_error().body().code, "unknown_outcome");
-        assert_eq!(Failed::default().into_error().body().code, "unreachable");
+        assert_eq!(failed.into_error().body().code, ErrorCode::UnknownOutcome);
+        assert_eq!(Failed::default().into_error().body().code, ErrorCode::Unreachable);
     }
 
     #[test]

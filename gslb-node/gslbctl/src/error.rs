@@ -1,7 +1,7 @@
 //! Why a command failed, and with which exit code.
 
 use crate::print::dated;
-use gslb_api::ErrorBody;
+use gslb_api::{ErrorBody, ErrorCode};
 use gslb_identity::IdentityError;
 use gslb_model::Fault;
 use gslb_model::fault::lines;
@@ -56,7 +56,7 @@ impl CtlError {
 
     /// Whether a node said that there is no such thing.
     pub(super) fn is_not_found(&self) -> bool {
-        matches!(self, Self::Refused { status: 404, body } if body.code == "not_found")
+        matches!(self, Self::Refused { status: 404, body } if body.code == ErrorCode::NotFound)
     }
 
     /// Returns whether a node that is dying or starting causes this error.
@@ -77,19 +77,19 @@ impl CtlError {
     /// The error as the API would say it.
     pub fn body(&self) -> ErrorBody {
         let code = match self {
-            Self::Usage(_) => "usage",
-            Self::Context(_) => "context",
-            Self::File(_) => "file",
-            Self::Faults(_) => "invalid",
-            Self::Unreachable(_) => "unreachable",
+            Self::Usage(_) => ErrorCode::Usage,
+            Self::Context(_) => ErrorCode::Context,
+            Self::File(_) => ErrorCode::File,
+            Self::Faults(_) => ErrorCode::Invalid,
+            Self::Unreachable(_) => ErrorCode::Unreachable,
             Self::Unconfirmed { cause, .. } => {
                 return ErrorBody { message: self.to_string(), ..cause.body() };
             }
             Self::Refused { body, .. } => return body.clone(),
-            Self::Answer(_) => "answer",
-            Self::Identity(_) => "identity",
-            Self::Declined => "declined",
-            Self::Told | Self::Ended(_) => "failed",
+            Self::Answer(_) => ErrorCode::Answer,
+            Self::Identity(_) => ErrorCode::Identity,
+            Self::Declined => ErrorCode::Declined,
+            Self::Told | Self::Ended(_) => ErrorCode::Failed,
         };
         let (message, faults) = match self {
             Self::Faults(faults) => (count(faults.len()), faults.clone()),

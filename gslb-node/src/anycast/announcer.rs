@@ -7,7 +7,7 @@ use super::levels::{ByFamily, Levels};
 use super::other_sites::{self, Promises, STAYS};
 use super::{own_addresses, own_answers, reporting, routing};
 use crate::config::{AnycastConfig, Family, RouterConfig};
-use gslb_api::{AnycastReport, FamilyLine, RouterLine, SiteCondition};
+use gslb_api::{AnycastReport, FamilyLine, RouteState, RouterLine, SiteCondition};
 use gslb_clock as clock;
 use gslb_consensus::raft::Cluster;
 use gslb_model::DnsName;
@@ -214,21 +214,27 @@ impl Announcer {
     }
 
     fn tell(&self, levels: Levels) {
-        let words = ByFamily::each(|family| self.word(&levels, family).unwrap_or("none"));
+        let routes = ByFamily::each(|family| self.route_state(&levels, family));
         if self.0.levels.send_if_modified(|now| replace(now, levels) != *now) {
             self.0.level_since.send_replace(clock::unix_ms());
             let why = self.0.problem.borrow().clone();
-            tracing::info!(ipv4 = words.v4, ipv6 = words.v6, why, "anycast routes changed");
+            let [ipv4, ipv6] = [&routes.v4, &routes.v6]
+                .map(|route| route.as_ref().map_or("none", RouteState::as_str));
+            tracing::info!(ipv4, ipv6, why, "anycast routes changed");
         }
     }
 
     /// What is announced of a family; none: it has no prefixes.
-    fn word(&self, levels: &Levels, family: Family) -> Option<&'static str> {
+    fn route_state(&self, levels: &Levels, family: Family) -> Option<RouteState> {
         let prefixes = &self.0.parts.config.prefixes;
         let mut of = prefixes.iter().filter(|prefix| Family::of(prefix) == family).peekable();
         of.peek()?;
         let is_out = of.all(|prefix| levels.of(prefix) == Level::Withdrawn);
-        Some(if is_out { word(Level::Withdrawn) } else { word(*levels.by.of(family)) })
+        Some(if is_out {
+            route_state(Level::Withdrawn)
+        } else {
+            route_state(*levels.by.of(family))
+        })
     }
 
     /// Has the clients go elsewhere before the node stops, and ends the sessions.
@@ -278,13 +284,13 @@ impl Announcer {
         let families = Family::ALL.into_iter().filter_map(|family| {
             let is_absent = own.absent.iter().any(|ip| Family::of_address(*ip) == family);
             let fails = is_absent || own.by.of(family).condition != Condition::Well;
-            let route = self.word(&levels, family)?.to_owned();
-            Some(FamilyLine { family: family.word().to_owned(), route, fails })
+            let route = self.route_state(&levels, family)?;
+            Some(FamilyLine { family: family.word().into(), route, fails })
         });
         AnycastReport {
             site: site.clone(),
             condition: Some(condition(&self.reported())),
-            route: word(levels.best()).to_owned(),
+            route: route_state(levels.best()),
             families: families.collect(),
             since_ms: *self.0.level_since.borrow(),
             failing: self.0.problem.borrow().clone(),
@@ -302,10 +308,10 @@ fn condition(of: &Condition) -> SiteCondition {
     }
 }
 
-fn word(level: Level) -> &'static str {
+fn route_state(level: Level) -> RouteState {
     match level {
-        Level::Announced => "announced",
-        Level::Draining => "draining",
-        Level::Withdrawn | Level::Closed => "withdrawn",
+        Level::Announced => RouteState::Announced,
+        Level::Draining => RouteState::Draining,
+        Level::Withdrawn | Level::Closed => RouteState::Withdrawn,
     }
 }

@@ -23,7 +23,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use geo::PlaceTable;
 use gslb_api::{
-    AnycastReport, Budget, CertificateReport, CutNetworkLine, ParentLine, PendingBuilds,
+    AnycastReport, Budget, CertificateReport, CutNetworkLine, ErrorCode, ParentLine, PendingBuilds,
     PendingChange, PlaceEdition, ProbeLine, SigningReport,
 };
 use gslb_consensus::follow::PlaceStore;
@@ -220,7 +220,7 @@ impl FromRequestParts<Starting> for Api {
     type Rejection = ApiError;
 
     async fn from_request_parts(_: &mut Parts, Starting(slot): &Starting) -> Result<Self> {
-        let starting = || ApiError::unavailable("starting", "this node is still starting");
+        let starting = || ApiError::unavailable(ErrorCode::Starting, "this node is still starting");
         slot.get().cloned().ok_or_else(starting)
     }
 }

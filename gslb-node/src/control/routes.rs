@@ -23,7 +23,8 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post, put};
 use axum::{Extension, Json, Router};
-use gslb_api::{PLACE_FILES_PATH, STAYS_PATH};
+use gslb_api::released_text::NO_SUCH_PATH;
+use gslb_api::{ErrorCode, PLACE_FILES_PATH, STAYS_PATH};
 use gslb_identity::Peer;
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 
@@ -96,10 +97,10 @@ pub fn operator_routes(api: Api) -> Router {
         .with_state(api.clone())
         .merge(join_route(api.clone()))
         .merge(liveness_routes(api))
-        .fallback(async || ApiError::not_found("there is no such path; the API is under /v1"))
+        .fallback(async || ApiError::not_found(format!("{NO_SUCH_PATH}; the API is under /v1")))
         .method_not_allowed_fallback(async || {
             let what = "this path does not support that method";
-            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", what)
+            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::MethodNotAllowed, what)
         })
 }
 

@@ -5,7 +5,7 @@
 
 use crate::control::http::off_requests::off_requests;
 use crate::control::{Api, ApiError, Result};
-use gslb_api::{Budget, NodeStatus};
+use gslb_api::{Budget, ErrorCode, NodeStatus};
 use gslb_budget::{Limits, Measured, memory_in_use, run};
 use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
@@ -313,7 +313,7 @@ impl Api {
         let mut result =
             self.try_change(LargeChange { subject, before, next, purpose, is_exempt }).await;
         if let Err(error) = &mut result
-            && error.body.code == RefusalCode::Limit.as_str()
+            && error.body.code == ErrorCode::Limit
         {
             error.body.message.push_str(FORCE_LATENCY);
         }

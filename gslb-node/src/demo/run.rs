@@ -21,7 +21,7 @@ use super::folder::Folder;
 use super::ports::{Ports, SWITCH};
 use super::switch::{Board, ask_more, nobody, routes};
 use super::visitors::visit;
-use gslb_api::NodesReply;
+use gslb_api::{MemberKind, NodesReply};
 use gslb_clock as clock;
 use gslbctl::ConsoleSite;
 use gslbctl::client::Client;
@@ -189,7 +189,8 @@ async fn all_vote(folder: &Path) -> Result<(), String> {
         let text = gslbctl(folder, &["node", "list", "--json"]).await?;
         let reply: NodesReply = serde_json::from_slice(&text)
             .map_err(|error| cluster_error(format!("gslbctl node list: {error}")))?;
-        if reply.nodes.iter().filter(|node| node.member == "voter").count() == NODES.len() {
+        if reply.nodes.iter().filter(|node| node.member == MemberKind::Voter).count() == NODES.len()
+        {
             return Ok(());
         }
     }

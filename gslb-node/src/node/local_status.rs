@@ -204,7 +204,7 @@ impl control::LocalStatus for LocalStatus {
             node: self.node,
             endpoint: endpoint.to_string(),
             monitor: monitor.to_string(),
-            phase: of.phase.word().to_owned(),
+            phase: of.phase.into(),
             flaps: of.flaps,
             probes: of.probes,
             rtt_us_ewma: of.rtt_us_ewma,

@@ -1,6 +1,6 @@
 //! What is read at each scrape: the DNS counters, the agreed state, Raft, place data.
 
-use gslb_api::BalancerLoad;
+use gslb_api::{BalancerLoad, RouteState};
 use gslb_consensus::raft::Role;
 use gslb_model::{Endpoint, EndpointId, MonitorId, RegionId};
 use gslb_state::{CheckResult, Checks, Generation, OverrideKind, State};
@@ -66,7 +66,8 @@ impl Live {
 
     fn anycast(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let report = self.local.anycast.get().map(Announcer::status);
-        let routes = report.iter().map(|of| (&of.site, f64::from(of.route == "announced")));
+        let routes =
+            report.iter().map(|of| (&of.site, f64::from(of.route == RouteState::Announced)));
         let help = "1 while this node announces its anycast routes";
         out.gauges("anycast_announced", help, by("site", routes))?;
         let routers = report.iter().flat_map(|of| &of.routers);

@@ -1,5 +1,6 @@
 //! The verdict of one probing node on one endpoint, after thresholds.
 
+use gslb_api::ProbePhase;
 use gslb_model::Monitor;
 use std::time::{Duration, Instant};
 
@@ -107,17 +108,6 @@ impl Default for Phase {
 }
 
 impl Phase {
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Unknown(_) => "unknown",
-            Self::Up => "up",
-            Self::Falling(_) => "falling",
-            Self::Down => "down",
-            Self::Rising(_) => "rising",
-            Self::Held => "held",
-        }
-    }
-
     /// Up or down; `None` before the first verdict.
     pub fn up(self) -> Option<bool> {
         match self {
@@ -146,6 +136,19 @@ impl Phase {
             (Self::Down, true) => passed(0),
             (Self::Rising(successes), true) => passed(successes),
             (Self::Held, true) => risen,
+        }
+    }
+}
+
+impl From<Phase> for ProbePhase {
+    fn from(phase: Phase) -> Self {
+        match phase {
+            Phase::Unknown(_) => Self::Unknown,
+            Phase::Up => Self::Up,
+            Phase::Falling(_) => Self::Falling,
+            Phase::Down => Self::Down,
+            Phase::Rising(_) => Self::Rising,
+            Phase::Held => Self::Held,
         }
     }
 }

@@ -33,7 +33,7 @@ impl DisableZoneRequest {
         if on.state.generation < Generation::FOURTEENTH {
             let what = "not every node knows yet how to end signatures without harm: finish the upgrade first \
                         (gslbctl status). --force ends them at once, and validating resolvers reject the zone for a while";
-            return Err(RequestError::new(409, RefusalCode::UpgradeUnfinished.as_str(), what));
+            return Err(RequestError::new(409, RefusalCode::UpgradeUnfinished.into(), what));
         }
         let step = if self.ds_removed {
             DisableStep::DsRemoved { ttl_ms: ds_ttl_ms(on.state, &zone, on.parents.get(&zone)) }

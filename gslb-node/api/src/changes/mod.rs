@@ -62,7 +62,7 @@ pub use user::{RemoveUserRequest, UserRequest};
 pub use weight::WeightRequest;
 pub use zone_signing::ZoneSigningRequest;
 
-use super::{ErrorBody, ParentLine};
+use super::{ErrorBody, ErrorCode, ParentLine};
 use gslb_model::document::units::parse_ms;
 use gslb_model::{DnsName, SigningAlgorithm};
 use gslb_state::dnssec::RecordKey;
@@ -305,17 +305,17 @@ pub struct RequestError {
 }
 
 impl RequestError {
-    pub fn new(status: u16, code: &str, message: impl Into<String>) -> Self {
+    pub fn new(status: u16, code: ErrorCode, message: impl Into<String>) -> Self {
         Self { status, body: ErrorBody::new(code, message) }
     }
 
     /// It cannot be read, or says nothing that can be done.
     pub fn bad(message: impl Into<String>) -> Self {
-        Self::new(400, "bad_request", message)
+        Self::new(400, ErrorCode::BadRequest, message)
     }
 
     pub fn not_found(message: impl Into<String>) -> Self {
-        Self::new(404, "not_found", message)
+        Self::new(404, ErrorCode::NotFound, message)
     }
 }
 

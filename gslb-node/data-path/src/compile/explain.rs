@@ -10,7 +10,11 @@ use crate::steer::explain::{Step, explain as trace};
 use crate::steer::{Basis, MapKeys, Part, RankBuffer, Ranks, RegionStatus, Serving, shares};
 use crate::wire::code::rtype;
 use geo::{ClassTable, Country, PlaceTable, Prefix};
-use gslb_api::{ExplainedEndpoint, ExplainedFallback, ExplainedRegion, ExplainedStep, Explanation};
+use gslb_api::released_text::FAILING;
+use gslb_api::{
+    DecisionBasis, ExplainedEndpoint, ExplainedFallback, ExplainedRegion, ExplainedStep,
+    Explanation,
+};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{DnsName, EndpointId, Failover, Filter, Policy, Region, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
@@ -207,8 +211,8 @@ pub fn explain(
         scope,
         revision: state.revision(),
         steps: steps(view, policy, &trace(policy, &view.regions(), &view.status, &ranks)),
-        basis: basis_word(&Decider::new(view, policy).parts(&ranks, kind)).to_owned(),
-        all_down: all_down_answer.map(|all_down_answer| all_down_answer.word().to_owned()),
+        basis: decision_basis(&Decider::new(view, policy).parts(&ranks, kind)),
+        all_down: all_down_answer.map(|all_down_answer| all_down_answer.word().into()),
         regions: regions(state, view, &own),
         fallback,
     })
@@ -244,11 +248,11 @@ fn find<'s>(state: &'s State, name: &DnsName) -> Option<&'s SteeredName> {
     None
 }
 
-fn basis_word(parts: &[Part]) -> &'static str {
+fn decision_basis(parts: &[Part]) -> DecisionBasis {
     match parts.first().map(|part| part.choice.basis) {
-        Some(Basis::Up) => "up",
-        Some(Basis::AllSick) => "all-sick",
-        Some(Basis::AllOut) | None => "all-out",
+        Some(Basis::Up) => DecisionBasis::Up,
+        Some(Basis::AllSick) => DecisionBasis::AllSick,
+        Some(Basis::AllOut) | None => DecisionBasis::AllOut,
     }
 }
 
@@ -269,7 +273,7 @@ fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<Explai
             (None, Some(_)) => Vec::new(),
             (None, None) => each("weight", view.status.iter().map(|of| of.weight).collect()),
         };
-        ExplainedStep { filter: step.filter.to_owned(), tiers, notes }
+        ExplainedStep { filter: step.filter.into(), tiers, notes }
     };
     steps.iter().enumerate().map(step).collect()
 }
@@ -336,7 +340,7 @@ fn regions(state: &State, view: &PoolView, by: &Given<'_>) -> Vec<ExplainedRegio
             let (endpoint_state, why) = state.endpoint_state(&view.pool, e);
             let fails = checks.result(&view.pool, &e.id) == CheckResult::Failing;
             let word = match endpoint_state {
-                EndpointState::Up if fails => "failing".to_owned(),
+                EndpointState::Up if fails => FAILING.to_owned(),
                 other => other.to_string(),
             };
             ExplainedEndpoint {

@@ -4,7 +4,7 @@ use crate::print::{Cell, Table, Tone, ago, utc};
 use crate::read::{Read, tell_age};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{AnycastReply, FamilyLine, RouterLine, SiteLine, SiteNode};
+use gslb_api::{AnycastReply, FamilyLine, RouteState, RouterLine, SiteLine, SiteNode};
 use std::collections::BTreeSet;
 
 /// Show what each site announces to which router, since when and why.
@@ -65,18 +65,25 @@ pub(crate) fn routes_now(node: &SiteNode) -> String {
         return format!("unknown{}", since.unwrap_or_default());
     };
     if report.families.iter().all(|of| of.route == report.route) {
-        return report.route.clone();
+        return report.route.to_string();
     }
-    let family = |of: &FamilyLine| {
-        format!("{} {}", if of.family == "ipv4" { "IPv4" } else { "IPv6" }, of.route)
-    };
+    let family = |of: &FamilyLine| format!("{} {}", of.family.label(), of.route);
     report.families.iter().map(family).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns whether a node reports that it announces all of its routes.
+fn is_announced(node: &SiteNode) -> bool {
+    node.report.as_ref().is_some_and(|report| {
+        let families = report.families.iter().map(|family| &family.route);
+        families.chain([&report.route]).all(|route| *route == RouteState::Announced)
+    })
 }
 
 /// A row for each router of each node.
 fn rows(site: &SiteLine, now_ms: u64) -> Vec<[Cell; 7]> {
     let end = site.ends_ms.map_or_else(String::new, |at| format!(" (until {})", utc(at)));
-    let kept = if site.route == "kept" { "too few other sites are announced" } else { "" };
+    let kept =
+        if site.route == RouteState::Kept { "too few other sites are announced" } else { "" };
     let row = |node: &SiteNode, router: Option<&RouterLine>| {
         let at = router.map_or_else(String::new, |of| format!("{} AS {}", of.address, of.asn));
         let (session, problem) = match router {
@@ -94,7 +101,7 @@ fn rows(site: &SiteLine, now_ms: u64) -> Vec<[Cell; 7]> {
         ];
         let why = why.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join("; ");
         let routes = routes_now(node);
-        let is_well = routes == "announced" && site.route == "announced";
+        let is_well = is_announced(node) && site.route == RouteState::Announced;
         let since = node.report.as_ref().map(|report| ago(report.since_ms, now_ms));
         [
             site.site.as_str().into(),
@@ -122,12 +129,12 @@ mod tests {
     #[test]
     fn a_node_that_does_not_answer_announces_nobody_knows_what() {
         let line = |family: &str, route: &str| FamilyLine {
-            family: family.to_owned(),
-            route: route.to_owned(),
+            family: family.into(),
+            route: route.into(),
             fails: false,
         };
         let report = |families: Vec<FamilyLine>| AnycastReport {
-            route: "announced".to_owned(),
+            route: RouteState::Announced,
             families,
             ..AnycastReport::default()
         };

@@ -4,7 +4,7 @@ use super::traffic_parts::{SentParts, differing_parts, is_large};
 use crate::client::Client;
 use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
-use gslb_api::{ConfigApplied, ConfigParams, EXPORTED};
+use gslb_api::{ConfigApplied, ConfigParams, EXPORTED, ErrorCode};
 use gslb_model::document::input::text_of;
 use gslb_model::document::{self, Document, write_portable};
 use gslb_model::fault::{is_rest, lines};
@@ -87,7 +87,7 @@ impl TrafficFile {
                 match client.put_toml("/v1/config", &params, text).await {
                     // Another configuration was applied meanwhile, or an older node was asked that knows no parts.
                     Err(CtlError::Refused { body, .. })
-                        if ["conflict", "bad_request"].contains(&body.code.as_str()) =>
+                        if matches!(body.code, ErrorCode::Conflict | ErrorCode::BadRequest) =>
                     {
                         None
                     }
@@ -103,7 +103,7 @@ impl TrafficFile {
                 match client.put_toml("/v1/config", params, text.clone()).await {
                     // An older node does not know that a file may be an export.
                     Err(CtlError::Refused { body, .. })
-                        if body.code == "bad_request" && self.exported.is_some() =>
+                        if body.code == ErrorCode::BadRequest && self.exported.is_some() =>
                     {
                         let params = ConfigParams { exported: None, ..params.clone() };
                         client.put_toml("/v1/config", &params, text).await
@@ -258,7 +258,8 @@ mod tests {
         let TrafficFile { doubts, .. } = TrafficFile::read(&file, None).unwrap();
         let refused = |message: &str| {
             let fault = Fault::new("places[10.0.0.0/8].country", message);
-            let body = ErrorBody { faults: vec![fault], ..ErrorBody::new("invalid", "1 fault") };
+            let body =
+                ErrorBody { faults: vec![fault], ..ErrorBody::new(ErrorCode::Invalid, "1 fault") };
             in_the_file(CtlError::Refused { status: 422, body }, &doubts)
         };
         let told = refused("UK is not an ISO 3166-1 code; did you mean GB?");

@@ -12,11 +12,12 @@ use axum::Form;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect};
-use gslb_api::{Applied, PlanReply, StatusReply};
+use gslb_api::{Applied, ErrorCode, PlanReply, StatusReply};
+use gslb_state::Role;
 use std::sync::Arc;
 
 /// Refusals that an admin may override, by their codes.
-const SAFETY: [&str; 3] = ["safety_rule", "drill", "overload"];
+const SAFETY: [ErrorCode; 3] = [ErrorCode::SafetyRule, ErrorCode::Drill, ErrorCode::Overload];
 
 #[derive(Template)]
 #[template(path = "change.html")]
@@ -52,8 +53,8 @@ pub(super) async fn plan(
             (Some(plan), refused, true)
         }
         Err(error) => match error.body() {
-            body if body.code == "unreachable" => return Err(error.into()),
-            body => (None, Some(body.message), SAFETY.contains(&body.code.as_str())),
+            body if body.code == ErrorCode::Unreachable => return Err(error.into()),
+            body => (None, Some(body.message), SAFETY.contains(&body.code)),
         },
     };
     let basis = basis(plan.as_ref());
@@ -71,7 +72,7 @@ pub(super) async fn plan(
         basis,
         notes,
         refused,
-        can_override: is_for_safety && console.who.grant.role == "admin",
+        can_override: is_for_safety && console.who.grant.has_role(Role::Admin),
         plan,
         form,
     })

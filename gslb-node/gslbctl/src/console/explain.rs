@@ -5,7 +5,7 @@ use super::serve::Console;
 use crate::change::quoted;
 use askama::Template;
 use axum::extract::{Query, State};
-use gslb_api::{ExplainParams, ExplainReply};
+use gslb_api::{ErrorCode, ExplainParams, ExplainReply};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ async fn ask(console: &Console, asked: &Asked) -> Result<Result<Answer, String>,
     match console.client.get::<ExplainReply>("/v1/explain", &params).await {
         Ok(reply) => Ok(Ok(Answer { reply, command })),
         Err(error) => match error.body() {
-            body if body.code == "unreachable" => Err(error.into()),
+            body if body.code == ErrorCode::Unreachable => Err(error.into()),
             body => Ok(Err(body.message)),
         },
     }

@@ -9,8 +9,8 @@ use crate::print::{self, span, utc};
 use askama::Template;
 use axum::extract::State;
 use gslb_api::{
-    Answers, AnycastReply, NodeReport, NodeStatus, ReadParams, SiteLine, SiteNode, SpaceLevel,
-    StatusReply,
+    Answers, AnycastReply, NodeReport, NodeStatus, ReadParams, RouteState, SiteLine, SiteNode,
+    SpaceLevel, StatusReply,
 };
 use std::sync::Arc;
 
@@ -58,14 +58,14 @@ pub(super) async fn nodes(State(console): State<Arc<Console>>) -> Page {
 
 /// What a site does with its routes. What was agreed says nothing of one that nobody hears.
 fn route(of: &SiteLine) -> (Mark, &str) {
-    let mark = match of.route.as_str() {
+    let mark = match of.route {
         _ if of.nodes.iter().all(|node| node.report.is_none()) => return (Mark::Down, "unknown"),
-        "announced" => Mark::Up,
-        "kept" => Mark::Warn,
-        "draining" | "drained" => Mark::Hand,
+        RouteState::Announced => Mark::Up,
+        RouteState::Kept => Mark::Warn,
+        RouteState::Draining | RouteState::Drained => Mark::Hand,
         _ => Mark::Down,
     };
-    (mark, &of.route)
+    (mark, of.route.as_str())
 }
 
 /// A node with the routers that it reaches.
@@ -108,7 +108,7 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
             (false, Some(ms)) => format!("silent for {}", span(ms)),
             (false, None) => "not heard yet".to_owned(),
         },
-        role: text(&|of| of.role.clone()),
+        role: text(&|of| of.role.to_string()),
         version: text(&|of| of.version.clone()),
         serves: text(&|of| of.served.to_string()),
         is_behind,

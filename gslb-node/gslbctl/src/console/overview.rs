@@ -13,7 +13,7 @@ use askama::Template;
 use axum::extract::{Query, State};
 use gslb_api::{
     ClientsNow, ClientsState, HealthState, ReadParams, RegionStatus, StatusReply, TrafficReply,
-    percent,
+    percent, released_text,
 };
 use serde::Deserialize;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -184,12 +184,8 @@ fn warning(text: &str) -> Warning {
     let mut hasher = DefaultHasher::new();
     gist(text).hash(&mut hasher);
     let key = format!("{:x}", hasher.finish());
-    match text.split_once(": gslbctl ") {
-        Some((what, command)) => {
-            Warning { key, what: what.to_owned(), command: Some(format!("gslbctl {command}")) }
-        }
-        None => Warning { key, what: text.to_owned(), command: None },
-    }
+    let (what, command) = released_text::split_command(text);
+    Warning { key, what: what.to_owned(), command }
 }
 
 #[cfg(test)]

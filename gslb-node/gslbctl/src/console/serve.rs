@@ -13,6 +13,7 @@ use axum::middleware::from_fn_with_state;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use gslb_api::WhoReply;
+use gslb_state::Role;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -30,7 +31,7 @@ pub(super) struct Console {
 impl Console {
     /// Whether whoever looks may change something; what exactly, the cluster says.
     pub(super) fn may_change(&self) -> bool {
-        self.who.grant.role != "viewer"
+        !self.who.grant.has_role(Role::Viewer)
     }
 }
 

@@ -18,7 +18,7 @@ use axum::middleware::{self, from_fn};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Form, Router};
-use gslb_api::WhoReply;
+use gslb_api::{ErrorCode, WhoReply};
 use gslb_listener::{Queues, source_of};
 use reqwest::Url;
 use rustls::ServerConfig;
@@ -228,7 +228,7 @@ async fn sign_in(
     let who = match who {
         Ok(who) => who,
         Err(error) => match error.body() {
-            body if body.code == "unreachable" => return Err(error.into()),
+            body if body.code == ErrorCode::Unreachable => return Err(error.into()),
             body => {
                 sleep(WRONG).await;
                 let page = sign_in_page(&given.next, Some(body.message))?;

@@ -3,7 +3,7 @@
 use super::evidence::{Evidence, ParentView};
 use super::findings::{Check, Finding, Findings, Level};
 use super::signatures;
-use gslb_api::RolloverLine;
+use gslb_api::{RolloverLine, RolloverStage};
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -135,7 +135,8 @@ fn signed(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
                 .warn("the parent has a DS record, and the zone is being disabled", "remove it"),
         };
     }
-    let is_old = |of: &&RolloverLine| ["previous", "retired"].contains(&&*of.stage);
+    let is_old =
+        |of: &&RolloverLine| matches!(of.stage, RolloverStage::Previous | RolloverStage::Retired);
     let old = key.rollover.as_ref().filter(is_old).filter(|of| view.ds.contains(&of.tag));
     if let Some(old) = old.map(|of| of.tag) {
         let found = format!("the parent has the DS record of key {old}, which {tag} replaces");
@@ -328,7 +329,7 @@ mod tests {
         let other = with_view(|view| view.ds = [4712].into());
         let mut other = Evidence { parents: other.parents, ..signed };
         assert_eq!(levels(&other), [one, (Level::Fault, "ds")]);
-        let stage = "previous".to_owned();
+        let stage = RolloverStage::Previous;
         let old = RolloverLine { tag: 4_712, stage, since_ms: 0, until_ms: None };
         other.key.as_mut().unwrap().rollover = Some(old);
         assert_eq!(levels(&other), [one, (Level::Warn, "ds")]);

@@ -6,7 +6,9 @@ use crate::delegation::{ds_at_parent, server_address};
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{Applied, ChangeRequest, DS_TTL_S, RolloverRequest, RolloverStep, ZoneKeyLine};
+use gslb_api::{
+    Applied, ChangeRequest, DS_TTL_S, RolloverRequest, RolloverStage, RolloverStep, ZoneKeyLine,
+};
 use std::net::SocketAddr;
 
 /// Replace the key of a signed zone: starts, or goes on once the parent has the new DS record.
@@ -70,7 +72,7 @@ impl Roll {
                 "the key of {zone} is being replaced: use --algorithm once that is done"
             )));
         }
-        if other.stage == "previous" {
+        if other.stage == RolloverStage::Previous {
             return self.ask_parent(session, &key, other.tag).await;
         }
         if self.abandon {

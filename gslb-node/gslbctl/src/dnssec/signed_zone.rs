@@ -1,7 +1,7 @@
 //! What the cluster knows of a signed zone.
 
 use crate::{CtlError, Result, Session};
-use gslb_api::{DnssecReply, ReadParams, RolloverLine, SignedZoneLine, ZoneKeyLine};
+use gslb_api::{DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneLine, ZoneKeyLine};
 
 /// The key of a signed zone, and the time of the cluster.
 pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKeyLine, u64)> {
@@ -29,5 +29,5 @@ pub(super) async fn key_of(session: &Session, zone: &str) -> Result<(Option<Zone
 
 /// Whether the other key will take the place of the one that the parent knows.
 pub(super) fn is_coming(other: &RolloverLine) -> bool {
-    ["next", "signing"].contains(&&*other.stage)
+    matches!(other.stage, RolloverStage::Next | RolloverStage::Signing)
 }

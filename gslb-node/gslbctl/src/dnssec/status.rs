@@ -4,7 +4,7 @@ use crate::print::{Cell, Table, Tone, ago, utc};
 use crate::read::{Read, tell_age};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{DnssecReply, SignedZoneLine, ZoneKeyLine};
+use gslb_api::{DnssecReply, RolloverStage, SignedZoneLine, ZoneKeyLine};
 
 /// Show which zones are signed, and what their parents should have.
 #[derive(Debug, Args)]
@@ -80,10 +80,12 @@ fn at_parent(line: &SignedZoneLine) -> Cell {
     }
     if let Some(of) = &key.rollover {
         let until = utc(of.until_ms.unwrap_or(0));
-        let what = match of.stage.as_str() {
-            "next" => Some(format!("keep it; key {} signs after {until}", of.tag)),
-            "signing" => Some(format!("keep it; key {} is published after {until}", of.tag)),
-            "previous" => {
+        let what = match of.stage {
+            RolloverStage::Next => Some(format!("keep it; key {} signs after {until}", of.tag)),
+            RolloverStage::Signing => {
+                Some(format!("keep it; key {} is published after {until}", of.tag))
+            }
+            RolloverStage::Previous => {
                 Some(format!("replace key {}: gslbctl dnssec ds {}", of.tag, zone_of(&key.ds)))
             }
             _ => None,

@@ -3,7 +3,7 @@
 use crate::delegation::{Check, Findings, Level, Served};
 use crate::print::{many, now_ms, utc};
 use crate::show::status_check::{Severity, Verdict};
-use gslb_api::{Miss, NodeReport, SpaceLevel, StatusReply};
+use gslb_api::{Miss, NodeReport, SpaceLevel, StatusReply, WarningCode, released_text};
 use gslb_identity::Validity;
 use gslb_model::{Config, Filter};
 
@@ -36,16 +36,18 @@ pub(super) fn judge(served: &Served, findings: &mut Findings) {
     disks(&reports, findings.of("disk"));
     places(&served.config, status, &reports, findings.of("place data"));
     certificates(status, &reports, findings.of("certificate"));
-    let codes = status.codes.iter().map(String::as_str).chain(std::iter::repeat(""));
+    let codes = status.codes.iter().map(Some).chain(std::iter::repeat(None));
     for (warning, code) in status.warnings.iter().zip(codes) {
         let what = match code {
-            "certificate" => "certificate",
-            "places_missing" | "places_refused" | "places_differ" => "place data",
-            "parent_ds" => "delegation",
+            Some(WarningCode::Certificate) => "certificate",
+            Some(
+                WarningCode::PlacesMissing | WarningCode::PlacesRefused | WarningCode::PlacesDiffer,
+            ) => "place data",
+            Some(WarningCode::ParentDs) => "delegation",
             _ if reports.iter().any(|of| warning.ends_with(&of.space.to_string())) => continue,
             _ => "cluster",
         };
-        let level = if warning.contains(" has expired") { Level::Fault } else { Level::Warn };
+        let level = if released_text::reports_expiry(warning) { Level::Fault } else { Level::Warn };
         findings.of(what).add(level, warning, "");
     }
 }
@@ -135,7 +137,7 @@ fn certificates(status: &StatusReply, reports: &[&NodeReport], mut check: Check<
             format!("node {name} does not say when its certificate expires"),
             "on its machine: openssl x509 -enddate -noout -in node.pem",
         ),
-        Some((ends_s, name)) if !status.codes.iter().any(|code| code == "certificate") => {
+        Some((ends_s, name)) if !status.codes.contains(&WarningCode::Certificate) => {
             check.ok(format!("of the nodes, that of {name} expires first: {}", date(ends_s)));
         }
         _ => {}

@@ -7,7 +7,7 @@ use crate::print::{Output, Table, Tone, count, span};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use geo::load::MAX_FILE_BYTES;
-use gslb_api::{NodesReply, PlaceDiff, PlaceDiffParams};
+use gslb_api::{MemberKind, NodesReply, PlaceDiff, PlaceDiffParams};
 use gslb_model::share::per_mille;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -63,7 +63,8 @@ impl Diff {
         }
         let (mut summary, mut failure) = (Summary::default(), None);
         if self.node.is_empty() {
-            summary.observers = nodes.extract_if(.., |node| node.member == "observer").count();
+            summary.observers =
+                nodes.extract_if(.., |node| node.member == MemberKind::Observer).count();
         } else {
             nodes.retain(|node| self.node.contains(&node.name));
         }

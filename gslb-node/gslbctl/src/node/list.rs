@@ -4,7 +4,7 @@ use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, tell_age};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{NodeLine, NodesReply, SeatLine};
+use gslb_api::{MemberKind, NodeLine, NodesReply, SeatLine};
 
 /// List nodes.
 #[derive(Debug, Args)]
@@ -22,7 +22,7 @@ impl List {
         let reply: NodesReply = client.get("/v1/nodes", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.nodes));
-            let voters = reply.nodes.iter().filter(|node| node.member == "voter");
+            let voters = reply.nodes.iter().filter(|node| node.member == MemberKind::Voter);
             let voters: Vec<String> = voters.map(|node| format!("https://{}", node.api)).collect();
             let missing = voters.iter().filter(|server| !context.servers().contains(server));
             let missing: Vec<&str> = missing.map(String::as_str).collect();
@@ -49,8 +49,9 @@ fn table(nodes: &[NodeLine]) -> Table {
         let words = [(node.leads, "leader"), (role.standby, "standby"), (role.drained, "drained")];
         let words = words.iter().filter(|(holds, _)| *holds).map(|(_, word)| format!(", {word}"));
         let replaced = role.replaced_by.map(|by| format!(", replaced by {by}"));
-        let member = node.member.clone() + &words.chain(replaced).collect::<String>();
-        let tone = if node.member == "added" || is_special { Tone::Warn } else { Tone::Plain };
+        let member = node.member.to_string() + &words.chain(replaced).collect::<String>();
+        let tone =
+            if node.member == MemberKind::Added || is_special { Tone::Warn } else { Tone::Plain };
         let (member, until) = (Cell::new(tone, member), until(node.certificate_ends_s));
         table.row(&[&node.id, &node.name, &member, &node.raft, &node.api, &until]);
     }

@@ -5,7 +5,8 @@ use crate::cluster::load_authority;
 use crate::context::{Context, FILE_NAME};
 use crate::{CtlError, Result};
 use gslb_api::{
-    ChangeRequest, NewNode as NewNodeRequest, NodeAdded, NodeLine, NodesReply, ReadParams,
+    ChangeRequest, MemberKind, NewNode as NewNodeRequest, NodeAdded, NodeLine, NodesReply,
+    ReadParams,
 };
 use gslb_identity::{Authority, ClusterKey, save_founders, save_members};
 use gslb_identity::{Starter, hosts_of, starter_file};
@@ -63,7 +64,7 @@ pub async fn add(dir: &Path, new: &NewNode) -> Result<u64> {
     let listed: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
     refuse_taken_name(&listed.nodes, &new.name)?;
     check(&authority, new)?;
-    let members = listed.nodes.into_iter().filter(|node| node.member != "observer");
+    let members = listed.nodes.into_iter().filter(|node| node.member != MemberKind::Observer);
     let members =
         members.map(|NodeLine { id, name, raft, api, .. }| KnownNode { id, name, raft, api });
     let mut members: Vec<KnownNode> = members.collect();

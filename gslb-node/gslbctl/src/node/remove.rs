@@ -5,7 +5,7 @@ use crate::client::Client;
 use crate::context::Context;
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, NodeLine, NodesReply, ReadParams, RemoveNodeRequest};
+use gslb_api::{ChangeRequest, MemberKind, NodeLine, NodesReply, ReadParams, RemoveNodeRequest};
 
 /// Remove a node for good.
 #[derive(Debug, Args)]
@@ -41,7 +41,7 @@ pub(super) async fn apis(client: &Client, node: &str) -> Option<(String, Vec<Str
     let reply: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await.ok()?;
     let is_it = |line: &NodeLine| line.name == node || line.id.to_string() == node;
     let (it, others): (Vec<NodeLine>, Vec<NodeLine>) = reply.nodes.into_iter().partition(is_it);
-    let members = others.into_iter().filter(|line| line.member != "observer");
+    let members = others.into_iter().filter(|line| line.member != MemberKind::Observer);
     let others = members.map(|line| line.api).collect();
     Some((it.into_iter().next()?.api, others))
 }

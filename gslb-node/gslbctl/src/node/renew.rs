@@ -3,7 +3,7 @@
 use crate::cluster::load_authority;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{NodesReply, ReadParams};
+use gslb_api::{MemberKind, NodesReply, ReadParams};
 use gslb_identity::hosts_of;
 use std::path::PathBuf;
 
@@ -40,7 +40,7 @@ impl Renew {
             return Err(CtlError::File(what));
         };
         let hosts = hosts_of(&line.api, &line.raft);
-        let files = if line.member == "observer" {
+        let files = if line.member == MemberKind::Observer {
             authority.issue_observer(line.id, &line.name, &hosts)?
         } else {
             authority.issue_node(line.id, &line.name, false, &hosts)?

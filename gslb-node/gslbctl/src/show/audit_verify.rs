@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::print::{Cell, Table, Tone};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{AuditVerdict, NodeLine, NodesReply, Verdict};
+use gslb_api::{AuditVerdict, MemberKind, NodeLine, NodesReply, Verdict};
 use std::time::Duration;
 
 /// A node that checks years of records may take a while.
@@ -84,7 +84,8 @@ async fn unasked(context: &Context, verdicts: &[AuditVerdict]) -> Vec<String> {
     let nodes = reply.map_or_else(|_| Vec::new(), |reply| reply.nodes);
     let is_asked = |node: &NodeLine| verdicts.iter().any(|verdict| verdict.node == node.name);
     // Observers have no trail.
-    let unasked = nodes.into_iter().filter(|node| node.member != "observer" && !is_asked(node));
+    let unasked =
+        nodes.into_iter().filter(|node| node.member != MemberKind::Observer && !is_asked(node));
     let servers = unasked.map(|node| format!("https://{}", node.api));
     servers.filter(|server| !context.servers().contains(server)).collect()
 }

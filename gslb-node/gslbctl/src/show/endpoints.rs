@@ -3,7 +3,8 @@
 use crate::print::{Cell, Output, Table, Tone, ago, count, many};
 use crate::traffic::said;
 use gslb_api::{
-    EndpointHealth, HealthReply, HealthState, OverrideLine, ProbeLine, VoteLine, recovery,
+    EndpointCause, EndpointHealth, HealthReply, HealthState, OverrideLine, OverrideScope,
+    ProbeLine, ProbePhase, Recovery, VoteLine,
 };
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,7 +16,7 @@ pub(super) struct Seen<'r> {
     reply: &'r HealthReply,
     names: HashMap<u64, &'r str>,
     probes: HashMap<(&'r str, u64), Vec<&'r ProbeLine>>,
-    overrides: HashMap<(&'r str, &'r str, Option<&'r str>), &'r OverrideLine>,
+    overrides: HashMap<(OverrideScope, &'r str, Option<&'r str>), &'r OverrideLine>,
 }
 
 impl<'r> Seen<'r> {
@@ -24,8 +25,7 @@ impl<'r> Seen<'r> {
         for probe in &reply.probes {
             probes.entry((&probe.endpoint, probe.node)).or_default().push(probe);
         }
-        let key =
-            |of: &'r OverrideLine| (of.scope.as_str(), of.target.as_str(), of.pool.as_deref());
+        let key = |of: &'r OverrideLine| (of.scope.clone(), of.target.as_str(), of.pool.as_deref());
         Self {
             reply,
             names: reply.vantages.iter().map(|of| (of.node, of.name.as_str())).collect(),
@@ -112,14 +112,16 @@ impl<'r> Seen<'r> {
 
     /// Why an endpoint is in its state; nothing if it is up and nobody says otherwise.
     fn why(&self, endpoint: &'r EndpointHealth) -> Cell {
-        let set = match endpoint.why.as_str() {
-            "override" => self.overrides.get(&("endpoint", endpoint.id.as_str(), None)),
-            "override of its region" => {
-                self.overrides.get(&("region", endpoint.region.as_str(), None))
+        let set = match endpoint.why {
+            EndpointCause::OwnOverride => {
+                self.overrides.get(&(OverrideScope::Endpoint, endpoint.id.as_str(), None))
             }
-            "override of its pool in its region" => {
+            EndpointCause::RegionOverride => {
+                self.overrides.get(&(OverrideScope::Region, endpoint.region.as_str(), None))
+            }
+            EndpointCause::PoolOverride => {
                 let pool = Some(endpoint.pool.as_str());
-                self.overrides.get(&("pool", endpoint.region.as_str(), pool))
+                self.overrides.get(&(OverrideScope::Pool, endpoint.region.as_str(), pool))
             }
             _ => None,
         };
@@ -128,14 +130,16 @@ impl<'r> Seen<'r> {
             let probes = if probes.is_empty() { probes } else { format!("; probes: {probes}") };
             return format!("{}{probes}", said(of, self.reply.now_ms)).into();
         }
-        match (endpoint.why.as_str(), endpoint.state) {
-            ("by probes", HealthState::Up) if probes.is_empty() => "".into(),
+        match (&endpoint.why, endpoint.state) {
+            (EndpointCause::Probes, HealthState::Up) if probes.is_empty() => "".into(),
             // Some see it down, and are outvoted.
-            ("by probes" | "no verdict yet", HealthState::Up) if !probes.is_empty() => {
+            (EndpointCause::Probes | EndpointCause::NoVerdictYet, HealthState::Up)
+                if !probes.is_empty() =>
+            {
                 Cell::new(Tone::Warn, probes)
             }
-            ("by probes", _) => probes.into(),
-            (why, _) if probes.is_empty() => why.into(),
+            (EndpointCause::Probes, _) => probes.into(),
+            (why, _) if probes.is_empty() => why.as_str().into(),
             (why, _) => Cell::new(Tone::Warn, format!("{why}: {probes}")),
         }
     }
@@ -146,8 +150,9 @@ impl<'r> Seen<'r> {
         let phase = |vote: &VoteLine| {
             let probes = self.probes_of(&endpoint.id, vote.node);
             // Of a calculated monitor the first that fails says most.
-            let first = probes.iter().find(|probe| probe.phase == "down").or(probes.first());
-            first.map(|probe| probe.phase.as_str())
+            let first =
+                probes.iter().find(|probe| probe.phase == ProbePhase::Down).or(probes.first());
+            first.map(|probe| &probe.phase)
         };
         // A node of an older version tells votes only.
         let reason = match (endpoint.reason.as_str(), downs().next()) {
@@ -157,7 +162,7 @@ impl<'r> Seen<'r> {
         let back = if reason.is_empty() || downs().next().is_none() {
             ""
         } else {
-            recovery(downs().map(phase))
+            Recovery::from_phases(downs().map(phase)).map_or("", Recovery::suffix)
         };
         format!("{reason}{back}")
     }
@@ -177,7 +182,10 @@ impl<'r> Seen<'r> {
     fn is_outdated(&self, endpoint: &'r EndpointHealth, vote: &VoteLine) -> bool {
         // Of a calculated monitor one probe alone says nothing.
         let [probe] = self.probes_of(&endpoint.id, vote.node) else { return false };
-        matches!((vote.up, probe.phase.as_str()), (true, "down" | "held") | (false, "up"))
+        matches!(
+            (vote.up, &probe.phase),
+            (true, ProbePhase::Down | ProbePhase::Held) | (false, ProbePhase::Up)
+        )
     }
 
     pub(super) fn measured(&self) -> Table {
@@ -200,9 +208,9 @@ impl<'r> Seen<'r> {
         for of in &self.reply.probes {
             let name = self.names.get(&of.node);
             let node = name.map_or_else(|| format!("node {}", of.node), ToString::to_string);
-            let tone = match of.phase.as_str() {
-                "up" => Tone::Good,
-                "down" => Tone::Bad,
+            let tone = match of.phase {
+                ProbePhase::Up => Tone::Good,
+                ProbePhase::Down => Tone::Bad,
                 _ => Tone::Warn,
             };
             let phase = Cell::new(tone, of.phase.as_str());

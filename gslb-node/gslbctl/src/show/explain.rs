@@ -4,7 +4,9 @@ use crate::print::{Cell, Table, Tone};
 use crate::{Result, Session};
 use clap::Args;
 use geo::Place;
-use gslb_api::{DecidedBy, ExplainParams, ExplainReply, Explanation, StepReasons};
+use gslb_api::{
+    DecidedBy, ExplainParams, ExplainReply, Explanation, StepFilter, StepReasons, released_text,
+};
 use gslb_api::{ExplainedEndpoint, ExplainedRegion};
 use std::fmt::Write as _;
 use std::net::IpAddr;
@@ -59,8 +61,10 @@ impl Explain {
                     o.line("");
                     o.line_in(Tone::Strong, &heading(position, step, decision));
                     o.table(&step_table(position, step, decision));
-                    let notes =
-                        decision.steps.get(position).filter(|step| step.filter == "failover");
+                    let notes = decision
+                        .steps
+                        .get(position)
+                        .filter(|step| step.filter == StepFilter::Failover);
                     notes.iter().flat_map(|step| &step.notes).for_each(|note| o.line(note));
                 }
                 o.line("");
@@ -87,7 +91,7 @@ fn steps<'r>(
     decision: &Explanation,
 ) -> impl Iterator<Item = (usize, &'r StepReasons)> {
     let same = match decision.steps.as_slice() {
-        [.., before, last] => before.filter == "weighted" && before.tiers == last.tiers,
+        [.., before, last] => before.filter == StepFilter::Weighted && before.tiers == last.tiers,
         _ => false,
     };
     reasons.iter().take(reasons.len() - usize::from(same)).enumerate()
@@ -206,7 +210,7 @@ fn shares(regions: &[ExplainedRegion], (rtype, most): (&str, u8)) -> Table {
     for region in regions {
         let share = format!("{:.1} %", region.share * 100.0);
         let mut given = region.endpoints.iter().filter(|of| of.given).peekable();
-        let fails = given.peek().is_some() && given.all(|of| of.state.starts_with("failing"));
+        let fails = given.peek().is_some() && given.all(released_text::is_failing);
         let state = match region.up {
             true if fails => Cell::new(Tone::Bad, "failing"),
             true => Cell::new(Tone::Good, "up"),

@@ -6,7 +6,9 @@ use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::{StreamExt, stream};
-use gslb_api::{Asker, Askers, LoggedQueries, NodeLine, NodesReply, QueriesParams, QueriesReply};
+use gslb_api::{
+    Asker, Askers, ErrorCode, LoggedQueries, NodeLine, NodesReply, QueriesParams, QueriesReply,
+};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -146,7 +148,7 @@ fn warnings(reply: &Result<QueriesReply>) -> Vec<String> {
     let log = match reply.as_ref().map(|reply| &reply.logged) {
         Ok(Some(log)) => log,
         Ok(None) => return vec!["the query log is off: add [query_log] to node.toml".to_owned()],
-        Err(CtlError::Refused { body, .. }) if body.code == "observer" => {
+        Err(CtlError::Refused { body, .. }) if body.code == ErrorCode::Observer => {
             return vec![
                 "not counted: an observer answers only the certificate of an admin".to_owned(),
             ];

@@ -9,7 +9,7 @@ use crate::read::{Read, tell_age};
 use crate::traffic::{said, target};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ClientsState, DownEndpoint, StatusReply};
+use gslb_api::{ClientsState, DownEndpoint, OverrideScope, StatusReply, WarningCode};
 use std::collections::BTreeMap;
 
 /// Show what clients get, warnings, regions and nodes.
@@ -97,10 +97,15 @@ fn tell(reply: &StatusReply, o: Output) {
 
 /// What needs a look, and narrower overrides; that a region is out is told by the table of regions.
 fn warnings(reply: &StatusReply, o: Output) {
-    let codes = reply.codes.iter().map(String::as_str).chain(std::iter::repeat(""));
-    let warnings = reply.warnings.iter().zip(codes).filter(|(_, code)| *code != "region_out");
+    let codes = reply.codes.iter().map(Some).chain(std::iter::repeat(None));
+    let warnings = reply
+        .warnings
+        .iter()
+        .zip(codes)
+        .filter(|(_, code)| !matches!(code, Some(WarningCode::RegionOut)));
     let warnings: Vec<&String> = warnings.map(|(warning, _)| warning).collect();
-    let smaller: Vec<_> = reply.overrides.iter().filter(|of| of.scope != "region").collect();
+    let smaller: Vec<_> =
+        reply.overrides.iter().filter(|of| of.scope != OverrideScope::Region).collect();
     if !(warnings.is_empty() && smaller.is_empty()) {
         o.line("");
     }
@@ -167,6 +172,7 @@ mod tests {
             state: HealthState::Down,
             since_ms: Some(n as u64),
             reason: "Connection refused".into(),
+            recovering: false,
         };
         for count in [1, 100, 20_000] {
             let text = r#"{"cluster":"prod","asked":1,"revision":"1.42","consistency":"local","age_ms":1,"time_ms":0,

@@ -2,13 +2,17 @@
 
 use crate::print::{Output, Tone, many};
 use crate::{CtlError, Result};
-use gslb_api::{ClientsState, HealthState, NodeReport, SIGNATURES_LOW_S, StatusReply};
+use gslb_api::{
+    ClientsState, HealthState, MemberKind, NodeReport, SIGNATURES_LOW_S, StatusReply, WarningCode,
+    released_text,
+};
 use serde::Serialize;
 
 /// A leader hears of its quorum several times within this, whatever the timers, ms.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
 /// The codes of warnings that somebody must be woken for.
-const CRITICAL: [&str; 3] = ["all_down", "verdicts_frozen", "parent_ds"];
+const CRITICAL: [WarningCode; 3] =
+    [WarningCode::AllDown, WarningCode::VerdictsFrozen, WarningCode::ParentDs];
 
 /// The numbers are the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -35,7 +39,7 @@ impl Verdict {
         let (state, mut summary) = (severity(reply), reply.summary.clone());
         if !reply.down.is_empty() {
             // Endpoints that are down while others of their region take the clients are no warning of `status`.
-            let rest = summary.strip_prefix("All well: ").unwrap_or(&summary);
+            let rest = released_text::without_all_well(&summary);
             summary = format!("{} down. {rest}", many(reply.down.len(), "endpoint"));
         }
         let heard = reply.nodes.iter().filter(|node| node.heard).count();
@@ -82,8 +86,8 @@ fn severity(reply: &StatusReply) -> Severity {
     let is_critical = !has_quorum
         || clients == Some(ClientsState::Failing)
         || has_region(HealthState::Down)
-        || reply.nodes.iter().any(|node| !node.heard && node.node.member == "voter")
-        || reply.codes.iter().any(|code| CRITICAL.contains(&code.as_str()))
+        || reply.nodes.iter().any(|node| !node.heard && node.node.member == MemberKind::Voter)
+        || reply.codes.iter().any(|code| CRITICAL.contains(code))
         || reports.any(is_in_trouble);
     if is_critical {
         Severity::Critical

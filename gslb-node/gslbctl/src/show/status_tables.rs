@@ -3,7 +3,7 @@
 use super::endpoints::state;
 use crate::print::{Cell, Table, Tone, ago, many, span};
 use crate::traffic::said;
-use gslb_api::{Answers, DownEndpoint, NodeStatus, RegionPool, RegionStatus};
+use gslb_api::{Answers, DownEndpoint, NodeRole, NodeStatus, RegionPool, RegionStatus};
 
 /// A node that was heard longer ago has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
@@ -55,9 +55,9 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         let answers = report.answers.values().map(Answers::per_second).sum::<f64>() + 0.0;
         let (answers, uptime) = (format!("{answers:.1}"), span(report.uptime_ms));
         // One that is silent may have said that it leads, and another does since.
-        let role = match report.role.as_str() {
-            "leader" if !status.node.leads => "was leader",
-            role => role,
+        let role = match &report.role {
+            NodeRole::Leader if !status.node.leads => "was leader",
+            role => role.as_str(),
         };
         let revision = &report.revision;
         table.row(&[name, &role, &heard, &answers, &uptime, revision, &served, &places]);

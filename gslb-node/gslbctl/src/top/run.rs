@@ -190,7 +190,7 @@ async fn explain(client: &Client, [name, of]: [String; 2]) -> Result<Mode> {
     let reply: ExplainReply = client.get("/v1/explain", &params).await?;
     let mut lines = vec![format!("{} for {}: {}", reply.name, reply.client, reply.summary)];
     for step in &reply.reasons {
-        lines.extend([String::new(), step.filter.clone()]);
+        lines.extend([String::new(), step.filter.to_string()]);
         lines.extend(step.regions.iter().map(|of| format!("  {}: {}", of.region, of.why)));
     }
     lines.extend(reply.records);

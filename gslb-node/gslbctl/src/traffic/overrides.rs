@@ -77,7 +77,7 @@ mod tests {
             "since_ms":60000,"expires_ms":7260000,"changed":"1.41"}"#;
         let drain: OverrideLine = serde_json::from_str(drain).unwrap();
         let permanent = OverrideLine { expires_ms: None, ..drain.clone() };
-        let (scope, pool) = ("pool".to_owned(), Some("web".to_owned()));
+        let (scope, pool) = (gslb_api::OverrideScope::Pool, Some("web".to_owned()));
         let in_pool = OverrideLine { scope, pool, ..drain.clone() };
         let text = table(&[drain, permanent, in_pool], 120_000).render(false);
         let expected = "\

@@ -1,7 +1,7 @@
 //! What the load balancers of each region report of their work, by the probes of all nodes.
 
 use crate::control::Api;
-use gslb_api::{BalancerLoad, ProbeLine};
+use gslb_api::{BalancerLoad, ProbeLine, ProbePhase};
 use gslb_model::{Check, LoadLimits, MonitorId, RegionId};
 use gslb_state::State;
 use std::collections::BTreeMap;
@@ -69,7 +69,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeLine]) -> RegionLoads {
     let mut regions: BTreeMap<&RegionId, Option<Sum>> = BTreeMap::new();
     for ((region, ..), lines) in balancers {
         let mut loads: Vec<BalancerLoad> = lines.iter().filter_map(|line| line.load).collect();
-        if loads.is_empty() && lines.iter().all(|line| line.phase == "down") {
+        if loads.is_empty() && lines.iter().all(|line| line.phase == ProbePhase::Down) {
             // It has no clients.
             continue;
         }
@@ -184,7 +184,7 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
         ProbeLine {
             endpoint: endpoint.to_owned(),
             monitor: "lb".to_owned(),
-            phase: phase.to_owned(),
+            phase: phase.into(),
             load: figures.map(load),
             ..ProbeLine::default()
         }

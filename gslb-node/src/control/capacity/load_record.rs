@@ -6,7 +6,9 @@ use crate::control::{Api, ApiError, Params, Result};
 use crate::telemetry::LoadMinute;
 use axum::Json;
 use axum::http::StatusCode;
-use gslb_api::{BalancerLoad, LoadParams, LoadReply, PoolHistory, ProbeLine, RegionHistory};
+use gslb_api::{
+    BalancerLoad, ErrorCode, LoadParams, LoadReply, PoolHistory, ProbeLine, RegionHistory,
+};
 use gslb_clock as clock;
 use gslb_data_path::demand::Loads;
 use gslb_model::{PoolId, RegionId};
@@ -157,7 +159,7 @@ pub(crate) async fn load(api: Api, Params(ask): Params<LoadParams>) -> Result<Js
     let read = spawn_blocking(move || history.between(from_s, from_s + span_s + step_s)).await;
     let minutes = read.map_err(std::io::Error::other).flatten().map_err(|error| {
         let what = format!("the load history cannot be read: {error}");
-        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "storage", what)
+        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, what)
     })?;
     let mut steps = vec![Step::default(); span_s.div_ceil(step_s) as usize];
     for minute in &minutes {

@@ -3,8 +3,8 @@
 use crate::control::{Api, Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{
-    DisablingLine, DnssecReply, ReadParams, RolloverLine, SignedZoneLine, ZoneKeyLine,
-    ZoneSigningLine,
+    DisablingLine, DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneLine,
+    ZoneKeyLine, ZoneSigningLine,
 };
 use gslb_data_path::compile::built_names::ds_rdata;
 use gslb_data_path::compile::signing::key_tag;
@@ -65,13 +65,12 @@ fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
         rollover: signed.rollover.as_ref().map(|of| RolloverLine {
             tag: key_tag(&of.dnskey()),
             stage: match of.stage {
-                Stage::Next => "next",
-                Stage::Previous => "previous",
-                Stage::Retired => "retired",
-                Stage::Signing => "signing",
-                Stage::Leaving => "leaving",
-            }
-            .to_owned(),
+                Stage::Next => RolloverStage::Next,
+                Stage::Previous => RolloverStage::Previous,
+                Stage::Retired => RolloverStage::Retired,
+                Stage::Signing => RolloverStage::Signing,
+                Stage::Leaving => RolloverStage::Leaving,
+            },
             since_ms: of.since_ms,
             until_ms: (of.stage != Stage::Previous).then_some(of.until_ms),
         }),

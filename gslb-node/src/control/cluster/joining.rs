@@ -10,8 +10,9 @@ use crate::control::peers::certificates::joiner;
 use crate::control::{Api, ApiError, Body, Operator, Params, Result};
 use axum::{Extension, Json};
 use gslb_api::{
-    Applied, CertificateReply, CertificateRequest, ChangeRequest, InviteLine, InviteRequest,
-    Invited, InvitesReply, IssuerRequest, JoinReply, JoinRequest, ReadParams, duration,
+    Applied, CertificateReply, CertificateRequest, ChangeRequest, ErrorCode, InviteLine,
+    InviteRequest, Invited, InvitesReply, IssuerRequest, JoinReply, JoinRequest, ReadParams,
+    duration,
 };
 use gslb_identity::{ClusterKey, IssuingKey, Peer, key_of_request};
 use gslb_model::digest::unhex;
@@ -173,8 +174,9 @@ pub(crate) async fn join(
     let id = id.ok_or_else(unnumbered)?;
     let (record, certificate) = api.sign_granted(id, &ask.request).await?;
     let identity = &api.parts.identity;
-    let authorities =
-        identity.authorities_pem().map_err(|error| ApiError::unavailable("cannot_sign", error))?;
+    let authorities = identity
+        .authorities_pem()
+        .map_err(|error| ApiError::unavailable(ErrorCode::CannotSign, error))?;
     let known = |(id, NodeRecord { name, raft, api }): (&u64, &NodeRecord)| {
         let (name, raft, api) = (name.clone(), raft.clone(), api.clone());
         KnownNode { id: *id, name, raft, api }
@@ -201,7 +203,7 @@ async fn known_invite(api: &Api, token: &str) -> Result<(String, [u8; 32])> {
         return Ok(found);
     }
     let newest = api.parts.cluster.linearizable().await;
-    let state = newest.map_err(|error| ApiError::unavailable("no_leader", error))?;
+    let state = newest.map_err(|error| ApiError::unavailable(ErrorCode::NoLeader, error))?;
     find_invite(&state.joining, token).ok_or_else(|| {
         nobody(
             "this token is not known here: it is mistyped, expired, replaced or revoked; create a \

@@ -1,7 +1,7 @@
 //! The members of the cluster, as far as the asked node knows how they are.
 
 use crate::config::WhenStale;
-use gslb_api::{NodeReport, NodeStatus};
+use gslb_api::{NodeReport, NodeRole, NodeStatus};
 use gslb_consensus::raft::{RaftStatus, Timers};
 use gslb_state::State;
 use std::fmt::Display;
@@ -34,7 +34,7 @@ impl Members<'_> {
     /// The voters that are not heard or do not vote, and the number of all.
     pub(crate) fn lost_voters(&self) -> (Vec<u64>, usize) {
         let voters: Vec<u64> = self.raft.members.iter().filter(|m| m.voter).map(|m| m.id).collect();
-        let stopped = |report: &NodeReport| report.is_stranger || report.role == "stopped";
+        let stopped = |report: &NodeReport| report.is_stranger || report.role == NodeRole::Stopped;
         let lost = |id: &u64| {
             let status = self.status(*id);
             status.is_some_and(|n| !n.heard || n.report.as_ref().is_some_and(stopped))

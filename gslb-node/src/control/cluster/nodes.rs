@@ -5,7 +5,7 @@ use crate::control::{Api, ApiError, Body, Operator, Params, Result};
 use axum::Json;
 use axum::extract::Path;
 use gslb_api::{
-    Applied, ChangeRequest, NewNode, NodeAdded, NodeLine, NodesReply, ReadParams,
+    Applied, ChangeRequest, MemberKind, NewNode, NodeAdded, NodeLine, NodesReply, ReadParams,
     RemoveNodeRequest, SeatLine,
 };
 use gslb_consensus::raft::{RaftStatus, Role};
@@ -30,18 +30,18 @@ pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Js
 pub(crate) fn lines(state: &Agreed, raft: &RaftStatus) -> Vec<NodeLine> {
     let is_observer = raft.role == Role::Observer;
     let member = |id: u64| match raft.members.iter().find(|m| m.id == id) {
-        Some(member) if member.voter => "voter",
-        Some(_) => "learner",
+        Some(member) if member.voter => MemberKind::Voter,
+        Some(_) => MemberKind::Learner,
         // Who is in Raft, an observer is not told.
-        None if is_observer => "member",
-        None => "added",
+        None if is_observer => MemberKind::Member,
+        None => MemberKind::Added,
     };
     let line = |(id, record): (&u64, &NodeRecord)| NodeLine {
         id: *id,
         name: record.name.clone(),
         raft: record.raft.clone(),
         api: record.api.clone(),
-        member: member(*id).to_owned(),
+        member: member(*id),
         leads: raft.leader == Some(*id),
         seat: role_line(state, *id),
         certificate_ends_s: None,
@@ -56,7 +56,7 @@ pub(crate) fn observer_line(id: u64, record: &ObserverRecord) -> NodeLine {
         name: record.name.clone(),
         raft: record.feed.clone(),
         api: record.api.clone(),
-        member: "observer".to_owned(),
+        member: MemberKind::Observer,
         ..NodeLine::default()
     }
 }
@@ -64,7 +64,7 @@ pub(crate) fn observer_line(id: u64, record: &ObserverRecord) -> NodeLine {
 /// The line of this node, which is an observer.
 pub(crate) fn own_line(api: &Api) -> NodeLine {
     let (id, name) = (api.node_id(), api.parts.identity.name.clone());
-    let (member, certificate_ends_s) = ("observer".to_owned(), api.certificate_end(id));
+    let (member, certificate_ends_s) = (MemberKind::Observer, api.certificate_end(id));
     NodeLine { id, name, member, certificate_ends_s, ..NodeLine::default() }
 }
 

@@ -2,7 +2,7 @@
 
 use super::tsig_keys;
 use crate::control::Api;
-use gslb_api::{ImportedKey, Keys, RequestError};
+use gslb_api::{ErrorCode, ImportedKey, Keys, RequestError};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_identity::{ClusterKey, Identity, IdentityError, ZoneKey};
 use gslb_model::digest::unhex;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 const ATTEMPTS: usize = 8;
 
 fn unable(what: impl ToString) -> RequestError {
-    RequestError::new(503, "cannot_sign", what.to_string())
+    RequestError::new(503, ErrorCode::CannotSign, what.to_string())
 }
 
 /// Refuses while a node could not open a key that is made now.

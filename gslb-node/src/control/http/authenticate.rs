@@ -15,7 +15,7 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
-use gslb_api::{PERSON_HEADER, REPORTS_PATH};
+use gslb_api::{ErrorCode, PERSON_HEADER, REPORTS_PATH};
 use gslb_identity::Peer;
 use gslb_state::{Caller, Grant, Proof, Role};
 use std::net::IpAddr;
@@ -77,7 +77,7 @@ pub(crate) async fn identify(api: Api, mut request: Request, next: Next) -> Resu
     let refused = off_limits(&api, &request, peer.as_ref());
     let found = refused.map_or_else(|| who(&api, peer, line, request.headers()), Err);
     if let Err(error) = &found {
-        api.parts.local.refused(&error.body.code);
+        api.parts.local.refused(error.body.code.as_str());
         // Counted apart: who is known is served, whoever else tries from the same address.
         take(&api, &format!("? {address}"), UNKNOWN, 1.0)?;
         tracing::warn!(from, why = error.message(), "sign-in refused");
@@ -117,7 +117,7 @@ pub(crate) async fn after_dns(api: Api, request: Request, next: Next) -> Result<
     while request.method() != Method::GET && !api.parts.local.answers_dns() {
         if Instant::now() >= until {
             let what = "this node does not answer DNS queries yet: see /readyz";
-            return Err(ApiError::unavailable("starting", what));
+            return Err(ApiError::unavailable(ErrorCode::Starting, what));
         }
         sleep(LOOK).await;
     }
@@ -196,7 +196,7 @@ fn who(api: &Api, peer: Option<Peer>, line: Option<Line>, headers: &HeaderMap) -
 
 /// 401: nobody knows who asks.
 pub(crate) fn nobody(message: &str) -> ApiError {
-    ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", message)
+    ApiError::new(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized, message)
 }
 
 /// Counts a request of a caller; 429 if there are too many.
@@ -204,7 +204,7 @@ fn take(api: &Api, caller: &str, bucket: Bucket, cost: f64) -> Result<()> {
     api.throttle.take(caller, bucket, cost, Instant::now()).map_err(|wait| {
         let seconds = wait.as_secs_f64().ceil().max(1.0);
         let what = format!("too many requests from this caller: try again in {seconds} s");
-        ApiError::too_many("too_many_requests", what, seconds)
+        ApiError::too_many(ErrorCode::TooManyRequests, what, seconds)
     })
 }
 

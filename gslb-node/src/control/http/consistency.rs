@@ -2,7 +2,7 @@
 
 use super::error::{ApiError, Result};
 use crate::control::api::Shared;
-use gslb_api::{Consistency, ReadLabel};
+use gslb_api::{Consistency, ErrorCode, ReadLabel};
 use gslb_clock as clock;
 use gslb_state::State;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl Shared {
                     let what = format!(
                         "cannot reach the leader ({error}); `consistency=local` returns what this node has"
                     );
-                    ApiError::unavailable("no_quorum", what)
+                    ApiError::unavailable(ErrorCode::NoQuorum, what)
                 })?;
                 let age_ms = u64::try_from(asked.elapsed().as_millis()).ok();
                 Ok((state, ReadLabel { consistency, age_ms }))

@@ -5,7 +5,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::http::header::RETRY_AFTER;
 use axum::response::{IntoResponse, Response};
-use gslb_api::{ErrorBody, LeaderHint, RequestError};
+use gslb_api::{ErrorBody, ErrorCode, LeaderHint, RequestError};
 use gslb_consensus::raft::ProposeError;
 use gslb_model::moment::dated;
 use gslb_model::{Fault, Faults};
@@ -22,14 +22,13 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    pub(crate) fn new(status: StatusCode, code: &str, message: impl ToString) -> Self {
-        let (code, message) = (code.to_owned(), message.to_string());
-        let body = ErrorBody { code, message, faults: Vec::new(), leader: None };
+    pub(crate) fn new(status: StatusCode, code: ErrorCode, message: impl ToString) -> Self {
+        let body = ErrorBody::new(code, message.to_string());
         Self { status, body, again_s: None }
     }
 
     pub(crate) fn is_by_rule(&self) -> bool {
-        self.body.code == RefusalCode::SafetyRule.as_str()
+        self.body.code == ErrorCode::SafetyRule
     }
 
     pub(crate) fn message(&self) -> &str {
@@ -38,39 +37,39 @@ impl ApiError {
 
     /// 500: this node could not do it.
     pub(crate) fn internal(message: impl ToString) -> Self {
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", message)
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Internal, message)
     }
 
     /// 503: another node may do it, or this one later.
-    pub(crate) fn unavailable(code: &str, message: impl ToString) -> Self {
+    pub(crate) fn unavailable(code: ErrorCode, message: impl ToString) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, code, message)
     }
 
     /// 429: it is worth asking again in so many seconds.
-    pub(crate) fn too_many(code: &str, message: impl ToString, again_s: f64) -> Self {
+    pub(crate) fn too_many(code: ErrorCode, message: impl ToString, again_s: f64) -> Self {
         let error = Self::new(StatusCode::TOO_MANY_REQUESTS, code, message);
         Self { again_s: Some(again_s), ..error }
     }
 
     pub(crate) fn conflict(message: impl ToString) -> Self {
-        Self::new(StatusCode::CONFLICT, "conflict", message)
+        Self::new(StatusCode::CONFLICT, ErrorCode::Conflict, message)
     }
 
     pub(crate) fn bad_request(message: impl ToString) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, "bad_request", message)
+        Self::new(StatusCode::BAD_REQUEST, ErrorCode::BadRequest, message)
     }
 
     pub(crate) fn not_found(message: impl ToString) -> Self {
-        Self::new(StatusCode::NOT_FOUND, "not_found", message)
+        Self::new(StatusCode::NOT_FOUND, ErrorCode::NotFound, message)
     }
 
     pub(crate) fn forbidden(message: impl ToString) -> Self {
-        Self::new(StatusCode::FORBIDDEN, "forbidden", message)
+        Self::new(StatusCode::FORBIDDEN, ErrorCode::Forbidden, message)
     }
 
     /// 422: what was sent breaks rules; each is named.
     pub(crate) fn invalid(message: impl ToString, faults: Faults) -> Self {
-        Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", message).with(faults.0)
+        Self::new(StatusCode::UNPROCESSABLE_ENTITY, ErrorCode::Invalid, message).with(faults.0)
     }
 
     /// 503: an observer does not do this; `members` are the APIs of those that do.
@@ -79,7 +78,7 @@ impl ApiError {
         let what = format!(
             "this node is an observer, which only answers DNS queries and reports its status: use {at}"
         );
-        Self::unavailable("observer", what)
+        Self::unavailable(ErrorCode::Observer, what)
     }
 
     /// The change is refused; nothing was changed.
@@ -96,7 +95,7 @@ impl ApiError {
             RefusalCode::Forbidden => StatusCode::FORBIDDEN,
             RefusalCode::Invalid | RefusalCode::Limit => StatusCode::UNPROCESSABLE_ENTITY,
         };
-        Self::new(status, code.as_str(), dated(message.as_ref()))
+        Self::new(status, code.into(), dated(message.as_ref()))
     }
 
     fn with(mut self, faults: Vec<Fault>) -> Self {
@@ -108,22 +107,22 @@ impl ApiError {
     pub(crate) fn propose(api: &Api, error: ProposeError) -> Self {
         let (code, message) = match error {
             ProposeError::NoQuorum { .. } => (
-                "no_quorum",
+                ErrorCode::NoQuorum,
                 format!(
                     "no quorum: too few nodes are reachable; nothing was changed; {}. See gslbctl status",
                     api.parts.when_stale.in_words()
                 ),
             ),
             ProposeError::NoLeader => (
-                "no_leader",
+                ErrorCode::NoLeader,
                 "the cluster has no leader right now; nothing was changed: try again".to_owned(),
             ),
             ProposeError::Stopped { why } => (
-                "stopped",
+                ErrorCode::Stopped,
                 format!("this node is not taking part in the cluster ({why}): use another node"),
             ),
             ProposeError::Unsupported { why } => (
-                "unsupported",
+                ErrorCode::Unsupported,
                 format!("not every node supports this change yet ({why}): upgrade them first"),
             ),
             ProposeError::Observer { members } => return Self::observer(&members),
@@ -132,11 +131,11 @@ impl ApiError {
                     "the cluster did not answer in time ({why}): the change may or may not have been \
                      made. Check gslbctl audit before you try again"
                 );
-                return Self::new(StatusCode::GATEWAY_TIMEOUT, "unknown_outcome", what);
+                return Self::new(StatusCode::GATEWAY_TIMEOUT, ErrorCode::UnknownOutcome, what);
             }
             ProposeError::Busy => {
                 let what = "this node has too many changes in progress; nothing was changed: try again in a second";
-                return Self::too_many("busy", what, 1.0);
+                return Self::too_many(ErrorCode::Busy, what, 1.0);
             }
         };
         let mut error = Self::unavailable(code, message);

@@ -7,6 +7,7 @@ use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
+use gslb_api::ErrorCode;
 use gslb_model::document::input::text_of;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -55,7 +56,7 @@ pub(super) async fn body_bytes<S: Send + Sync>(
     Bytes::from_request(request, state).await.map_err(|rejection| {
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
             let what = "the body is larger than this path accepts";
-            ApiError::new(rejection.status(), "too_large", what)
+            ApiError::new(rejection.status(), ErrorCode::TooLarge, what)
         } else {
             ApiError::bad_request(rejection.body_text())
         }

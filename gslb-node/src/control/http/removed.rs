@@ -4,7 +4,7 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use gslb_api::{Miss, REMOVED_HEADER};
+use gslb_api::{ErrorCode, Miss, REMOVED_HEADER};
 
 use crate::control::Api;
 use crate::control::http::error::ApiError;
@@ -32,7 +32,7 @@ pub(crate) async fn mark_removed(api: Api, request: Request, next: Next) -> Resp
     } else {
         let what = "nothing was changed: this node was removed from the cluster. Use another node \
                     (`servers` in ctl.toml)";
-        ApiError::unavailable("removed", what).into_response()
+        ApiError::unavailable(ErrorCode::Removed, what).into_response()
     };
     answer.headers_mut().insert(REMOVED_HEADER, HeaderValue::from_static("true"));
     answer

@@ -10,7 +10,7 @@
 //! the same, and none is signed that the audit trail does not tell of.
 
 use crate::control::{Api, ApiError, Result};
-use gslb_api::{CertificateReply, CertificateRequest};
+use gslb_api::{CertificateReply, CertificateRequest, ErrorCode};
 use gslb_consensus::raft::Origin;
 use gslb_identity::{ClusterKey, IssuingKey, NodeName, hosts_of, key_of_request};
 use gslb_state::command::GrantCertificate;
@@ -52,7 +52,7 @@ impl Api {
             Ok(Ok(state)) => Arc::clone(&state),
             _ => {
                 let what = "this node is behind the others: try again";
-                return Err(ApiError::unavailable("behind", what));
+                return Err(ApiError::unavailable(ErrorCode::Behind, what));
             }
         };
         let (record, granted) = (state.nodes.get(&id), state.joining.granted.get(&id));
@@ -110,7 +110,7 @@ impl Api {
 }
 
 fn unable(what: impl ToString) -> ApiError {
-    ApiError::unavailable("cannot_sign", what)
+    ApiError::unavailable(ErrorCode::CannotSign, what)
 }
 
 /// The origin of what a node asks for that joins from an address.

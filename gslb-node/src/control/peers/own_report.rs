@@ -4,7 +4,7 @@ use crate::control::Api;
 use crate::control::cluster::tsig_keys;
 use crate::control::peers::answer_rates::{MINUTE, NOW};
 use crate::control::peers::observers::EVERY;
-use gslb_api::{Answers, FeedLine, NodeReport, PendingChange};
+use gslb_api::{Answers, FeedLine, NodeReport, NodeRole, PendingChange};
 use gslb_consensus::raft::Role;
 use gslb_identity::ZoneKey;
 use gslb_state::{Generation, State};
@@ -26,7 +26,7 @@ impl Api {
             id: self.node_id(),
             name: self.parts.identity.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            role: role_word(raft.role).to_owned(),
+            role: node_role(raft.role),
             leader: raft.leader,
             term: raft.term,
             quorum_age_ms: raft.quorum_age_ms,
@@ -137,13 +137,13 @@ impl Api {
     }
 }
 
-fn role_word(role: Role) -> &'static str {
+fn node_role(role: Role) -> NodeRole {
     match role {
-        Role::Leader => "leader",
-        Role::Candidate => "candidate",
-        Role::Follower => "follower",
-        Role::Learner => "learner",
-        Role::Observer => "observer",
-        Role::Stopped => "stopped",
+        Role::Leader => NodeRole::Leader,
+        Role::Candidate => NodeRole::Candidate,
+        Role::Follower => NodeRole::Follower,
+        Role::Learner => NodeRole::Learner,
+        Role::Observer => NodeRole::Observer,
+        Role::Stopped => NodeRole::Stopped,
     }
 }

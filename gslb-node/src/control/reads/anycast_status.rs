@@ -4,7 +4,7 @@ use super::status::known_nodes;
 use crate::control::cluster::names::node_name;
 use crate::control::{Api, Params, Result, now_ms};
 use axum::Json;
-use gslb_api::{AnycastReply, NodeStatus, ReadParams, SiteLine, SiteNode};
+use gslb_api::{AnycastReply, NodeStatus, ReadParams, RouteState, SiteLine, SiteNode};
 use gslb_clock as clock;
 use gslb_state::State as Agreed;
 use gslb_state::anycast::{Condition, Route};
@@ -42,12 +42,13 @@ pub(crate) fn site_lines(state: &Agreed, nodes: &[NodeStatus]) -> Vec<SiteLine> 
             }
         });
         let nodes: Vec<SiteNode> = nodes.collect();
-        let is_draining =
-            |node: &SiteNode| node.report.as_ref().is_some_and(|report| report.route == "draining");
+        let is_draining = |node: &SiteNode| {
+            node.report.as_ref().is_some_and(|report| report.route == RouteState::Draining)
+        };
         let is_draining = site.route == Route::Drained && nodes.iter().any(is_draining);
         SiteLine {
             site: name.clone(),
-            route: if is_draining { "draining".to_owned() } else { site.route.to_string() },
+            route: if is_draining { RouteState::Draining } else { site.route.into() },
             since_ms: site.since_ms,
             why: why(state, name, (site.route, &nodes)),
             ends_ms: anycast.overrides.get(name).and_then(|of| of.expires_ms),

@@ -4,8 +4,8 @@ use crate::control::{Api, ApiError, Params, Result, now_ms};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use gslb_api::{
-    AuditLine, AuditParams, AuditReply, AuditRetentionReply, AuditVerdict, Broken, ReadParams,
-    RecordsParams, duration,
+    AuditLine, AuditParams, AuditReply, AuditRetentionReply, AuditVerdict, Broken, ErrorCode,
+    ReadParams, RecordsParams, duration,
 };
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
@@ -144,5 +144,5 @@ async fn forged_report(api: &Api, state: &Agreed) -> Result<Option<Broken>> {
 
 fn unreadable(error: std::io::Error) -> ApiError {
     let what = format!("cannot read the files of the audit trail: {error}");
-    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "storage", what)
+    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, what)
 }

@@ -5,7 +5,10 @@ use crate::control::http::off_requests::off_requests;
 use crate::control::{Api, ApiError, Params, Result};
 use axum::Json;
 use geo::Country;
-use gslb_api::{AnswerKind, DecidedBy, ExplainParams, ExplainReply, ExplainedRegion, Explanation};
+use gslb_api::{
+    AllDownAction, AnswerKind, DecidedBy, DecisionBasis, ExplainParams, ExplainReply,
+    ExplainedRegion, Explanation,
+};
 use gslb_data_path::compile::explain::{Asker, client_in, explain as decide};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::compile::subtract::without;
@@ -225,14 +228,14 @@ fn summary(state: &Agreed, decision: &Explanation, rtype: &str) -> String {
     if let Some(told) = fallback_summary(decision, &why) {
         return told;
     }
-    match decision.basis.as_str() {
-        _ if decision.all_down.as_deref() == Some("last_good") => {
+    match decision.basis {
+        _ if decision.all_down == Some(AllDownAction::LastGood) => {
             format!(
                 "all endpoints are down: this client gets the endpoints of {regions} that were up last"
             )
         }
-        "up" => format!("this client is sent to {regions}"),
-        "all-sick" => format!(
+        DecisionBasis::Up => format!("this client is sent to {regions}"),
+        DecisionBasis::AllSick => format!(
             "all endpoints are down: this client gets those of {regions} that no operator has drained or forced down"
         ),
         _ => format!(
@@ -270,9 +273,9 @@ fn without_address(state: &Agreed, name: &DnsName, pool: &Pool) -> Option<DnsNam
 
 /// What a client gets that is led to none of the regions of the pool.
 fn fallback_summary(decision: &Explanation, why: &str) -> Option<String> {
-    let what = match (decision.all_down.as_deref()?, &decision.fallback) {
-        ("nodata", _) => "NODATA".to_owned(),
-        ("servfail", _) => "SERVFAIL".to_owned(),
+    let what = match (decision.all_down.as_ref()?, &decision.fallback) {
+        (AllDownAction::Nodata, _) => "NODATA".to_owned(),
+        (AllDownAction::Servfail, _) => "SERVFAIL".to_owned(),
         (_, Some(fallback)) => match &fallback.pool {
             Some(pool) => {
                 format!("the fallback pool {pool}, regions {}", shares(&fallback.regions))

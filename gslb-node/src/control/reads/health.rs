@@ -6,8 +6,9 @@ use crate::control::cluster::chosen::Chosen;
 use crate::control::{Api, Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{
-    DownEndpoint, EndpointHealth, HealthParams, HealthReply, HealthState, OverrideLine, ProbeLine,
-    ReadParams, VantageLine, VoteLine, recovery,
+    DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply, HealthState,
+    OverrideLine, OverrideScope, ProbeLine, ProbePhase, ReadParams, Recovery, VantageLine,
+    VoteLine,
 };
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{
@@ -38,7 +39,7 @@ pub(crate) async fn health(
     for (pool, of) in state.config.endpoints().filter(|(pool, of)| chosen.holds(pool, of)) {
         let mut line = endpoint(&now, pool, of);
         if held.contains(line.id.as_str()) {
-            line.why = "frozen by the brake".to_owned();
+            line.why = EndpointCause::Frozen;
         }
         // Why this node's probes come to no result, if they do not.
         if line.votes.is_empty() && line.reason.is_empty() {
@@ -108,7 +109,7 @@ fn endpoint(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> EndpointHealt
         region: endpoint.region.to_string(),
         target: endpoint.target.to_string(),
         state: health_state(now, pool, endpoint),
-        why: why.to_string(),
+        why: why.into(),
         agreed_up: agreed.map(|h| h.up),
         since_ms: said.or(agreed.map(|health| health.since_ms)),
         reason: reason(state, &endpoint.id),
@@ -127,15 +128,15 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
     }
     let reason = |id: &EndpointId| {
         let probes = probes.get(id.as_str()).map_or(&[][..], Vec::as_slice);
-        let back = recovery(probes.iter().map(|probe| Some(probe.phase.as_str())));
+        let recovery = Recovery::from_phases(probes.iter().map(|probe| Some(&probe.phase)));
         match reason(state, id) {
             // The others were not told of it yet.
             voted if voted.is_empty() => {
-                let down = probes.iter().find(|probe| probe.phase != "up");
-                down.map_or_else(String::new, |probe| probe.reason.clone())
+                let down = probes.iter().find(|probe| probe.phase != ProbePhase::Up);
+                (down.map_or_else(String::new, |probe| probe.reason.clone()), false)
             }
-            voted if probes.is_empty() => voted,
-            voted => voted + back,
+            voted if probes.is_empty() => (voted, false),
+            voted => (voted + recovery.map_or("", Recovery::suffix), recovery.is_some()),
         }
     };
     let mut down = Vec::new();
@@ -146,6 +147,7 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
             let votes = state.health.votes.get(&of.id).into_iter().flatten();
             // The brake holds it.
             let voted = votes.filter(|(_, vote)| !vote.up).map(|(_, vote)| vote.since_ms).min();
+            let (reason, recovering) = reason(&of.id);
             down.push(DownEndpoint {
                 id: of.id.to_string(),
                 pool: pool.id.to_string(),
@@ -153,7 +155,8 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
                 target: of.target.to_string(),
                 state: health_state(now, pool, of),
                 since_ms: agreed.map(|health| health.since_ms).or(voted),
-                reason: reason(&of.id),
+                reason,
+                recovering,
             });
         }
     }
@@ -198,12 +201,14 @@ pub(crate) fn override_lines(state: &Agreed) -> Vec<OverrideLine> {
 
 pub(crate) fn override_line(target: &OverrideTarget, of: &Override) -> OverrideLine {
     let (scope, id, pool) = match target {
-        OverrideTarget::Region(id) => ("region", id.to_string(), None),
-        OverrideTarget::Endpoint(id) => ("endpoint", id.to_string(), None),
-        OverrideTarget::Pool(pool, region) => ("pool", region.to_string(), Some(pool.to_string())),
+        OverrideTarget::Region(id) => (OverrideScope::Region, id.to_string(), None),
+        OverrideTarget::Endpoint(id) => (OverrideScope::Endpoint, id.to_string(), None),
+        OverrideTarget::Pool(pool, region) => {
+            (OverrideScope::Pool, region.to_string(), Some(pool.to_string()))
+        }
     };
     OverrideLine {
-        scope: scope.to_owned(),
+        scope,
         target: id,
         pool,
         kind: of.kind.into(),

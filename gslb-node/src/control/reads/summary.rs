@@ -3,7 +3,8 @@
 use crate::config::WhenStale;
 use crate::control::cluster::names::{heard_reports, span_words};
 use crate::control::reads::clients::AnswersNow;
-use gslb_api::{ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus};
+use gslb_api::released_text::ALL_WELL;
+use gslb_api::{ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::compile::shortage::all_down_names;
 use gslb_data_path::demand::{Moved, moved};
@@ -14,7 +15,13 @@ use std::collections::BTreeSet;
 /// Most regions that the line names.
 const REGIONS: usize = 3;
 /// What else than a region that is out is felt by clients.
-const FELT: [&str; 5] = ["family_out", "capacity", "forced_up", "parent_ds", "rate_limited"];
+const FELT: [WarningCode; 5] = [
+    WarningCode::FamilyOut,
+    WarningCode::Capacity,
+    WarningCode::ForcedUp,
+    WarningCode::ParentDs,
+    WarningCode::RateLimited,
+];
 
 pub(crate) struct Known<'a> {
     pub(crate) now: &'a AnswersNow,
@@ -23,7 +30,7 @@ pub(crate) struct Known<'a> {
     pub(crate) down: &'a [DownEndpoint],
     pub(crate) nodes: &'a [NodeStatus],
     pub(crate) warnings: &'a [String],
-    pub(crate) codes: &'a [String],
+    pub(crate) codes: &'a [WarningCode],
     /// Why the asked node cannot know what clients get, if it cannot.
     pub(crate) blind: Option<String>,
     /// What the asked node does in Raft, and with queries, if it has no quorum.
@@ -56,7 +63,7 @@ impl Known<'_> {
     /// What is said while clients get what they should.
     fn unfelt(&self) -> String {
         let config = &self.now.state.config;
-        let is_felt = self.codes.iter().any(|code| FELT.contains(&code.as_str()));
+        let is_felt = self.codes.iter().any(|code| FELT.contains(code));
         let (nodes, weights) = (self.nodes.len(), self.weights());
         let silent = self.nodes.iter().filter(|node| !node.heard).count();
         let served = match silent {
@@ -74,7 +81,7 @@ impl Known<'_> {
                 "Nothing is declared yet: gslbctl apply -f traffic.toml.".to_owned()
             }
             0 if self.regions.is_empty() => {
-                format!("All well: {} served.", many(config.zones.len(), "zone"))
+                format!("{ALL_WELL}{} served.", many(config.zones.len(), "zone"))
             }
             0 if !unknown.is_empty() => format!(
                 "No health check result yet for {}: clients get it all the same.",
@@ -85,7 +92,7 @@ impl Known<'_> {
             }
             0 => {
                 let agree = if nodes == 1 { "1 node" } else { &format!("{nodes} nodes agree") };
-                format!("All well: {} up, {agree}.{weights}", many(up.len(), "region"))
+                format!("{ALL_WELL}{} up, {agree}.{weights}", many(up.len(), "region"))
             }
             1 => format!("{served}; 1 warning.{weights}"),
             more => format!("{served}; {more} warnings.{weights}"),
@@ -251,11 +258,9 @@ impl Known<'_> {
                 // It is down since the last one fell that held it up.
                 let fell = agreed.filter(|health| !health.up).map(|health| health.since_ms).max();
                 let pools = if word == HealthState::Partial { " in some pools" } else { "" };
-                // As `recovery` tells of its endpoints.
                 let mut down =
                     self.down.iter().filter(|of| of.region == region.as_str()).peekable();
-                let recovers =
-                    down.peek().is_some() && down.all(|of| of.reason.contains("; recover"));
+                let recovers = down.peek().is_some() && down.all(|of| of.recovering);
                 match fell {
                     _ if recovers => {
                         format!("{region} has recovered and returns after its cooldown")

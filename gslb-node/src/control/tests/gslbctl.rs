@@ -8,7 +8,8 @@ use axum::routing::post;
 use axum::{Json, Router};
 use clap::Parser as _;
 use gslb_api::{
-    Applied, ChangeRequest, ClearRequest, ConfigApplied, ConfigParams, StatusReply, WeightRequest,
+    Applied, ChangeRequest, ClearRequest, ConfigApplied, ConfigParams, ErrorCode, StatusReply,
+    WeightRequest,
 };
 use gslb_identity::Authority;
 use gslbctl::client::Client;
@@ -65,7 +66,7 @@ async fn the_next_node_is_asked_and_the_listener_ends_cleanly() {
         ChangeRequest::Clear(ClearRequest { target: "fra".into(), ..ClearRequest::default() });
     let refused = client.change::<Applied>(&clear).await.unwrap_err();
     assert!(
-        matches!(&refused, CtlError::Refused { status: 404, body } if body.code == "not_found")
+        matches!(&refused, CtlError::Refused { status: 404, body } if body.code == ErrorCode::NotFound)
     );
     stop.send_replace(true);
     serving.await.unwrap();

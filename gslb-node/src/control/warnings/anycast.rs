@@ -1,14 +1,14 @@
 //! What an operator should know of the anycast routes.
 
 use crate::control::reads::anycast_status::site_lines;
-use gslb_api::{AnycastReport, NodeStatus, SiteCondition};
+use gslb_api::{AnycastReport, NodeStatus, RouteState, SiteCondition};
 use gslb_state::State;
 
 /// What fails at a node that counts as well, because it answers over the other family or at another address.
 fn partly_failing(node: &str, report: &AnycastReport) -> Option<String> {
     let family = report.families.iter().find(|of| of.fails)?;
     let why = report.failing.as_ref().filter(|_| report.condition == Some(SiteCondition::Well))?;
-    let (name, route) = (if family.family == "ipv4" { "IPv4" } else { "IPv6" }, &family.route);
+    let (name, route) = (family.family.label(), &family.route);
     Some(format!(
         "anycast: node {node} fails over {name}, whose routes are {route}: no answer at {why}"
     ))
@@ -19,11 +19,11 @@ pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Strin
     let mut told = Vec::new();
     for site in site_lines(state, nodes) {
         let (name, why) = (&site.site, &site.why);
-        match site.route.as_str() {
-            "withdrawn" | "drained" | "draining" | "gone" => {
+        match site.route {
+            RouteState::Withdrawn | RouteState::Drained | RouteState::Draining | RouteState::Gone => {
                 told.push(format!("anycast: site {name} is {} ({why})", site.route));
             }
-            "kept" => told.push(format!(
+            RouteState::Kept => told.push(format!(
                 "anycast: site {name} stays announced although it should not ({why}): too few sites \
                  would be left. Repair another site first"
             )),
@@ -50,8 +50,8 @@ mod tests {
     #[test]
     fn a_family_that_fails_alone_is_named() {
         let line = |family: &str, route: &str, fails| FamilyLine {
-            family: family.to_owned(),
-            route: route.to_owned(),
+            family: family.into(),
+            route: route.into(),
             fails,
         };
         let mut report = AnycastReport {

@@ -1,5 +1,6 @@
 //! What an operator should know of the nodes' certificates, and what to do.
 
+use gslb_api::released_text::HAS_EXPIRED;
 use gslb_api::{DnsCertificateReport, NodeStatus};
 use gslb_state::State as Agreed;
 
@@ -57,7 +58,7 @@ fn told(what: &str, ends_s: i64, now_s: i64, to_do: &str) -> Option<String> {
     match left_s {
         // The node did not say it.
         _ if ends_s == 0 => None,
-        ..=0 => Some(format!("{what} has expired: {to_do}")),
+        ..=0 => Some(format!("{what} {HAS_EXPIRED}: {to_do}")),
         1..SOON_S => Some(format!("{what} expires in {} days: {to_do}", left_s / 86_400)),
         _ => None,
     }

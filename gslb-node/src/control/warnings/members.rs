@@ -2,6 +2,7 @@
 
 use super::upgrade::generations;
 use crate::control::cluster::names::{Members, span_words};
+use gslb_api::MemberKind;
 use gslb_state::{Generation, Revision};
 use std::collections::BTreeSet;
 
@@ -56,7 +57,7 @@ impl Members<'_> {
                 ));
             }
             if let Some(by) = role.replaced_by
-                && status.node.member == "voter"
+                && status.node.member == MemberKind::Voter
             {
                 let by = self.name(by);
                 told.push(format!(
@@ -148,7 +149,7 @@ pub(crate) mod tests {
             id,
             name: name.clone(),
             raft: format!("192.0.2.{id}:8054"),
-            member: "voter".into(),
+            member: MemberKind::Voter,
             leads: id == 1,
             ..NodeLine::default()
         };

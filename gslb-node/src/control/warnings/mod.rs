@@ -30,7 +30,7 @@ use super::cluster::{dnssec_waits, names::Members};
 use super::peers::observers;
 use super::reads::{probes, regions};
 use crate::control::Api;
-use gslb_api::{NodeStatus, RegionStatus, StayingNames};
+use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
 
@@ -49,51 +49,58 @@ pub(crate) struct Seen<'a> {
 
 impl Seen<'_> {
     /// Whether the cluster is lost, and all warnings with their codes: the gravest first.
-    pub(crate) fn warnings(&self, api: &Api, raft: &RaftStatus) -> (bool, Vec<(String, String)>) {
+    pub(crate) fn warnings(
+        &self,
+        api: &Api,
+        raft: &RaftStatus,
+    ) -> (bool, Vec<(WarningCode, String)>) {
         let &Self { state, at, now_ms, regions, nodes, .. } = self;
         let (alarms, is_lost) = self.member_alarms(api, raft);
         // Of a state that is old all else is only what was. Else what clients feel comes first.
         let (first, later) = if is_lost { (alarms, Vec::new()) } else { (Vec::new(), alarms) };
         let told = [
-            ("node", first),
-            ("all_down", all_down::all_down_warnings(state)),
-            ("build_failed", failed_builds::failed_build_warnings(nodes)),
-            ("secondary_zone", transfers::zone_warnings(state, now_ms)),
-            ("host_names", host_names::lookup_warnings(api, state)),
-            ("parent_ds", parent_records::parent_warnings(state, &api.parts.local.parents())),
-            ("verdicts_frozen", probes::frozen_alarms(state)),
-            ("region_out", regions::region_warnings(regions)),
-            ("names_stay", StayingNames::in_words(self.stays)),
-            ("family_out", address_family::family_warnings(state)),
-            ("region_left", manual_failback::left_warnings(state, now_ms)),
-            ("tier_short", failover_tiers::tier_warnings(state)),
-            ("capacity", regions::capacity_warnings(regions)),
-            ("rate_limited", rate_limit::rate_limit_warnings(nodes)),
-            ("forced_up", overrides::forced_warnings(state)),
-            ("node", later),
-            ("anycast", anycast::anycast_warnings(state, nodes)),
-            ("freeze", safety_rule::freeze_warnings(state, now_ms)),
-            ("drill", drill::drill_warnings(state, now_ms)),
-            ("probes_paused", probe_pauses::pause_warnings(state, now_ms)),
-            ("drill_skipped", drill_schedule::skipped_warnings(state)),
-            ("override", overrides::override_warnings(state, now_ms)),
-            ("old_weight", old_weights::old_weight_warnings(state)),
-            ("secret_headers", secret_headers::withheld_warnings(state)),
-            ("vantage_out", probe_disagreement::probing_node_warnings(state, nodes)),
-            ("probes_differ", probe_disagreement::dispute_warnings(state, now_ms)),
-            ("places_missing", places::missing_warnings(state, nodes)),
-            ("places_refused", places::refused_warnings(nodes)),
-            ("places_differ", places::differing_warnings(nodes)),
-            ("late_build", late_builds::late_warnings(state, self.members, now_ms)),
-            ("over_budget", super::trials::refusal_warnings(nodes)),
-            ("observer", observers::warnings(self.observers, at)),
-            ("secondary", transfers::secondary_warnings(api, state)),
-            ("zone_keys", dnssec_waits::key_warnings(api, state, nodes)),
-            ("certificate", certificates::certificate_warnings(nodes, state, now_ms)),
+            (WarningCode::Node, first),
+            (WarningCode::AllDown, all_down::all_down_warnings(state)),
+            (WarningCode::BuildFailed, failed_builds::failed_build_warnings(nodes)),
+            (WarningCode::SecondaryZone, transfers::zone_warnings(state, now_ms)),
+            (WarningCode::HostNames, host_names::lookup_warnings(api, state)),
+            (
+                WarningCode::ParentDs,
+                parent_records::parent_warnings(state, &api.parts.local.parents()),
+            ),
+            (WarningCode::VerdictsFrozen, probes::frozen_alarms(state)),
+            (WarningCode::RegionOut, regions::region_warnings(regions)),
+            (WarningCode::NamesStay, StayingNames::in_words(self.stays)),
+            (WarningCode::FamilyOut, address_family::family_warnings(state)),
+            (WarningCode::RegionLeft, manual_failback::left_warnings(state, now_ms)),
+            (WarningCode::TierShort, failover_tiers::tier_warnings(state)),
+            (WarningCode::Capacity, regions::capacity_warnings(regions)),
+            (WarningCode::RateLimited, rate_limit::rate_limit_warnings(nodes)),
+            (WarningCode::ForcedUp, overrides::forced_warnings(state)),
+            (WarningCode::Node, later),
+            (WarningCode::Anycast, anycast::anycast_warnings(state, nodes)),
+            (WarningCode::Freeze, safety_rule::freeze_warnings(state, now_ms)),
+            (WarningCode::Drill, drill::drill_warnings(state, now_ms)),
+            (WarningCode::ProbesPaused, probe_pauses::pause_warnings(state, now_ms)),
+            (WarningCode::DrillSkipped, drill_schedule::skipped_warnings(state)),
+            (WarningCode::Override, overrides::override_warnings(state, now_ms)),
+            (WarningCode::OldWeight, old_weights::old_weight_warnings(state)),
+            (WarningCode::SecretHeaders, secret_headers::withheld_warnings(state)),
+            (WarningCode::VantageOut, probe_disagreement::probing_node_warnings(state, nodes)),
+            (WarningCode::ProbesDiffer, probe_disagreement::dispute_warnings(state, now_ms)),
+            (WarningCode::PlacesMissing, places::missing_warnings(state, nodes)),
+            (WarningCode::PlacesRefused, places::refused_warnings(nodes)),
+            (WarningCode::PlacesDiffer, places::differing_warnings(nodes)),
+            (WarningCode::LateBuild, late_builds::late_warnings(state, self.members, now_ms)),
+            (WarningCode::OverBudget, super::trials::refusal_warnings(nodes)),
+            (WarningCode::Observer, observers::warnings(self.observers, at)),
+            (WarningCode::Secondary, transfers::secondary_warnings(api, state)),
+            (WarningCode::ZoneKeys, dnssec_waits::key_warnings(api, state, nodes)),
+            (WarningCode::Certificate, certificates::certificate_warnings(nodes, state, now_ms)),
         ];
         let each = told
             .into_iter()
-            .flat_map(|(code, texts)| texts.into_iter().map(move |text| (code.to_owned(), text)));
+            .flat_map(|(code, texts)| texts.into_iter().map(move |text| (code.clone(), text)));
         (is_lost, each.collect())
     }
 

@@ -2,7 +2,7 @@
 
 use super::failed_builds::has_failed_build;
 use crate::control::cluster::names::{Members, span_words};
-use gslb_api::{DiskPace, NodeReport, SIGNATURES_LOW_S, SpaceLevel};
+use gslb_api::{DiskPace, NodeReport, NodeRole, SIGNATURES_LOW_S, SpaceLevel};
 use gslb_state::Revision;
 use std::collections::BTreeMap;
 
@@ -51,7 +51,7 @@ fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
     match &report.halted {
         // Of a full disk the line above says all.
         Some(_) if report.space.level == SpaceLevel::Full => {}
-        Some(why) if report.role == "stopped" => told.push(format!(
+        Some(why) if report.role == NodeRole::Stopped => told.push(format!(
             "node {name} gets no updates, but still answers DNS queries: {why}. It retries at least \
              once a minute; if this persists, check the disk of its data folder (dmesg, smartctl -a, \
              gslb-node data verify)"

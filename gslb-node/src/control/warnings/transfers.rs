@@ -2,6 +2,7 @@
 
 use crate::control::Api;
 use crate::control::cluster::names::span_words;
+use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
 use gslb_state::State;
 use gslb_state::secondary_zones::SecondaryZone;
@@ -19,7 +20,7 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
                 let left = span_words(at_ms.saturating_sub(now_ms).div_ceil(1_000));
                 format!("cannot be refreshed, and expires in {left}")
             }
-            None if of.transferred_ms > 0 => "has expired".to_owned(),
+            None if of.transferred_ms > 0 => HAS_EXPIRED.to_owned(),
             None => "has not been transferred yet".to_owned(),
         };
         let is_failing = of.zone.is_none() && !state.is_catalog(apex);

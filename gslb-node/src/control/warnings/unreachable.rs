@@ -8,7 +8,7 @@
 //! ```
 
 use crate::control::cluster::names::{Members, span_words};
-use gslb_api::{Miss, NodeStatus, Way};
+use gslb_api::{MemberKind, Miss, NodeStatus, Way};
 use gslb_consensus::raft::Timers;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +27,7 @@ impl Members<'_> {
         if status.heard || self.is_heard_by_another(id) {
             return None;
         }
-        if status.node.member == "added" {
+        if status.node.member == MemberKind::Added {
             let address = self.address(id);
             return Some(format!(
                 "node {name} was added but has not joined: start it. If it is running, check that \

@@ -1,11 +1,11 @@
 //! What an upgrade still lacks.
 
-use gslb_api::NodeStatus;
+use gslb_api::{MemberKind, NodeStatus};
 use gslb_state::Generation;
 
 /// Who keeps what is new from being written, and who cannot follow what is written.
 pub(crate) fn generations(nodes: &[NodeStatus], at: Generation) -> Vec<String> {
-    let members = || nodes.iter().filter(|status| status.node.member != "added");
+    let members = || nodes.iter().filter(|status| status.node.member != MemberKind::Added);
     let reads = |status: &NodeStatus| {
         let report = status.report.as_ref().filter(|_| status.heard);
         report.map(|report| report.reads_generation)

@@ -1,0 +1,82 @@
+//! Facts that released nodes report only as text.
+//!
+//! Clients interpret the wording of a node's messages here and nowhere else. Nodes build those messages from the
+//! constants below, which must not change.
+
+use crate::{ErrorBody, ErrorCode, ExplainedEndpoint};
+
+/// Follows the name of an expired certificate or secondary zone in a warning.
+pub const HAS_EXPIRED: &str = "has expired";
+
+/// Starts the summary of a cluster without warnings.
+pub const ALL_WELL: &str = "All well: ";
+
+/// Starts the error message for a path that a node does not route.
+pub const NO_SUCH_PATH: &str = "there is no such path";
+
+/// Starts the state of an endpoint that is in answers although it fails its health checks.
+pub const FAILING: &str = "failing";
+
+/// Returns whether a warning reports that a certificate or secondary zone has expired.
+pub fn reports_expiry(warning: &str) -> bool {
+    warning.contains(&format!(" {HAS_EXPIRED}"))
+}
+
+/// Returns a status summary without its leading [`ALL_WELL`].
+pub fn without_all_well(summary: &str) -> &str {
+    summary.strip_prefix(ALL_WELL).unwrap_or(summary)
+}
+
+/// Returns whether the node lacks the requested route. A missing object has the same error code.
+pub fn is_unknown_path(error: &ErrorBody) -> bool {
+    error.code == ErrorCode::NotFound && error.message.starts_with(NO_SUCH_PATH)
+}
+
+/// Returns whether an endpoint is in answers although it fails its health checks.
+pub fn is_failing(endpoint: &ExplainedEndpoint) -> bool {
+    endpoint.state.starts_with(FAILING)
+}
+
+/// Splits a warning into the problem and the `gslbctl` command that it recommends, if any.
+pub fn split_command(warning: &str) -> (&str, Option<String>) {
+    match warning.split_once(": gslbctl ") {
+        Some((problem, arguments)) => (problem, Some(format!("gslbctl {arguments}"))),
+        None => (warning, None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_released_status_texts() {
+        assert!(reports_expiry("secondary zone a.example. has expired"));
+        assert!(!reports_expiry("secondary zone a.example. has not been transferred yet"));
+        assert_eq!(without_all_well("All well: 1 zone served."), "1 zone served.");
+        assert_eq!(without_all_well("fra is down"), "fra is down");
+        let command = Some("gslbctl unfreeze".to_owned());
+        assert_eq!(split_command("web is frozen: gslbctl unfreeze"), ("web is frozen", command));
+        assert_eq!(split_command("fra is down"), ("fra is down", None));
+    }
+
+    #[test]
+    fn reads_released_unknown_path_error() {
+        let not_found = |message: &str| ErrorBody::new(ErrorCode::NotFound, message);
+        assert!(is_unknown_path(&not_found("there is no such path; the API is under /v1")));
+        assert!(!is_unknown_path(&not_found("there is no region fra")));
+    }
+
+    #[test]
+    fn reads_released_endpoint_state() {
+        let endpoint = |state: &str| ExplainedEndpoint {
+            id: "web-fra-1".to_owned(),
+            target: "192.0.2.1".to_owned(),
+            weight: 1,
+            state: state.to_owned(),
+            given: true,
+        };
+        assert!(is_failing(&endpoint("failing (by probes)")));
+        assert!(!is_failing(&endpoint("up (by probes)")));
+    }
+}

@@ -1,0 +1,137 @@
+//! Enums that are strings in JSON and accept values added by newer releases.
+
+/// Defines an enum from its variants and their JSON strings.
+///
+/// The enum gets an additional variant `Other`, which keeps an unknown string. An older client can therefore read
+/// and print the reply of a newer node. For the same reason the OpenAPI document describes these enums as strings.
+macro_rules! string_enum {
+    (
+        $(#[$attribute:meta])*
+        pub enum $name:ident { $($variant:ident = $text:literal,)+ }
+    ) => {
+        $(#[$attribute])*
+        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+        pub enum $name {
+            $(#[doc = concat!("`", $text, "`")] $variant,)+
+            /// A value without a variant in this release.
+            Other(String),
+        }
+
+        impl $name {
+            #[cfg(test)]
+            pub(crate) const KNOWN: &[Self] = &[$(Self::$variant),+];
+
+            /// Returns the string that represents this value in JSON.
+            pub fn as_str(&self) -> &str {
+                match self {
+                    $(Self::$variant => $text,)+
+                    Self::Other(text) => text,
+                }
+            }
+        }
+
+        impl From<&str> for $name {
+            fn from(text: &str) -> Self {
+                match text {
+                    $($text => Self::$variant,)+
+                    _ => Self::Other(text.to_owned()),
+                }
+            }
+        }
+
+        impl Default for $name {
+            fn default() -> Self {
+                Self::Other(String::new())
+            }
+        }
+
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.serialize_str(self.as_str())
+            }
+        }
+
+        impl<'de> serde::Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                let text = <String as serde::Deserialize>::deserialize(deserializer)?;
+                Ok(Self::from(text.as_str()))
+            }
+        }
+    };
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{
+        AddressFamily, AllDownAction, DecisionBasis, EndpointCause, ErrorCode, MemberKind,
+        NodeRole, OverrideScope, ProbePhase, RolloverStage, RouteState, StepFilter, WarningCode,
+    };
+    use serde::Serialize;
+    use serde::de::DeserializeOwned;
+    use serde_json::{from_value, json, to_value};
+    use std::fmt::Debug;
+
+    fn assert_released<T>(variants: &[T], released: &str)
+    where
+        T: Serialize + DeserializeOwned + PartialEq + Debug,
+    {
+        let released = json!(released.split(", ").collect::<Vec<_>>());
+        assert_eq!(to_value(variants).unwrap(), released);
+        assert_eq!(from_value::<Vec<T>>(released).unwrap(), variants);
+    }
+
+    #[test]
+    fn enums_serialize_to_released_strings() {
+        assert_released(MemberKind::KNOWN, "voter, learner, added, observer, member");
+        assert_released(NodeRole::KNOWN, "leader, candidate, follower, learner, observer, stopped");
+        assert_released(ProbePhase::KNOWN, "unknown, up, falling, down, rising, held");
+        assert_released(RolloverStage::KNOWN, "next, previous, retired, signing, leaving");
+        assert_released(RouteState::KNOWN, "announced, kept, draining, drained, withdrawn, gone");
+        assert_released(AddressFamily::KNOWN, "ipv4, ipv6");
+        assert_released(OverrideScope::KNOWN, "region, pool, endpoint");
+        assert_released(
+            EndpointCause::KNOWN,
+            "by probes, no verdict yet, no monitor, override, override of its region, override of \
+             its pool in its region, drill of its region, frozen by the brake",
+        );
+        assert_released(DecisionBasis::KNOWN, "up, all-sick, all-out");
+        assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");
+        assert_released(StepFilter::KNOWN, "failover, weighted");
+    }
+
+    #[test]
+    fn codes_serialize_to_released_strings() {
+        assert_released(
+            WarningCode::KNOWN,
+            "node, all_down, build_failed, secondary_zone, host_names, parent_ds, \
+             verdicts_frozen, region_out, names_stay, family_out, region_left, tier_short, \
+             capacity, rate_limited, forced_up, anycast, freeze, drill, probes_paused, \
+             drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
+             places_missing, places_refused, places_differ, late_build, over_budget, observer, \
+             secondary, zone_keys, certificate",
+        );
+        assert_released(
+            ErrorCode::KNOWN,
+            "bad_request, unauthorized, forbidden, not_found, method_not_allowed, conflict, \
+             too_large, invalid, limit, too_many_requests, busy, not_staged, upgrade_unfinished, \
+             drill, safety_rule, overload, no_space, internal, storage, starting, observer, \
+             removed, behind, cannot_sign, no_quorum, no_leader, stopped, unsupported, \
+             unknown_outcome, usage, context, file, unreachable, answer, identity, declined, \
+             failed",
+        );
+    }
+
+    #[test]
+    fn unknown_value_round_trips() {
+        let kind: MemberKind = from_value(json!("witness")).unwrap();
+        assert_eq!(kind, MemberKind::Other("witness".to_owned()));
+        assert_eq!(kind.to_string(), "witness");
+        assert_eq!(to_value(kind).unwrap(), json!("witness"));
+    }
+}
