@@ -50,6 +50,7 @@ pub mod tsig;
 
 mod agreed;
 mod apply;
+mod audit_text;
 mod caller;
 mod expiry;
 mod generation;
@@ -61,6 +62,7 @@ mod snapshot;
 pub use access::{Access, Grant, Role, Token, User};
 pub use agreed::State;
 pub use audit::{Audit, AuditEntry, AuditHash};
+pub use audit_text::Removal;
 pub use caller::{Caller, Proof};
 pub use command::{Command, Envelope, LastChange, Proposal, Sessions, UnknownFormat};
 pub use config::{ChunkBytes, ChunkName, CutConfig, PreparedConfig, Replacement, Staged};

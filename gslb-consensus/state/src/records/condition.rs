@@ -1,5 +1,6 @@
 //! What must hold before records are changed (RFC 2136 2.4, 3.2). It is judged by what is served.
 
+use super::UpdateRcode;
 use super::clash::{clash, steered_types};
 use crate::{Reply, State};
 use gslb_model::record::rtype;
@@ -51,15 +52,14 @@ impl Condition {
             Some(rtype) => format!("{} records", type_word(*rtype)),
             None => "records".to_owned(),
         };
-        match (exist, holds, rtype) {
-            (true, true, _) | (false, false, _) => Ok(()),
-            (true, _, Some(_)) if data.is_some() => {
-                refuse!(NotFound, "NXRRSET: {name} has other {what}")
-            }
-            (true, _, Some(_)) => refuse!(NotFound, "NXRRSET: {name} has no {what}"),
-            (true, _, None) => refuse!(NotFound, "NXDOMAIN: {name} has no {what}"),
-            (false, _, Some(_)) => refuse!(Conflict, "YXRRSET: {name} has {what}"),
-            (false, _, None) => refuse!(Conflict, "YXDOMAIN: {name} has {what}"),
-        }
+        let (rcode, has) = match (exist, holds, rtype) {
+            (true, true, _) | (false, false, _) => return Ok(()),
+            (true, _, Some(_)) if data.is_some() => (UpdateRcode::NxRrset, "has other"),
+            (true, _, Some(_)) => (UpdateRcode::NxRrset, "has no"),
+            (true, _, None) => (UpdateRcode::NxDomain, "has no"),
+            (false, _, Some(_)) => (UpdateRcode::YxRrset, "has"),
+            (false, _, None) => (UpdateRcode::YxDomain, "has"),
+        };
+        Err(rcode.refusal(format!("{name} {has} {what}")))
     }
 }

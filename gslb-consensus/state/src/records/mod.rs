@@ -14,10 +14,12 @@ mod edited_name;
 mod served;
 mod served_zone;
 mod single_records;
+mod update_rcode;
 mod update_records;
 
 pub use condition::Condition;
 pub use served::SingleRecord;
 pub use served_zone::{Beside, ServedZone};
 pub use single_records::SingleRecords;
+pub use update_rcode::UpdateRcode;
 pub use update_records::{Edit, UpdateRecords};

@@ -1,8 +1,8 @@
 //! Changes single records of a zone, all or none of them (RFC 2136 3).
 
-use super::Condition;
 use super::clash::{check_removal, clash, steered_wildcard};
 use super::edited_name::EditedName;
+use super::{Condition, UpdateRcode};
 use crate::command::change::{Change, Scope, Sender, both, or_none};
 use crate::config::ChangedObject;
 use crate::{Command, Generation, Reply, State};
@@ -216,7 +216,8 @@ impl State {
         own: &mut EditedName,
     ) -> Result<(), Reply> {
         if self.config.zone_of(name).is_none_or(|of| of.name != zone.name) {
-            refuse!(Invalid, "NOTZONE: {name} is not in the zone {}", zone.name);
+            let reason = format!("{name} is not in the zone {}", zone.name);
+            return Err(UpdateRcode::NotZone.refusal(reason));
         }
         let rtype = record.rtype;
         if zone.rrset(name, rtype).any(|known| known == record) {

@@ -4,13 +4,11 @@
 
 use super::make::{notes, proposal};
 use crate::control::{Api, ApiError, Result};
-use gslb_api::{ChangeRequest, Consistency};
+use gslb_api::{ChangeRequest, Consistency, ErrorCode};
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
 use gslb_state::command::RemoveNode;
-use gslb_state::{
-    Audit, AuditEntry, Command, OverrideTarget, Proposal, RefusalCode, Revision, State,
-};
+use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
 /// How many of the newest records of the audit trail are searched.
 const SEARCHED: usize = 100 * AUDIT_MAX;
@@ -31,10 +29,10 @@ pub(super) async fn already_removed(
     ask: &ChangeRequest,
     refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
-    let is = |code: RefusalCode| refusal.body.code == code.as_str();
+    let is = |code: ErrorCode| refusal.body.code == code;
     // With `expect`, an override that has ended is a conflict.
     let is_clear = matches!(ask, ChangeRequest::Clear(_));
-    if !(is(RefusalCode::NotFound) || is_clear && is(RefusalCode::Conflict)) {
+    if !(is(ErrorCode::NotFound) || is_clear && is(ErrorCode::Conflict)) {
         return Err(refusal);
     }
     // A node that lags behind may not know yet that the name is in use again.
@@ -51,10 +49,9 @@ pub(super) async fn already_removed(
 
 /// A node is asked for by its name, and removed by its number.
 async fn node(api: &Api, state: &State, typed: &str) -> Option<(Proposal, String)> {
-    let number = |entry: &AuditEntry| {
-        let id = entry.change.strip_prefix("node remove ")?;
-        let name = entry.before.split([' ', ',']).nth(2)?;
-        id.parse::<u64>().ok().filter(|_| [id, name].contains(&typed))
+    let number = |entry: &AuditEntry| match entry.removal()? {
+        Removal::Node { id, name } if name == typed || id.to_string() == typed => Some(id),
+        _ => None,
     };
     let entry = newest(&api.parts.trail, &state.audit, |entry| number(entry).is_some()).await?;
     Some((Command::RemoveNode(RemoveNode { id: number(&entry)? }).into(), by_whom(&entry)))
@@ -63,8 +60,8 @@ async fn node(api: &Api, state: &State, typed: &str) -> Option<(Proposal, String
 /// Why a command has nothing left to do; none: it removes nothing, or what it names is unknown.
 async fn other(api: &Api, state: &State, proposal: &Proposal) -> Option<String> {
     let expired = match &proposal.command {
-        Command::RemoveToken(of) => Some(format!("token {} has ", of.name)),
-        Command::RemoveInvite(of) => Some(format!("invite of node {} has ", of.name)),
+        Command::RemoveToken(of) => Some(Removal::ExpiredToken(&of.name)),
+        Command::RemoveInvite(of) => Some(Removal::ExpiredInvite(&of.name)),
         Command::SetTsigKey(of) if of.key.is_none() => None,
         Command::SetSecondary(of) if of.secondary.is_none() => None,
         Command::SetRule(of) if of.rule.is_none() => None,
@@ -74,12 +71,8 @@ async fn other(api: &Api, state: &State, proposal: &Proposal) -> Option<String> 
         _ => return nothing_to_end(state, proposal),
     };
     let summary = proposal.summary();
-    let undone = format!(": {summary}");
     let ended_it = |entry: &AuditEntry| {
-        let change = &entry.change;
-        *change == summary
-            || change.ends_with(&undone)
-            || expired.as_ref().is_some_and(|text| change.starts_with(text))
+        entry.describes(&summary) || (expired.is_some() && entry.removal() == expired)
     };
     newest(&api.parts.trail, &state.audit, ended_it).await.map(|entry| by_whom(&entry))
 }

@@ -11,7 +11,7 @@ use gslb_data_path::wire::header::{LENGTH, TC};
 use gslb_data_path::wire::opt::{OptReply, PAYLOAD};
 use gslb_data_path::wire::tsig::Tsig;
 use gslb_model::digest::sha256;
-use gslb_state::records::Edit;
+use gslb_state::records::{Edit, UpdateRcode};
 use gslb_state::tsig::KEY_ACTOR;
 use gslb_state::{Caller, Command, Reply, Revision};
 use serde::{Deserialize, Serialize};
@@ -119,13 +119,13 @@ impl Refusal {
 
 /// The code that a refusal begins with, if it is one of RFC 2136 2.2.
 fn code_of(message: &str) -> u16 {
-    match message.split(':').next().unwrap_or_default() {
-        "NXDOMAIN" => rcode::NXDOMAIN,
-        "YXDOMAIN" => rcode::YXDOMAIN,
-        "YXRRSET" => rcode::YXRRSET,
-        "NXRRSET" => rcode::NXRRSET,
-        "NOTZONE" => rcode::NOTZONE,
-        _ => rcode::REFUSED,
+    match UpdateRcode::from_refusal(message) {
+        Some(UpdateRcode::NxDomain) => rcode::NXDOMAIN,
+        Some(UpdateRcode::YxDomain) => rcode::YXDOMAIN,
+        Some(UpdateRcode::YxRrset) => rcode::YXRRSET,
+        Some(UpdateRcode::NxRrset) => rcode::NXRRSET,
+        Some(UpdateRcode::NotZone) => rcode::NOTZONE,
+        None => rcode::REFUSED,
     }
 }
 

@@ -1,0 +1,66 @@
+//! Reads removals from stored audit records, which describe a change only as text.
+
+use crate::AuditEntry;
+
+/// A removal that an audit record describes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal<'a> {
+    /// A node or observer was removed.
+    Node { id: u64, name: &'a str },
+    /// The token with this name expired.
+    ExpiredToken(&'a str),
+    /// The invite for the node with this name expired.
+    ExpiredInvite(&'a str),
+}
+
+impl AuditEntry {
+    /// Returns the removal that this record describes, in the wording of any generation.
+    pub fn removal(&self) -> Option<Removal<'_>> {
+        let change = &self.change;
+        if let Some(id) = change.strip_prefix("node remove ") {
+            let name = self.before.split([' ', ',']).nth(2)?;
+            return Some(Removal::Node { id: id.parse().ok()?, name });
+        }
+        let expired = change.strip_suffix(" has expired");
+        let expired = expired.or_else(|| change.strip_suffix(" has ended by time"))?;
+        let token = expired.strip_prefix("token ").map(Removal::ExpiredToken);
+        token.or_else(|| expired.strip_prefix("invite of node ").map(Removal::ExpiredInvite))
+    }
+
+    /// Returns whether this record describes the command with the given summary, directly or as part of an undo.
+    pub fn describes(&self, summary: &str) -> bool {
+        let prefix = self.change.strip_suffix(summary);
+        prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with(": "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(change: &str, before: &str) -> AuditEntry {
+        AuditEntry { change: change.to_owned(), before: before.to_owned(), ..AuditEntry::default() }
+    }
+
+    #[test]
+    fn reads_removals_in_released_wording() {
+        let node = Some(Removal::Node { id: 4, name: "n4" });
+        for (change, before, removal) in [
+            ("node remove 4", "node 4 n4, raft a:1, api a:2", node),
+            ("node remove 4", "observer 4 n4, feed a:1, api a:2", node),
+            ("token ci has expired", "", Some(Removal::ExpiredToken("ci"))),
+            ("token ci has ended by time", "", Some(Removal::ExpiredToken("ci"))),
+            ("invite of node n2 has expired", "", Some(Removal::ExpiredInvite("n2"))),
+            ("drain of site b has expired", "", None),
+        ] {
+            assert_eq!(entry(change, before).removal(), removal, "{change}");
+        }
+    }
+
+    #[test]
+    fn matches_a_summary_directly_or_in_an_undo() {
+        assert!(entry("key remove k", "").describes("key remove k"));
+        assert!(entry("undo 1.42: key remove k", "").describes("key remove k"));
+        assert!(!entry("key remove k", "").describes("remove k"));
+    }
+}
