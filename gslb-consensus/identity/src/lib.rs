@@ -62,7 +62,7 @@ pub use peer::Peer;
 pub use permissions::{create_new, create_private_folder, make_private};
 pub use ports::{API_PORT, DNS_PORT, RAFT_PORT};
 pub use starter::{Starter, starter_file};
-pub use tls_trouble::{tls_trouble, with_causes};
+pub use tls_trouble::{TlsTrouble, tls_trouble, with_causes};
 pub use token_file::TokenFile;
 pub use validity::Validity;
 pub use zone_key::{KeyParts, ZoneKey};

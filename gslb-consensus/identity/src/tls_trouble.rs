@@ -1,28 +1,58 @@
 //! Explains a failed TLS handshake, and what to correct.
 
 use std::error::Error;
+use std::fmt;
+
+/// The reason for a failed TLS handshake, as seen by the local end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsTrouble {
+    /// The peer's certificate is not valid yet by the local clock.
+    PeerNotValidYet,
+    /// The peer's certificate has expired by the local clock.
+    PeerExpired,
+    /// The local certificate is outside its validity period by the peer's clock.
+    OwnExpired,
+    /// The peer's certificate was issued by another CA.
+    OtherCluster,
+    /// The peer's certificate does not cover the address that was dialled.
+    WrongAddress,
+    /// The peer does not speak TLS.
+    NotTls,
+    /// The peer rejected the local certificate.
+    OwnRejected,
+}
+
+impl fmt::Display for TlsTrouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::PeerNotValidYet => "its certificate is not valid yet by the clock here: this clock is behind",
+            Self::PeerExpired => "its certificate has expired, or the clock here is ahead",
+            Self::OwnExpired => {
+                "it says that the certificate used here is expired or not valid yet: its clock is wrong, or the \
+                 certificate has ended"
+            }
+            Self::OtherCluster => "its certificate belongs to another cluster",
+            Self::WrongAddress => "its certificate is not valid for this address",
+            Self::NotTls => "this port does not speak TLS",
+            Self::OwnRejected => "it refuses the certificate used here",
+        })
+    }
+}
 
 /// What stands in the errors of rustls, and what it means to the end that reports it. The first that fits counts.
-const KNOWN: [(&str, &str); 9] = [
-    (
-        "certificate not valid yet",
-        "its certificate is not valid yet by the clock here: this clock is behind",
-    ),
-    ("certificate expired", "its certificate has expired, or the clock here is ahead"),
-    (
-        "alert: CertificateExpired",
-        "it says that the certificate used here is expired or not valid yet: its clock is wrong, or the \
-         certificate has ended",
-    ),
-    ("UnknownIssuer", "its certificate belongs to another cluster"),
-    ("BadSignature", "its certificate belongs to another cluster"),
-    ("not valid for name", "its certificate is not valid for this address"),
-    ("NotValidForName", "its certificate is not valid for this address"),
-    ("InvalidContentType", "this port does not speak TLS"),
-    ("alert: ", "it refuses the certificate used here"),
+const KNOWN: [(&str, TlsTrouble); 9] = [
+    ("certificate not valid yet", TlsTrouble::PeerNotValidYet),
+    ("certificate expired", TlsTrouble::PeerExpired),
+    ("alert: CertificateExpired", TlsTrouble::OwnExpired),
+    ("UnknownIssuer", TlsTrouble::OtherCluster),
+    ("BadSignature", TlsTrouble::OtherCluster),
+    ("not valid for name", TlsTrouble::WrongAddress),
+    ("NotValidForName", TlsTrouble::WrongAddress),
+    ("InvalidContentType", TlsTrouble::NotTls),
+    ("alert: ", TlsTrouble::OwnRejected),
 ];
 
-pub fn tls_trouble(error: &dyn Error) -> Option<&'static str> {
+pub fn tls_trouble(error: &dyn Error) -> Option<TlsTrouble> {
     // Some layers keep only the text of what caused them.
     let causes = causes(error);
     KNOWN.iter().find(|(text, _)| causes.contains(text)).map(|(_, meaning)| *meaning)
@@ -30,7 +60,7 @@ pub fn tls_trouble(error: &dyn Error) -> Option<&'static str> {
 
 /// An error with its causes; if the two ends do not trust each other, why not.
 pub fn with_causes(error: &dyn Error) -> String {
-    tls_trouble(error).map_or_else(|| causes(error), str::to_owned)
+    tls_trouble(error).map_or_else(|| causes(error), |trouble| trouble.to_string())
 }
 
 /// The text of an HTTP client says only that something failed.
@@ -74,7 +104,7 @@ mod tests {
             (TlsError::InvalidCertificate(CertificateError::UnknownIssuer), "another cluster"),
             (TlsError::InvalidMessage(InvalidMessage::InvalidContentType), "does not speak TLS"),
         ] {
-            assert!(tls_trouble(&error).is_some_and(|of| of.contains(told)), "{error}");
+            assert!(tls_trouble(&error).is_some_and(|of| of.to_string().contains(told)), "{error}");
         }
         let refused = std::io::Error::from_raw_os_error(111);
         assert_eq!(tls_trouble(&refused), None);

@@ -4,7 +4,7 @@ use crate::busy::{Patience, retry_after};
 use crate::change::route;
 use crate::context::Context;
 use crate::print::Output;
-use crate::{CtlError, Result};
+use crate::{ConnectError, CtlError, Result};
 use gslb_api::{
     ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
 };
@@ -144,7 +144,7 @@ impl Client {
         let mut response = self.send(Method::GET, path, params, &None, FILE_WITHIN).await?;
         loop {
             let chunk = tokio::time::timeout(CHUNK_TIMEOUT, response.chunk()).await;
-            let chunk = chunk.map_err(|_| failed("timed out".to_owned()))?;
+            let chunk = chunk.map_err(|_| failed(ConnectError::TimedOut))?;
             match chunk.map_err(|error| failed(why(&error)))? {
                 Some(chunk) => write(&chunk)?,
                 None => return Ok(()),
@@ -317,7 +317,7 @@ fn change_id() -> Result<u128> {
 /// What came of asking one node after the other.
 #[derive(Default)]
 struct Failed {
-    tried: Vec<(String, String)>,
+    tried: Vec<(String, ConnectError)>,
     refused: Option<(u16, ErrorBody)>,
 }
 
@@ -402,21 +402,12 @@ async fn json<T: DeserializeOwned>(answer: Response) -> Result<T> {
 }
 
 /// Why a node could not be asked, in a line.
-fn why(error: &reqwest::Error) -> String {
+fn why(error: &reqwest::Error) -> ConnectError {
     match tls_trouble(error) {
-        Some(why) if why.contains("another cluster") => {
-            return format!("{why}: check `ca` in the context file");
-        }
-        Some(why) if why.contains("refuses") => {
-            return format!("{why}: check `certificate` in the context file");
-        }
-        Some(why) => return why.to_owned(),
-        None => {}
+        Some(trouble) => ConnectError::Tls(trouble),
+        None if error.is_timeout() => ConnectError::TimedOut,
+        None => ConnectError::Other(chain(error)),
     }
-    if error.is_timeout() {
-        return "timed out".to_owned();
-    }
-    chain(error)
 }
 
 /// An error and what caused it, the innermost last.

@@ -2,7 +2,7 @@
 
 use crate::print::dated;
 use gslb_api::{ErrorBody, ErrorCode};
-use gslb_identity::IdentityError;
+use gslb_identity::{IdentityError, TlsTrouble};
 use gslb_model::Fault;
 use gslb_model::fault::lines;
 use gslb_model::limits::FAULTS_MAX;
@@ -28,7 +28,7 @@ pub enum CtlError {
     /// A traffic file is wrong; nothing was sent.
     Faults(Vec<Fault>),
     /// No node could be reached: each with why not.
-    Unreachable(Vec<(String, String)>),
+    Unreachable(Vec<(String, ConnectError)>),
     /// A change is committed, but no node answered until the wait for it timed out.
     Unconfirmed { revision: Revision, cause: Box<Self> },
     /// A node refused, or could not do it.
@@ -43,6 +43,31 @@ pub enum CtlError {
     Told,
     /// Another program did it, said what was wrong, and ended with this exit code.
     Ended(u8),
+}
+
+/// The reason why a request got no response from a node.
+#[derive(Debug)]
+pub enum ConnectError {
+    Tls(TlsTrouble),
+    TimedOut,
+    /// Any other failure, with its message.
+    Other(String),
+}
+
+impl fmt::Display for ConnectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tls(trouble @ TlsTrouble::OtherCluster) => {
+                write!(f, "{trouble}: check `ca` in the context file")
+            }
+            Self::Tls(trouble @ TlsTrouble::OwnRejected) => {
+                write!(f, "{trouble}: check `certificate` in the context file")
+            }
+            Self::Tls(trouble) => write!(f, "{trouble}"),
+            Self::TimedOut => f.write_str("timed out"),
+            Self::Other(message) => f.write_str(message),
+        }
+    }
 }
 
 impl CtlError {
@@ -67,7 +92,7 @@ impl CtlError {
     /// Why nothing new comes, in a few words.
     pub(super) fn in_short(&self) -> String {
         if let Self::Unreachable(tried) = self {
-            let mut why: Vec<&str> = tried.iter().map(|(_, why)| why.as_str()).collect();
+            let mut why: Vec<String> = tried.iter().map(|(_, why)| why.to_string()).collect();
             why.dedup();
             return format!("no node answers ({})", why.join(", "));
         }

@@ -1,9 +1,9 @@
 //! The request of a node that has only its token.
 
 use super::error::JoinError;
-use gslb_api::{ErrorBody, JoinReply, JoinRequest};
+use gslb_api::{ErrorBody, JoinReply, JoinRequest, released_text};
 use gslb_consensus::dial::with_causes;
-use gslb_identity::{TokenFile, tls_trouble};
+use gslb_identity::{TlsTrouble, TokenFile, tls_trouble};
 use reqwest::{Client, StatusCode};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::CertificateDer;
@@ -74,7 +74,7 @@ async fn ask_one(client: &Client, address: &str, ask: &JoinRequest) -> Said {
         Ok(answer) => answer,
         Err(error) => {
             let why = match tls_trouble(&error) {
-                Some(why) if why.contains("another cluster") => {
+                Some(TlsTrouble::OtherCluster) => {
                     "it belongs to another cluster than the token: check the address".to_owned()
                 }
                 _ => with_causes(&error),
@@ -94,11 +94,12 @@ async fn ask_one(client: &Client, address: &str, ask: &JoinRequest) -> Said {
             Err(_) => Said::NotHere("cannot read its answer: does it run a newer version?".into()),
         };
     }
-    let what = serde_json::from_slice::<ErrorBody>(&body)
-        .map_or_else(|_| format!("it answered {status}"), |error| error.message);
+    let error = serde_json::from_slice::<ErrorBody>(&body).ok();
+    let lacks_route = error.as_ref().is_some_and(released_text::is_unknown_path);
+    let what = error.map_or_else(|| format!("it answered {status}"), |error| error.message);
     match status {
         // A node that is behind, cannot sign, or is of a version without this door.
-        StatusCode::NOT_FOUND if what.starts_with("there is no such path") => Said::NotHere(what),
+        StatusCode::NOT_FOUND if lacks_route => Said::NotHere(what),
         StatusCode::SERVICE_UNAVAILABLE
         | StatusCode::GATEWAY_TIMEOUT
         | StatusCode::TOO_MANY_REQUESTS => Said::NotHere(what),

@@ -146,7 +146,7 @@ mod tests {
         let (revision, timeout) = (Revision { history: 1, index: 42 }, Duration::from_secs(10));
         let down_for = |seconds| {
             let back = Instant::now() + Duration::from_secs(seconds);
-            let down = || CtlError::Unreachable(vec![("n1".into(), "refused".into())]);
+            let down = || CtlError::Unreachable(vec![("n1".into(), crate::ConnectError::TimedOut)]);
             move || std::future::ready((Instant::now() >= back).then_some(()).ok_or_else(down))
         };
         assert!(retry_until(revision, timeout, down_for(10)).await.is_ok());

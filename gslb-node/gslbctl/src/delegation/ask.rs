@@ -1,5 +1,6 @@
 //! One question to one server, over UDP and, if the answer is cut, over TCP.
 
+use super::evidence::{QueryError, QueryErrorKind};
 use gslb_data_path::wire::{header, records::Reader};
 use gslb_identity::crypto::random;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
@@ -32,13 +33,19 @@ pub(super) async fn ask(
     name: &Name,
     rtype: RecordType,
     wanted: Wanted,
-) -> Result<Message, String> {
+) -> Result<Message, QueryError> {
     let query = query(name, rtype, wanted);
     let answer = match ask_over_udp(server, &query).await {
         Ok(answer) if answer.metadata.truncation => ask_over_tcp(server, &query).await,
         answer => answer,
     };
-    answer.map_err(|error| error.to_string())
+    answer.map_err(|error| {
+        let kind = match error.kind() {
+            io::ErrorKind::NetworkUnreachable => QueryErrorKind::NoRoute,
+            _ => QueryErrorKind::Other,
+        };
+        QueryError { kind, message: error.to_string() }
+    })
 }
 
 /// It gets its id when it is sent.

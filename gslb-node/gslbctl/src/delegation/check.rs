@@ -1,7 +1,7 @@
 //! `gslbctl zone check-delegation`: gathers the evidence, and prints the findings.
 
 use super::ask::{Wanted, ask, refusal};
-use super::evidence::{ChildView, Evidence};
+use super::evidence::{ChildView, Evidence, QueryError, QueryErrorKind};
 use super::findings::{Finding, Level, table};
 use super::judge::judge;
 use super::parent::{self, ns_host};
@@ -109,11 +109,15 @@ pub async fn ds_at_parent(
 ) -> Result<(BTreeSet<u16>, u32), String> {
     let apex: DnsName = zone.parse().map_err(|error| format!("{zone}: {error}"))?;
     let zone = Name::from_ascii(apex.to_string()).map_err(|error| error.to_string())?;
-    let servers = if parents.is_empty() { parent::find(&zone).await?.1 } else { parents.to_vec() };
+    let servers = if parents.is_empty() {
+        parent::find(&zone).await.map_err(|error| error.message)?.1
+    } else {
+        parents.to_vec()
+    };
     let (mut tags, mut ttl) = (BTreeSet::new(), 0);
     // Each must say that there is none: they may differ for a while.
     for view in join_all(servers.iter().map(|server| parent::view(*server, &zone))).await {
-        let view = view?;
+        let view = view.map_err(|error| error.message)?;
         tags.extend(view.ds);
         ttl = ttl.max(view.ds_ttl);
     }
@@ -196,7 +200,10 @@ async fn child(server: SocketAddr, zone: &Name) -> ChildView {
     let mut view = ChildView { serial: None, ns: BTreeSet::new(), signature: None, error: None };
     match ask(server, zone, RecordType::SOA, Wanted::Signed).await {
         Ok(answer) => match refusal(&answer) {
-            Some(refusal) => view.error = Some(format!("answers {refusal}")),
+            Some(refusal) => {
+                let message = format!("answers {refusal}");
+                view.error = Some(QueryError { kind: QueryErrorKind::Rcode, message });
+            }
             None if answer.metadata.authoritative => {
                 view.serial = answer.answers.iter().find_map(|record| match &record.data {
                     RData::SOA(soa) => Some(soa.serial),

@@ -23,6 +23,18 @@ pub(crate) struct Finding {
     /// What to do about it; empty if nothing.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) advice: String,
+    /// Set if the finding may be caused by the network of this machine instead of the zone.
+    #[serde(skip)]
+    pub(crate) obstacle: Option<Obstacle>,
+}
+
+/// The reason why a check could not reach a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// This machine has no route to a name server, or no server of the parent zone answered.
+    OutOfReach,
+    /// A node did not answer at its own address.
+    SilentNode,
 }
 
 #[derive(Default)]
@@ -64,7 +76,19 @@ impl Check<'_> {
         advice: impl Into<String>,
     ) {
         let (found, advice) = (found.into(), advice.into());
-        self.findings.push(Finding { level, what: self.what, found, advice });
+        self.findings.push(Finding { level, what: self.what, found, advice, obstacle: None });
+    }
+
+    /// Adds a finding about a query that failed.
+    pub(super) fn failed_query(
+        &mut self,
+        level: Level,
+        found: String,
+        advice: &str,
+        obstacle: Option<Obstacle>,
+    ) {
+        let (what, advice) = (self.what, advice.to_owned());
+        self.findings.push(Finding { level, what, found, advice, obstacle });
     }
 }
 

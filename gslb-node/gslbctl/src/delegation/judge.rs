@@ -1,13 +1,13 @@
 //! What is right and what is wrong with a delegation. Pure: the answers come in as values.
 
-use super::evidence::{Evidence, ParentView};
-use super::findings::{Check, Finding, Findings, Level};
+use super::evidence::{Evidence, ParentView, QueryError, QueryErrorKind};
+use super::findings::{Check, Finding, Findings, Level, Obstacle};
 use super::signatures;
 use gslb_api::{RolloverLine, RolloverStage};
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) const NO_PARENT: &str = "no server of the parent answered";
+const NO_PARENT: &str = "no server of the parent answered";
 
 /// The findings, in the order of a resolver's way.
 pub(super) fn judge(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
@@ -38,9 +38,11 @@ fn parents<'e>(
                 findings.of("parent").fault(format!("{server} does not delegate the zone"), advice);
             }
             Ok(view) => views.push(view),
-            Err(error) => findings.of("parent").warn(
+            Err(error) => findings.of("parent").failed_query(
+                Level::Warn,
                 format!("{server} cannot be used: {error}"),
                 "try again; if it persists, contact the operator of the parent zone",
+                out_of_reach(error),
             ),
         }
     }
@@ -48,7 +50,9 @@ fn parents<'e>(
     let mut check = findings.of("parent");
     match views.first() {
         None if has_fault => {}
-        None => check.fault(NO_PARENT, ""),
+        None => {
+            check.failed_query(Level::Fault, NO_PARENT.to_owned(), "", Some(Obstacle::OutOfReach))
+        }
         Some(first) if views.iter().any(|view| view != first) => check.warn(
             "the parent's servers give different answers",
             "a change may still be spreading between them: try again in a few minutes",
@@ -168,9 +172,11 @@ fn servers(evidence: &Evidence, findings: &mut Findings) {
     for (server, view) in &evidence.servers {
         let mut check = findings.of("answer");
         match (&view.error, view.serial) {
-            (Some(error), _) => check.fault(
+            (Some(error), _) => check.failed_query(
+                Level::Fault,
                 format!("{server}: {error}"),
                 "is the node running, and is port 53 open to the internet for UDP and TCP?",
+                out_of_reach(error),
             ),
             (None, None) => check.fault(
                 format!("{server} does not have the zone"),
@@ -196,9 +202,11 @@ fn serials(evidence: &Evidence, mut check: Check<'_>) {
         evidence.nodes.iter().flat_map(|(node, views)| views.iter().map(move |of| (node, of)));
     for (node, (address, view)) in views {
         match (&view.error, view.serial) {
-            (Some(error), _) => check.warn(
+            (Some(error), _) => check.failed_query(
+                Level::Warn,
                 format!("node {node} at {address}: {error}"),
                 "can this machine reach the node's DNS port?",
+                (error.kind != QueryErrorKind::Rcode).then_some(Obstacle::SilentNode),
             ),
             (None, None) => check.fault(
                 format!("node {node} at {address} does not have the zone"),
@@ -215,6 +223,10 @@ fn serials(evidence: &Evidence, mut check: Check<'_>) {
         let found = serials.iter().map(each).collect::<Vec<_>>().join("; ");
         check.fault(found, "a node is behind: see gslbctl status");
     }
+}
+
+fn out_of_reach(error: &QueryError) -> Option<Obstacle> {
+    (error.kind == QueryErrorKind::NoRoute).then_some(Obstacle::OutOfReach)
 }
 
 fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
@@ -353,5 +365,24 @@ mod tests {
         let second = [("192.0.2.2:53".parse().unwrap(), child(Some(6)))].into();
         behind.nodes.insert("n2".to_owned(), second);
         assert_eq!(levels(&behind), [one, (Level::Fault, "serial")]);
+    }
+
+    #[test]
+    fn failed_queries_record_their_obstacle() {
+        let obstacles = |kind| {
+            let error = Some(QueryError { kind, message: "failed".to_owned() });
+            let view = ChildView { serial: None, ns: BTreeSet::new(), signature: None, error };
+            let servers = BTreeMap::from([(SocketAddr::from(([192, 0, 2, 1], 53)), view)]);
+            let nodes = BTreeMap::from([("n1".to_owned(), servers.clone())]);
+            let evidence = Evidence { servers, nodes, ..Evidence::default() };
+            let findings = judge(&name("g.example."), &evidence);
+            ["answer", "serial"].map(|check| {
+                findings.iter().find(|finding| finding.what == check).unwrap().obstacle
+            })
+        };
+        let silent = Some(Obstacle::SilentNode);
+        assert_eq!(obstacles(QueryErrorKind::NoRoute), [Some(Obstacle::OutOfReach), silent]);
+        assert_eq!(obstacles(QueryErrorKind::Other), [None, silent]);
+        assert_eq!(obstacles(QueryErrorKind::Rcode), [None, None]);
     }
 }

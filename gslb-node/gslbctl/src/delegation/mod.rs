@@ -18,6 +18,5 @@ mod signatures;
 pub(crate) use check::CheckDelegation;
 pub use check::ds_at_parent;
 pub(crate) use check::{dns_addresses, examine, server_address};
-pub(crate) use findings::{Check, Finding, Findings, Level, table};
-pub(crate) use judge::NO_PARENT;
+pub(crate) use findings::{Check, Finding, Findings, Level, Obstacle, table};
 pub(crate) use served::Served;

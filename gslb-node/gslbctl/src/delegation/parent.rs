@@ -1,7 +1,7 @@
 //! The servers of the parent zone, and what they say of the child.
 
 use super::ask::{Wanted, ask, refusal};
-use super::evidence::ParentView;
+use super::evidence::{ParentView, QueryError};
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,19 +13,24 @@ const SERVERS_MAX: usize = 8;
 const DS: u16 = 43;
 
 /// The addresses of the servers of the zone above `zone`, through the system's resolver.
-pub(super) async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), String> {
+pub(super) async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), QueryError> {
     let resolver = resolver()?;
     let mut above = zone.base_name();
     loop {
-        let answer = ask(resolver, &above, RecordType::NS, Wanted::Resolved)
-            .await
-            .map_err(|error| format!("resolver {resolver}: {error}; use --parent ADDRESS"))?;
+        let answer =
+            ask(resolver, &above, RecordType::NS, Wanted::Resolved).await.map_err(|error| {
+                QueryError {
+                    message: format!("resolver {resolver}: {error}; use --parent ADDRESS"),
+                    kind: error.kind,
+                }
+            })?;
         // A private name may have no public parent.
         let exists = answer.metadata.response_code != ResponseCode::NXDomain;
         if let Some(refusal) = refusal(&answer).filter(|_| exists) {
             return Err(format!(
                 "resolver {resolver} answers {refusal} for {above}; use --parent ADDRESS"
-            ));
+            )
+            .into());
         }
         let hosts: BTreeSet<Name> = answer.answers.iter().filter_map(ns_host).collect();
         if !hosts.is_empty() {
@@ -37,12 +42,15 @@ pub(super) async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), String>
             if servers.is_empty() {
                 return Err(format!(
                     "the servers of {above} have no addresses; use --parent ADDRESS"
-                ));
+                )
+                .into());
             }
             return Ok((above, servers));
         }
         if above.is_root() {
-            return Err(format!("cannot find the parent zone of {zone}; use --parent ADDRESS"));
+            return Err(
+                format!("cannot find the parent zone of {zone}; use --parent ADDRESS").into()
+            );
         }
         above = above.base_name();
     }
@@ -76,10 +84,10 @@ async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
 }
 
 /// What one server of the parent says of the child.
-pub(super) async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, String> {
+pub(super) async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryError> {
     let answer = ask(server, zone, RecordType::NS, Wanted::Own).await?;
     if let Some(refusal) = refusal(&answer) {
-        return Err(format!("it answers {refusal} for {zone}"));
+        return Err(format!("it answers {refusal} for {zone}").into());
     }
     // A referral, or the answer of a server that also has the child.
     let both = || answer.authorities.iter().chain(&answer.answers);
@@ -92,11 +100,11 @@ pub(super) async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, 
     }
     let ds = ask(server, zone, RecordType::DS, Wanted::Own).await?;
     if ds.authorities.iter().any(|r| r.record_type() == RecordType::SOA && r.name == *zone) {
-        return Err(format!("it answers for {zone} alone, not for its parent zone"));
+        return Err(format!("it answers for {zone} alone, not for its parent zone").into());
     }
     // A referral would look as if there was none.
     if ds.answers.is_empty() && !ds.metadata.authoritative {
-        return Err(format!("it is no server of the parent zone of {zone}"));
+        return Err(format!("it is no server of the parent zone of {zone}").into());
     }
     let key_tags = ds.answers.iter().filter_map(key_tag).collect();
     let ds_ttl = ds.answers.iter().map(|record| record.ttl).max().unwrap_or(0);

@@ -5,8 +5,9 @@ use crate::client::Client;
 use crate::context::Context;
 use crate::delegation::{Check, Findings};
 use crate::print::{now_ms, span};
-use crate::{CtlError, Result};
+use crate::{ConnectError, CtlError, Result};
 use futures::future::join_all;
+use gslb_identity::TlsTrouble;
 use std::io;
 
 /// Clocks may differ by this, as between the nodes, s.
@@ -70,8 +71,9 @@ async fn reach<'c>(address: &'c str, client: Client, mut check: Check<'_>) -> Op
             return Some(Reached { address, client, ahead_s });
         }
         Err(CtlError::Unreachable(tried)) => {
-            let why = tried.first().map_or("", |(_, why)| why);
-            check.fault(format!("{address}: the port is open, but {why}"), tls_advice(why));
+            let error = tried.first().map(|(_, error)| error);
+            let why = error.map(ToString::to_string).unwrap_or_default();
+            check.fault(format!("{address}: the port is open, but {why}"), tls_advice(error));
         }
         Err(error) => check.fault(
             format!("{address} refuses the request: {}", error.in_short()),
@@ -81,15 +83,22 @@ async fn reach<'c>(address: &'c str, client: Client, mut check: Check<'_>) -> Op
     None
 }
 
-fn tls_advice(why: &str) -> &'static str {
-    if why.contains("clock") {
-        "compare `date -u` here and on the node; if both are right: gslbctl node renew, or gslbctl user renew"
-    } else if why.contains("this address") {
-        "use the address that the node had when its certificate was signed, or renew that: gslbctl node renew"
-    } else if why.contains("timed out") {
-        "the node hangs, or large packets get lost on the way (MTU): look at its log, and try ping -M do -s 1400"
-    } else {
-        "check that this is the API port of a node of this cluster, with no proxy that ends TLS in between"
+fn tls_advice(error: Option<&ConnectError>) -> &'static str {
+    match error {
+        Some(ConnectError::Tls(
+            TlsTrouble::PeerNotValidYet | TlsTrouble::PeerExpired | TlsTrouble::OwnExpired,
+        )) => {
+            "compare `date -u` here and on the node; if both are right: gslbctl node renew, or gslbctl user renew"
+        }
+        Some(ConnectError::Tls(TlsTrouble::WrongAddress)) => {
+            "use the address that the node had when its certificate was signed, or renew that: gslbctl node renew"
+        }
+        Some(ConnectError::TimedOut) => {
+            "the node hangs, or large packets get lost on the way (MTU): look at its log, and try ping -M do -s 1400"
+        }
+        _ => {
+            "check that this is the API port of a node of this cluster, with no proxy that ends TLS in between"
+        }
     }
 }
 

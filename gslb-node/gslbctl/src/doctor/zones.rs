@@ -1,7 +1,7 @@
 //! The delegation of each zone: one line if it is correct, else what `zone check-delegation` finds.
 
 use super::Doctor;
-use crate::delegation::{Finding, Findings, Level, NO_PARENT, Served, examine};
+use crate::delegation::{Finding, Findings, Level, Obstacle, Served, examine};
 use crate::print::many;
 use futures::future::join_all;
 use gslb_model::DnsName;
@@ -35,17 +35,14 @@ async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<
     match examine(zone, served, &args.parent, args.port).await {
         Err(error) => check.fault(error.to_string(), "gslbctl zone list shows the zones"),
         Ok(found) => {
-            for Finding { level, what, found, advice } in found {
+            for Finding { level, what, found, advice, obstacle } in found {
                 // As with IPv6 in many offices: that says nothing about the zone.
-                let is_out_of_reach =
-                    found.contains("Network is unreachable") || found == NO_PARENT;
-                let (level, advice) = match is_out_of_reach && what != "serial" {
+                let (level, advice) = match obstacle == Some(Obstacle::OutOfReach) {
                     true => (Level::Unknown, "run this where that can be reached".to_owned()),
                     false => (level, advice),
                 };
                 // That a node cannot be asked is said with the ports.
-                let is_said =
-                    (what, level) == ("serial", Level::Warn) && !found.contains(": answers ");
+                let is_said = obstacle == Some(Obstacle::SilentNode);
                 if level != Level::Ok && !is_said {
                     check.add(level, format!("{zone} {what}: {found}"), advice);
                 }

@@ -213,8 +213,13 @@ mod tests {
             &[],
             LoggedQueries { sample: 10, dropped: 1_200, gap, ..whole() },
         ));
-        replies
-            .push(("n4".into(), Err(CtlError::Unreachable(vec![("n4".into(), "refused".into())]))));
+        replies.push((
+            "n4".into(),
+            Err(CtlError::Unreachable(vec![(
+                "n4".into(),
+                crate::ConnectError::Other("refused".into()),
+            )])),
+        ));
         replies.extend(
             ["n5", "n6"]
                 .map(|node| (node.into(), Ok(QueriesReply { node: node.into(), logged: None }))),

@@ -1,8 +1,9 @@
 //! A new connection to a target, in clear or with TLS.
 
 use gslb_model::monitor::{StartTls, TlsOptions};
-use rustls::ClientConfig;
+use rustls::{AlertDescription, CertificateError, ClientConfig, Error as TlsError, InvalidMessage};
 use rustls_pki_types::{CertificateDer, ServerName};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
@@ -91,26 +92,7 @@ impl Line {
         }
         let connector = TlsConnector::from(Arc::clone(&tls.settings));
         let stream = connector.connect(tls.name.clone(), stream).await;
-        let stream = stream.map_err(|error| match Failure::of(&error) {
-            failure if failure.reason.ends_with("HandshakeFailure") => {
-                // Servers such as IIS 8 and Java 7 have only ciphers that are no longer safe.
-                let reason = "no TLS cipher in common (TLS 1.3, or 1.2 with ECDHE and GCM); kind = \"tcp\" checks the port";
-                Failure { reason: reason.to_owned(), evidence: Evidence::Unable }
-            }
-            failure if failure.reason.ends_with("InvalidContentType") => {
-                let reason = "the server does not speak TLS at this port, or only after `starttls`";
-                Failure { reason: reason.to_owned(), ..failure }
-            }
-            failure if failure.reason.contains("CaUsedAsEndEntity") => {
-                let reason = "its certificate is self-signed: put it in `ca`";
-                Failure { reason: reason.to_owned(), ..failure }
-            }
-            failure if failure.reason.ends_with("UnknownIssuer") && system_bundle().is_none() => {
-                let reason = "this node trusts no authorities: install ca-certificates";
-                Failure { reason: reason.to_owned(), evidence: Evidence::Unable }
-            }
-            failure => failure,
-        })?;
+        let stream = stream.map_err(|error| handshake_failure(&error))?;
         let leaf = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let warning =
             leaf.and_then(|leaf| expiry(leaf, clock::unix_ms(), u64::from(tls.expiry_days)));
@@ -174,6 +156,36 @@ pub(super) fn authority(address: SocketAddr) -> String {
         IpAddr::V4(ip) => format!("{ip}:{}", address.port()),
         IpAddr::V6(ip) => format!("[{ip}]:{}", address.port()),
     }
+}
+
+/// Describes a failed TLS handshake, with advice for the common causes.
+fn handshake_failure(error: &io::Error) -> Failure {
+    let failure = Failure::of(error);
+    let (reason, evidence) = match error
+        .get_ref()
+        .and_then(|cause| cause.downcast_ref::<TlsError>())
+    {
+        // Servers such as IIS 8 and Java 7 have only ciphers that are no longer safe.
+        Some(TlsError::AlertReceived(AlertDescription::HandshakeFailure)) => (
+            "no TLS cipher in common (TLS 1.3, or 1.2 with ECDHE and GCM); kind = \"tcp\" checks the port",
+            Evidence::Unable,
+        ),
+        Some(TlsError::InvalidMessage(InvalidMessage::InvalidContentType)) => (
+            "the server does not speak TLS at this port, or only after `starttls`",
+            failure.evidence,
+        ),
+        // rustls has no variant for this error of webpki, so only its name identifies it.
+        _ if failure.reason.contains("CaUsedAsEndEntity") => {
+            ("its certificate is self-signed: put it in `ca`", failure.evidence)
+        }
+        Some(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))
+            if system_bundle().is_none() =>
+        {
+            ("this node trusts no authorities: install ca-certificates", Evidence::Unable)
+        }
+        _ => return failure,
+    };
+    Failure { reason: reason.to_owned(), evidence }
 }
 
 #[cfg(test)]
