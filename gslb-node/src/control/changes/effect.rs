@@ -37,11 +37,23 @@ pub(crate) struct Summary {
 
 impl Api {
     /// Summarizes the effect of a committed command on the answers, if it is about a region or the brake.
-    pub(crate) async fn summary(&self, before: Arc<State>, proposal: Proposal) -> Summary {
+    pub(crate) async fn summary(
+        &self,
+        before: Arc<State>,
+        proposal: Proposal,
+        revision: Revision,
+    ) -> Summary {
         let region = region_of(&before, &proposal.command);
         if region.is_none() && !matches!(proposal.command, Command::AcceptBrake(_)) {
             return Summary::default();
         }
+        // A repeated request returns the revision of the first one, whose prior state is gone.
+        if before.revision() >= revision {
+            return Summary::default();
+        }
+        let Some(before) = self.prior_state(before, &proposal, revision).await else {
+            return Summary { is_incomplete: true, ..Summary::default() };
+        };
         let (now, command) = (before.once_started(), proposal.command.clone());
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());

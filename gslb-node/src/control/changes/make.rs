@@ -66,7 +66,7 @@ async fn agreed_change(
     }
     let (revision, id) = propose(api, proposal.clone(), operator).await?;
     let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
-    let Summary { effect, stays, is_incomplete } = api.summary(before, proposal).await;
+    let Summary { effect, stays, is_incomplete } = api.summary(before, proposal, revision).await;
     notes.extend(StayingNames::in_words(&stays));
     notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
     Ok(Json(Applied { id, effect, notes, stays, ..Applied::new(revision, change) }))

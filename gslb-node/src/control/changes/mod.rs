@@ -10,6 +10,7 @@ pub(crate) mod effect;
 pub(crate) mod history;
 pub(crate) mod make;
 pub(crate) mod plan;
+mod prior_state;
 pub(crate) mod removal;
 pub(super) mod routes;
 pub(crate) mod safety_rule;

@@ -1,0 +1,94 @@
+//! Finds the state on which a committed command was applied, for its summary.
+//!
+//! A follower may lag, so its state at the time of a request can lack earlier changes.
+
+use crate::control::Api;
+use gslb_state::{Proposal, Revision, State};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long a reply waits for this node to apply the command.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Api {
+    /// Returns a state that steers like the one just before `revision`, or `None` if this node has no such state.
+    ///
+    /// `seen` is the state of this node before it sent the proposal.
+    pub(super) async fn prior_state(
+        &self,
+        seen: Arc<State>,
+        proposal: &Proposal,
+        revision: Revision,
+    ) -> Option<Arc<State>> {
+        let latest = self.parts.cluster.state();
+        let prior = if latest.revision() < revision { latest } else { seen };
+        if prior.index + 1 == revision.index {
+            return Some(prior);
+        }
+        let mut states = self.parts.cluster.watch();
+        let applied = async {
+            let state = states.wait_for(|state| state.revision() >= revision).await.ok()?;
+            Some(Arc::clone(&state))
+        };
+        let committed = timeout(CATCH_UP_TIMEOUT, applied).await.ok()??;
+        let proposal = proposal.clone();
+        let verify = move || {
+            let expected = prior.tried(&proposal).ok()?;
+            steer_alike(&expected, &committed).then_some(prior)
+        };
+        self.summaries.compute(verify).await?
+    }
+}
+
+/// Returns whether two states have the same configuration, health and runtime settings, whoever set them and when.
+fn steer_alike(one: &State, other: &State) -> bool {
+    let [settings, other_settings] = [one, other].map(|state| {
+        let weights = &state.weights;
+        (
+            Vec::from_iter(state.overrides.iter().map(|(target, set)| (target, set.kind))),
+            Vec::from_iter(weights.regions.iter().map(|(region, set)| (region, set.weight))),
+            Vec::from_iter(weights.pools.iter().map(|(key, set)| (key, set.weight))),
+            Vec::from_iter(state.drills.running.values().map(|drill| (&drill.region, drill.keep))),
+            Vec::from_iter(state.awaiting_failback.keys()),
+        )
+    });
+    let mut endpoints = one.config.endpoints().map(|(_, endpoint)| &endpoint.id);
+    one.config_index == other.config_index
+        && settings == other_settings
+        && one.load_shedding == other.load_shedding
+        && endpoints.all(|id| one.health.is_up(id) == other.health.is_up(id))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::control::tests::test_node::{TRAFFIC, TestNode};
+    use gslb_consensus::raft::Origin;
+    use gslb_state::command::SetWeight;
+    use gslb_state::{Command, Proposal};
+
+    fn set_weight(pool: Option<&str>, weight: u16) -> Proposal {
+        let (region, pool) = ("fra".parse().unwrap(), pool.map(|pool| pool.parse().unwrap()));
+        let (weight, reason) = (Some(weight), String::new());
+        Command::SetWeight(SetWeight { region, pool, weight, reason, dial: true }).into()
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_summary_is_omitted_if_the_node_had_missed_a_change_of_steering() {
+        let node = TestNode::start().await;
+        node.done("PUT", "/v1/config", TRAFFIC).await;
+        let stale = node.cluster.state();
+        let pool = stale.config.pools.keys().next().unwrap().to_string();
+        let (missed, own) = (set_weight(Some(&pool), 20), set_weight(None, 50));
+        node.api.agree(missed.clone(), Origin::new("ann")).await.unwrap();
+        let current = node.cluster.state();
+        // This entry separates the revisions, but changes no answer.
+        node.api.agree(missed, Origin::new("bob")).await.unwrap();
+        let (revision, _) = node.api.agree(own.clone(), Origin::new("ann")).await.unwrap();
+
+        let summary = node.api.summary(stale, own.clone(), revision).await;
+        assert!(summary.effect.is_none() && summary.is_incomplete);
+        let summary = node.api.summary(current, own, revision).await;
+        assert!(summary.effect.is_some() && !summary.is_incomplete);
+    }
+}
