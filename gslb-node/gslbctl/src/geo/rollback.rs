@@ -33,6 +33,7 @@ impl Rollback {
             }
         };
         let request = PlaceDataRequest { files, reason: self.reason, override_safety: false };
-        self.wait.roll_out(session, &client, request).await
+        let cancelled = now.next.as_ref().map(|next| next.files.as_slice());
+        self.wait.roll_out(session, &client, request, cancelled).await
     }
 }

@@ -67,7 +67,8 @@ impl Rollout {
             }
         }
         let Self { reason, override_safety, wait, .. } = self;
-        wait.roll_out(session, &client, PlaceDataRequest { files, reason, override_safety }).await
+        let request = PlaceDataRequest { files, reason, override_safety };
+        wait.roll_out(session, &client, request, None).await
     }
 }
 
@@ -138,11 +139,13 @@ pub(super) struct WaitForNodes {
 const LOOK: Duration = Duration::from_millis(500);
 
 impl WaitForNodes {
+    /// Sends the request and prints the result. `cancelled` has the files of a pending rollout that the request ends.
     pub(super) async fn roll_out(
         &self,
         session: &Session,
         client: &Client,
         ask: PlaceDataRequest,
+        cancelled: Option<&[PlaceFileLine]>,
     ) -> Result<()> {
         let files = ask.files.clone();
         let applied: Applied = client.change(&ChangeRequest::PlaceData(ask)).await?;
@@ -150,11 +153,16 @@ impl WaitForNodes {
             self.until_used(client, applied.revision, &files, session.output).await?;
         }
         session.output.show(&applied, |o| {
-            o.line(&format!("{}: agreed at revision {}", applied.change, applied.revision));
-            o.line(match self.wait {
-                true => "all nodes answer by it",
-                false => "it counts once the nodes have loaded it: gslbctl geo status",
-            });
+            let change = cancelled
+                .map_or_else(|| applied.change.clone(), |pending| cancellation(pending, &files));
+            o.line(&format!("{change}: agreed at revision {}", applied.revision));
+            match (cancelled, self.wait) {
+                (None, true) => o.line("all nodes answer by it"),
+                (None, false) => {
+                    o.line("it counts once the nodes have loaded it: gslbctl geo status")
+                }
+                (Some(_), _) => {}
+            }
         })
     }
 
@@ -186,5 +194,29 @@ impl WaitForNodes {
             }
             sleep(LOOK).await;
         }
+    }
+}
+
+/// Describes the cancellation of a pending rollout.
+fn cancellation(pending: &[PlaceFileLine], active: &[PlaceFileLine]) -> String {
+    let [pending, active] = [pending, active].map(|files| match files {
+        [] => "the nodes' own files".to_owned(),
+        _ => files.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", "),
+    });
+    format!("cancel the rollout of {pending} and keep {active}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cancellation_names_the_pending_and_the_active_files() {
+        let file =
+            |name: &str| PlaceFileLine { name: name.to_owned(), sha256: String::new(), bytes: 1 };
+        let text = cancellation(&[file("city"), file("asn")], &[file("old")]);
+        assert_eq!(text, "cancel the rollout of city, asn and keep old");
+        let text = cancellation(&[file("city")], &[]);
+        assert_eq!(text, "cancel the rollout of city and keep the nodes' own files");
     }
 }
