@@ -180,6 +180,9 @@ fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command(
     // A node that is away loads them before it answers again.
     cluster.nodes[2].kill();
     cluster.operator.run("geo rollout --wait --reason test", &[&other, &lab]);
+    let status = cluster.operator.run("geo status", &[]).out;
+    let warning = format!("unreachable, may use other data: {}", cluster.nodes[2].name);
+    assert!(status.contains(&warning) && !status.contains("all nodes use"), "{status}");
     let editions = |cluster: &Cluster| -> Vec<String> {
         let told = cluster.operator.json("geo status");
         let ids = told["nodes"].as_array().unwrap().iter().map(|node| node["id"].to_string());

@@ -39,6 +39,9 @@ pub struct PlaceDataReply {
     pub before: Option<Vec<PlaceFileLine>>,
     /// What the nodes that answer have.
     pub nodes: Vec<NodePlaces>,
+    /// The names of the nodes that did not reply. Their entries in `nodes`, if any, may be outdated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreachable: Vec<String>,
 }
 
 /// Place data that somebody rolled out.

@@ -29,15 +29,23 @@ pub(super) fn tell(reply: &PlaceDataReply, o: Output) {
     let active = in_words(&reply.active);
     if reply.nodes.iter().any(|node| node.places.lacks_rollout) {
         o.say(Tone::Warn, &format!("rolled out, but not in use on every node: {active}"));
-    } else {
+    } else if reply.unreachable.is_empty() {
         o.line(&format!("all nodes use {active}"));
+    } else {
+        o.line(&format!("the reachable nodes use {active}"));
+    }
+    if !reply.unreachable.is_empty() {
+        o.say(
+            Tone::Warn,
+            &format!("unreachable, may use other data: {}", reply.unreachable.join(", ")),
+        );
     }
     if let Some(next) = &reply.next {
         o.say(Tone::Warn, &format!("being rolled out: {}", in_words(next)));
     }
     o.line("");
     let mut table = Table::new(&["NODE", "PLACE DATA", "ROLLOUT"]);
-    for of in &reply.nodes {
+    for of in reply.nodes.iter().filter(|of| !reply.unreachable.contains(&of.node)) {
         let rollout = match (&reply.next, &of.places.refused) {
             (_, Some(why)) => why.as_str(),
             (None, None) if of.places.lacks_rollout => "loading",

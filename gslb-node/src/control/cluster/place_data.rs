@@ -32,6 +32,7 @@ use std::sync::atomic::Ordering;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 /// Where members fetch files from each other, by hash.
 pub(crate) const PEER_PATH: &str = "/v1/place-data/";
@@ -119,9 +120,17 @@ pub(crate) async fn place_data(
     api: Api,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<PlaceDataReply>> {
+    let began = Instant::now();
     hear_all(&api).await;
     let (state, read) = api.read(ask.consistency).await?;
     let (members, observers) = known_nodes(&api, &state, &api.parts.cluster.status()).await;
+    // A member counts as heard for some seconds after it stops, but its last report may predate a rollout.
+    let waited_ms = began.elapsed().as_millis();
+    let silent = members
+        .iter()
+        .filter(|member| member.heard_ms_ago.is_none_or(|ms| u128::from(ms) > waited_ms));
+    let silent = silent.chain(observers.iter().filter(|observer| !observer.heard));
+    let unreachable = silent.map(|status| status.node.name.clone()).collect();
     let nodes = [members, observers].concat();
     let node = |report: &gslb_api::NodeReport| NodePlaces {
         node: report.name.clone(),
@@ -134,6 +143,7 @@ pub(crate) async fn place_data(
         next: state.places.next.as_ref().map(rollout),
         before: state.places.before.as_ref().map(|files| files.iter().map(line).collect()),
         nodes: heard_reports(&nodes).map(node).collect(),
+        unreachable,
     }))
 }
 
