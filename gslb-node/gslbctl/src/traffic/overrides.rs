@@ -59,6 +59,10 @@ pub(crate) fn word(kind: OverrideWord) -> &'static str {
 pub(crate) fn said(of: &OverrideLine, now_ms: u64) -> String {
     let left = left(of, now_ms);
     let ends = if of.expires_ms.is_some() { format!("{left} left") } else { left };
+    // An observer receives neither owners nor reasons.
+    if of.owner.is_empty() {
+        return format!("{} ({ends})", word(of.kind));
+    }
     format!("{} by {} ({ends}): {}", word(of.kind), of.owner, of.reason)
 }
 
@@ -87,5 +91,12 @@ region fra       drained  until cleared  1m ago  ann  CHG-1
 pool web in fra  drained  1h 59m         1m ago  ann  CHG-1
 ";
         assert_eq!(text, expected);
+    }
+
+    #[test]
+    fn an_override_from_an_observer_has_no_owner_or_reason() {
+        let drain = r#"{"scope":"region","target":"fra","kind":"drain","reason":"","owner":"",
+            "since_ms":0,"expires_ms":60000,"changed":"1.41"}"#;
+        assert_eq!(said(&serde_json::from_str(drain).unwrap(), 0), "drained (1m left)");
     }
 }

@@ -60,6 +60,11 @@ pub(crate) fn node_name(state: &State, id: u64) -> String {
     state.nodes.get(&id).map_or_else(|| id.to_string(), |record| record.name.clone())
 }
 
+/// Returns " (by OWNER: REASON)", or an empty string on an observer, which receives neither.
+pub(crate) fn attribution(owner: &str, reason: &str) -> String {
+    if owner.is_empty() { String::new() } else { format!(" (by {owner}: {reason})") }
+}
+
 pub(crate) fn first_and_more(things: &[impl Display]) -> String {
     match things {
         [] => String::new(),

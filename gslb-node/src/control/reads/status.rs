@@ -7,7 +7,7 @@ use super::summary::Known;
 use crate::control::changes::config::config_revision;
 use crate::control::changes::drill;
 use crate::control::changes::staying::staying;
-use crate::control::cluster::names::span_words;
+use crate::control::cluster::names::{heard_reports, span_words};
 use crate::control::cluster::nodes;
 use crate::control::peers::heartbeats::SILENT_AFTER;
 use crate::control::warnings::Seen;
@@ -100,8 +100,20 @@ pub(crate) async fn known_nodes(
     let mut nodes: Vec<NodeStatus> = lines.into_iter().map(|line| node(api, line)).collect();
     let observed = api.observers(state).await;
     let is_observer = api.parts.cluster.is_observer();
-    nodes.extend(is_observer.then(|| node(api, nodes::own_line(api))));
+    if is_observer {
+        mark_reported_leader(&mut nodes);
+        nodes.push(node(api, nodes::own_line(api)));
+    }
     (nodes, observed)
+}
+
+/// Marks the leader of the latest term that the members report. An observer is not in Raft, and has no other source.
+fn mark_reported_leader(members: &mut [NodeStatus]) {
+    let latest = heard_reports(members).map(|report| (report.term, report.leader)).max();
+    let leader = latest.and_then(|(_, leader)| leader);
+    for member in members {
+        member.node.leads = leader == Some(member.node.id);
+    }
 }
 
 /// Has every node tell how it is; gives the agreed state that they were asked about.
@@ -171,4 +183,23 @@ fn blind(api: &Api, raft: &RaftStatus) -> Option<String> {
         since.unwrap_or_default(),
         api.served()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_api::NodeReport;
+
+    #[test]
+    fn an_observer_takes_the_leader_from_the_latest_term() {
+        let mut members =
+            [(1, 4, Some(1)), (2, 5, Some(2)), (3, 5, None)].map(|(id, term, leader)| NodeStatus {
+                node: NodeLine { id, ..NodeLine::default() },
+                heard: true,
+                heard_ms_ago: Some(0),
+                report: Some(NodeReport { term, leader, ..NodeReport::default() }),
+            });
+        mark_reported_leader(&mut members);
+        assert_eq!(members.map(|member| member.node.leads), [false, true, false]);
+    }
 }

@@ -30,6 +30,11 @@ pub(crate) struct Known<'a> {
     pub(crate) lost: Option<(&'a RaftStatus, WhenStale)>,
 }
 
+/// Returns " by OWNER (REASON)", or an empty string on an observer, which receives neither.
+fn set_by(set: &gslb_state::Override) -> String {
+    if set.owner.is_empty() { String::new() } else { format!(" by {} ({})", set.owner, set.reason) }
+}
+
 impl Known<'_> {
     /// What clients feel, else whether anything needs a look.
     pub(crate) fn summary(&self) -> String {
@@ -182,13 +187,13 @@ impl Known<'_> {
             state.config.endpoint(first).and_then(|(pool, of)| state.override_for(pool, of));
         let why = match forced.filter(|(of, _)| of.kind == OverrideKind::ForceUp) {
             Some((of, why)) => {
-                let (ago, by, reason) = (self.ago(of.since_ms), &of.owner, &of.reason);
+                let (ago, by) = (self.ago(of.since_ms), set_by(of));
                 let region = state.config.endpoint(first).map(|(_, of)| of.region.to_string());
                 let what = match why {
                     Why::OwnOverride => first.to_string(),
                     _ => region.unwrap_or_default(),
                 };
-                format!("{what} was forced up {ago} by {by} ({reason})")
+                format!("{what} was forced up {ago}{by}")
             }
             None => "they stay in the answers".to_owned(),
         };
@@ -238,8 +243,8 @@ impl Known<'_> {
             (_, Some(of)) if of.kind != OverrideKind::ForceUp => {
                 let drained = of.kind == OverrideKind::Drain;
                 let kind = if drained { "drained" } else { "forced down" };
-                let (ago, by, reason) = (self.ago(of.since_ms), &of.owner, &of.reason);
-                format!("{region} was {kind} {ago} by {by} ({reason})")
+                let (ago, by) = (self.ago(of.since_ms), set_by(of));
+                format!("{region} was {kind} {ago}{by}")
             }
             (HealthState::Drained | HealthState::ForcedDown, _) => {
                 format!("{region} is {word} by an operator")

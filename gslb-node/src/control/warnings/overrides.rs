@@ -1,6 +1,6 @@
 //! Overrides that somebody should think of: forgotten ones, and those that end soon.
 
-use crate::control::cluster::names::span_words;
+use crate::control::cluster::names::{attribution, span_words};
 use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeMap;
 
@@ -16,9 +16,10 @@ pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let stood = span_words(now_ms.saturating_sub(of.since_ms) / 1_000);
         let clear = clear_words(target);
         format!(
-            "the {} on {target} was set {stood} ago without an end (by {}: {}). Is it still needed? \
+            "the {} on {target} was set {stood} ago without an end{}. Is it still needed? \
              To remove it: gslbctl clear {clear}",
-            of.kind, of.owner, of.reason
+            of.kind,
+            attribution(&of.owner, &of.reason)
         )
     });
     let ending = state.overrides.iter().filter_map(|(target, of)| {
@@ -26,8 +27,8 @@ pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let left = ends.checked_sub(now_ms).filter(|left| *left <= SOON_MS)?;
         let (left, kind) = (span_words(left.div_ceil(1_000)), of.kind);
         Some(format!(
-            "the {kind} on {target} ends in {left} (by {}: {}). To extend it, set it again",
-            of.owner, of.reason
+            "the {kind} on {target} ends in {left}{}. To extend it, set it again",
+            attribution(&of.owner, &of.reason)
         ))
     });
     forgotten.chain(ending).collect()
@@ -50,8 +51,8 @@ pub(crate) fn forced_warnings(state: &State) -> Vec<String> {
         let endpoints = if count == 1 { "endpoint" } else { "endpoints" };
         format!(
             "{count} {endpoints} of region {region} are forced up but fail their health checks: \
-             clients are still sent there (by {}: {})",
-            of.owner, of.reason
+             clients are still sent there{}",
+            attribution(&of.owner, &of.reason)
         )
     });
     told.collect()
