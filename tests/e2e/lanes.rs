@@ -186,6 +186,7 @@ fn in_a_fallback_explain_uses_the_served_state_and_undo_passes_max_removal() {
     }
     let operator = &cluster.operator;
     operator.wait_for("status", "died twice while it built the configuration");
+    operator.wait_for("status", "committed configuration, which that node does not serve");
 
     let explained = operator.json("explain n7.shop.example --client 192.0.2.1");
     assert!(explained["decision"].is_null(), "{explained}");

@@ -19,9 +19,17 @@ fn warning(report: &NodeReport) -> Option<String> {
         0 => "It has no earlier state to serve, so it answers no queries",
         _ => "It serves the last version that worked, with current health, drains and weights",
     };
+    let lacks_config =
+        failed.iter().any(|part| matches!(part, ServingPart::Configuration | ServingPart::Records));
+    let regions = match lacks_config {
+        true => {
+            ". This status lists the regions and pools of the committed configuration, which that node does not serve"
+        }
+        false => "",
+    };
     Some(format!(
         "node {} died twice while it built {}, probably for lack of memory. {meanwhile}. Go back ({}), or give the \
-         node more memory and restart it",
+         node more memory and restart it{regions}",
         report.name,
         parts.join(" and "),
         remedies.join("; ")
