@@ -9,7 +9,7 @@ use gslb_api::NodeReport;
 use gslb_clock::unix_ms;
 use gslb_model::latency::{Measured, Samples};
 use gslb_state::command::StageChunk;
-use gslb_state::latency::{PutMeasured, UseMeasured};
+use gslb_state::latency::{Latency, PutMeasured, UseMeasured};
 use gslb_state::{Command, Generation, Revision, State};
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,12 +52,28 @@ impl Pending for PendingTable {
     }
 }
 
+/// The table that was pending or active at the last poll.
+struct NewestTable(Arc<Measured>);
+
+impl NewestTable {
+    /// Records the newest table, and returns whether a rollback has replaced the previous one.
+    ///
+    /// `held` does not show a rollback that was resumed between two polls.
+    fn was_rolled_back(&mut self, latency: &Latency) -> bool {
+        let newest = latency.next.as_ref().unwrap_or(&latency.measured);
+        let previous = std::mem::replace(&mut self.0, Arc::clone(newest));
+        latency.next.is_none() && !Arc::ptr_eq(&previous, newest)
+    }
+}
+
 pub(super) async fn follow(api: &Api) {
     let (mut looked, mut is_due): (Option<Instant>, bool) = (None, false);
+    let mut newest = NewestTable(Arc::clone(&api.parts.cluster.state().latency.measured));
     loop {
         sleep(LOOK).await;
         let state = api.parts.cluster.state();
         let latency = &state.latency;
+        is_due |= newest.was_rolled_back(latency);
         if state.generation < Generation::FOURTEENTH || latency.held.is_some() {
             // Once an operator lets new tables come, one is due.
             is_due = true;
@@ -111,5 +127,26 @@ async fn put(api: &Api, measured: &Measured) {
     if propose(api, Command::PutMeasured(put)).await {
         let (networks, regions) = (measured.networks, measured.reporting.len());
         tracing::info!(networks, regions, "new table of measured round trips");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rollback_that_was_resumed_between_two_polls_is_detected() {
+        let (old, new) = (Arc::<Measured>::default(), Arc::<Measured>::default());
+        let latency = |measured: &Arc<Measured>, next: Option<&Arc<Measured>>| Latency {
+            measured: Arc::clone(measured),
+            next: next.cloned(),
+            ..Latency::default()
+        };
+        let (pending, active, resumed) =
+            (latency(&old, Some(&new)), latency(&new, None), latency(&old, None));
+        let mut newest = NewestTable(Arc::clone(&old));
+        let polls = [&pending, &active, &active, &resumed, &resumed, &pending, &resumed];
+        let detected = polls.map(|latency| newest.was_rolled_back(latency));
+        assert_eq!(detected, [false, false, false, true, false, false, true]);
     }
 }
