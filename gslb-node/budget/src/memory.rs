@@ -4,11 +4,16 @@ use rustix::process::{Resource, getrlimit};
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 /// This part of each limit is left to the rest of the process while measured work runs.
 const RESERVED_PERCENT: u64 = 10;
 /// The least that is left. Thread stacks and hash tables grow by megabytes between two readings of the headroom.
 const RESERVED_MIN_BYTES: u64 = 24 << 20;
+
+/// How long a limit that was read from files is reused. It can change, since a container can be resized.
+const LIMIT_MAX_AGE: Duration = Duration::from_secs(1);
 
 /// Returns the contents of a file, or an empty string if it cannot be read.
 type Read<'r> = &'r dyn Fn(&Path) -> String;
@@ -19,10 +24,29 @@ fn read_file(path: &Path) -> String {
 
 /// Returns the smallest of the physical memory, the cgroup limits and the rlimits of this process, in bytes.
 pub fn memory_limit() -> Option<u64> {
-    let physical = meminfo(&read_file("/proc/meminfo".as_ref()), "MemTotal:");
-    let cgroup = tightest_cgroup(&read_file).map(|cgroup| cgroup.limit);
+    static CACHE: Mutex<SystemLimit> = Mutex::new(SystemLimit { bytes: None, read_at: None });
+    let system =
+        CACHE.lock().unwrap_or_else(PoisonError::into_inner).get(Instant::now(), &read_file);
     let rlimits = [Resource::Data, Resource::As].map(|resource| getrlimit(resource).current);
-    [physical, cgroup].into_iter().chain(rlimits).flatten().min()
+    rlimits.into_iter().chain([system]).flatten().min()
+}
+
+/// The cached minimum of the physical memory and the cgroup limits. Every zone transfer needs it.
+struct SystemLimit {
+    bytes: Option<u64>,
+    read_at: Option<Instant>,
+}
+
+impl SystemLimit {
+    fn get(&mut self, now: Instant, read: Read<'_>) -> Option<u64> {
+        if self.read_at.is_none_or(|at| now.duration_since(at) >= LIMIT_MAX_AGE) {
+            let physical = meminfo(&read("/proc/meminfo".as_ref()), "MemTotal:");
+            let cgroup = tightest_cgroup(read).map(|cgroup| cgroup.limit);
+            self.bytes = physical.into_iter().chain(cgroup).min();
+            self.read_at = Some(now);
+        }
+        self.bytes
+    }
 }
 
 /// The memory of this process, in bytes.
@@ -198,5 +222,19 @@ mod tests {
         assert_eq!(free(1_000 * MIB, 100 * MIB), 800 * MIB);
         let room = Room { limit_bytes: 100 * MIB, used_bytes: 60 * MIB };
         assert_eq!(room.to_string(), "limit 100.0 MiB, 60.0 MiB used, 24.0 MiB reserved");
+    }
+
+    #[test]
+    fn the_system_limit_is_read_again_only_after_a_second() {
+        let (mut limit, start) = (SystemLimit { bytes: None, read_at: None }, Instant::now());
+        let mut get = |after_ms: u64, kib: u64| {
+            limit.get(start + Duration::from_millis(after_ms), &|_: &Path| {
+                format!("MemTotal: {kib} kB")
+            })
+        };
+        assert_eq!(
+            [get(0, 1), get(999, 2), get(1_000, 2)],
+            [Some(1_024), Some(1_024), Some(2_048)]
+        );
     }
 }

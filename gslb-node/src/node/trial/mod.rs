@@ -78,7 +78,7 @@ impl Trials {
         })
     }
 
-    /// Returns the budget of this node. The memory limit is read anew, since a container can be resized.
+    /// Returns the budget of this node. It follows the memory limit, since a container can be resized.
     pub(super) fn own_budget(&self) -> Budget {
         let default =
             || memory_limit().map_or(u64::MAX, |bytes| bytes / 100 * DEFAULT_MEMORY_PERCENT);
