@@ -10,8 +10,10 @@ use futures::StreamExt;
 use geo::{LoadError, PlaceTable};
 use gslb_api::{LookupParams, LookupReply, PlaceDiff, PlaceDiffParams};
 use gslb_consensus::follow::PLACE_FILE_BYTES_MAX;
+use gslb_consensus::raft::free_bytes;
 use gslb_data_path::compile::Compiler;
 use gslb_data_path::demand::place_diff;
+use gslb_state::{RefusalCode, Reply};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -62,7 +64,14 @@ pub(crate) async fn diff(
     }
     // One comparison at a time takes disk space and memory.
     let turn = api.queues.turn("place data diff".to_owned()).await;
-    let directory = api.parts.places.folder().and_then(TempDir::new_in).map_err(disk_error)?;
+    let folder = api.parts.places.folder().map_err(disk_error)?;
+    let reserved_bytes = api.parts.cluster.status().space.wanted_bytes;
+    if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(folder)) {
+        // A client that is still sending would get a closed connection instead of the refusal.
+        discard(body, total).await;
+        return Err(refusal);
+    }
+    let directory = TempDir::new_in(folder).map_err(disk_error)?;
     let paths = save_files(body, &lengths, directory.path()).await?;
     let node = api.clone();
     let compare = move || {
@@ -74,6 +83,31 @@ pub(crate) async fn diff(
         Ok(Json(place_diff(&state, &local.demand(), &local.places(), &new)))
     };
     node.within_memory("comparing these files", compare).await?
+}
+
+/// Refuses files that would take the disk space that is reserved for the Raft log.
+fn check_space(file_bytes: u64, reserved_bytes: u64, free_bytes: Option<u64>) -> Result<()> {
+    let needed = file_bytes.saturating_add(reserved_bytes);
+    let Some(free) = free_bytes.filter(|free| *free < needed) else { return Ok(()) };
+    let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);
+    Err(no_space(&format!("{needed} MiB are needed, including a reserve, and {free} MiB are free")))
+}
+
+fn no_space(detail: &str) -> ApiError {
+    let message = format!(
+        "the node's data directory has no space for the files ({detail}): free some space, or choose another node with --node"
+    );
+    Reply::refused(RefusalCode::NoSpace, message).into()
+}
+
+/// Reads and drops up to `bytes` of a body.
+async fn discard(body: Upload, mut bytes: u64) {
+    let mut stream = body.into_data_stream();
+    while bytes > 0
+        && let Some(Ok(piece)) = stream.next().await
+    {
+        bytes = bytes.saturating_sub(piece.len() as u64);
+    }
 }
 
 /// Streams a body into one file for each length, and returns their paths.
@@ -106,7 +140,10 @@ fn wrong_length() -> ApiError {
 }
 
 fn disk_error(error: io::Error) -> ApiError {
-    ApiError::internal(format!("cannot store the files: {error}"))
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => no_space(&error.to_string()),
+        _ => ApiError::internal(format!("cannot store the files: {error}")),
+    }
 }
 
 #[cfg(test)]
@@ -138,5 +175,15 @@ mod tests {
         let message = node.refused("POST", path, "junk", (400, "bad_request")).await;
         assert!(message.starts_with("a file: is not a valid MaxMind DB file"), "{message}");
         assert_eq!(fs::read_dir(node.api.parts.places.folder().unwrap()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn files_must_leave_the_reserved_disk_space_free() {
+        let check = |free| check_space(1 << 20, 2 << 20, free);
+        assert!(check(Some(3 << 20)).is_ok() && check(None).is_ok());
+        let error = check(Some((3 << 20) - 1)).unwrap_err();
+        assert!(error.message().contains("3 MiB are needed"), "{}", error.message());
+        assert_eq!(error.body.code, "no_space");
+        assert_eq!(disk_error(io::ErrorKind::StorageFull.into()).body.code, "no_space");
     }
 }
