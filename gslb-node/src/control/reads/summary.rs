@@ -276,6 +276,9 @@ impl Known<'_> {
                 format!("{region} is at its capacity or limits")
             }
             _ => match state.weights.regions.get(*region).filter(|of| of.weight == 0) {
+                Some(of) if of.actor.is_empty() => {
+                    format!("the weight of {region} was set to 0 {}", self.ago(of.at_ms))
+                }
                 Some(of) => {
                     let (ago, by) = (self.ago(of.at_ms), &of.actor);
                     format!("the weight of {region} was set to 0 {ago} by {by}")
