@@ -22,28 +22,19 @@
 
 #![warn(missing_docs)]
 
-pub mod builtin;
+mod address;
 pub mod checkpoint;
-pub mod country;
-pub mod distance;
-pub mod edition;
+mod database;
 pub mod error;
-pub mod load;
+mod location;
 pub mod locator;
-mod merge;
-mod mmdb;
-pub mod networks;
 pub mod overlay;
-pub mod place;
 pub mod places;
-pub mod point;
-pub mod prefix;
-mod private;
-mod record;
-mod runs;
-pub mod selector;
-mod special;
 pub mod table;
+
+pub use address::{networks, prefix};
+pub use database::{builtin, edition, load};
+pub use location::{country, distance, place, point, selector};
 
 pub use edition::{Edition, EditionId};
 pub use error::{LoadError, LoadFault};

@@ -1,13 +1,13 @@
 //! Looks clients up in tables that many maps share.
 
-use crate::networks::NetworkTable;
+use crate::address::networks::NetworkTable;
+use crate::address::prefix::Prefix;
+use crate::address::private;
+use crate::address::runs::{Key, Runs, last_of_block};
+use crate::address::special::{embedded, shortest_length_outside};
+use crate::location::place::Place;
 use crate::overlay::v6_key;
-use crate::place::Place;
 use crate::places::{PlaceTable, UNKNOWN};
-use crate::prefix::Prefix;
-use crate::private;
-use crate::runs::{Key, Runs, last_of_block};
-use crate::special::{embedded, shortest_length_outside};
 use crate::table::SUBNET_HOST_BITS;
 use std::cmp::Reverse;
 use std::net::IpAddr;

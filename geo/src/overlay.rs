@@ -1,13 +1,13 @@
 //! The operator's corrections: prefixes with places, which override a table.
 
-use crate::edition::Edition;
-use crate::merge::Interner;
-use crate::place::{Continent, Country, Place, Subdivision};
+use crate::address::prefix::Prefix;
+use crate::address::runs::{Key, Runs, last_of_block};
+use crate::address::special::SPACES;
+use crate::database::edition::Edition;
+use crate::database::merge::Interner;
+use crate::location::place::{Continent, Country, Place, Subdivision};
+use crate::location::point::Point;
 use crate::places::PlaceTable;
-use crate::point::Point;
-use crate::prefix::Prefix;
-use crate::runs::{Key, Runs, last_of_block};
-use crate::special::SPACES;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::fmt;

@@ -1,13 +1,13 @@
 //! The place of every address.
 
-use crate::builtin;
-use crate::country;
-use crate::edition::{Edition, EditionId};
-use crate::merge::Interner;
-use crate::place::{Country, Place};
-use crate::prefix::Prefix;
-use crate::runs::Runs;
-use crate::special::{embedded, shortest_length_outside};
+use crate::address::prefix::Prefix;
+use crate::address::runs::Runs;
+use crate::address::special::{embedded, shortest_length_outside};
+use crate::database::builtin;
+use crate::database::edition::{Edition, EditionId};
+use crate::database::merge::Interner;
+use crate::location::country;
+use crate::location::place::{Country, Place};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The place of every address; immutable. IPv6 is told apart by the top 64 bits, and addresses of

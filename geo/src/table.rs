@@ -1,12 +1,12 @@
 //! The compiled classes of one map, as the data path looks them up.
 
-use crate::networks::NetworkTable;
-use crate::place::Place;
+use crate::address::networks::NetworkTable;
+use crate::address::prefix::Prefix;
+use crate::address::private;
+use crate::address::runs::{Key, Runs, last_of_block};
+use crate::address::special::{embedded, shortest_length_outside};
+use crate::location::place::Place;
 use crate::places::PlaceTable;
-use crate::prefix::Prefix;
-use crate::private;
-use crate::runs::{Key, Runs, last_of_block};
-use crate::special::{embedded, shortest_length_outside};
 use std::collections::HashMap;
 use std::net::IpAddr;
 

@@ -1,12 +1,12 @@
 //! Loads GeoIP files into one table.
 
+use crate::address::runs::{Key, Runs};
 use crate::checkpoint;
-use crate::edition::{Edition, EditionId};
+use crate::database::edition::{Edition, EditionId};
+use crate::database::merge::{Interner, fill};
+use crate::database::mmdb;
 use crate::error::{LoadError, LoadFault};
-use crate::merge::{Interner, fill};
-use crate::mmdb;
 use crate::places::PlaceTable;
-use crate::runs::{Key, Runs};
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};

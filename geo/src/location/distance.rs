@@ -5,7 +5,7 @@
 //! integers, then the series below are exact to about 1e-15, far under the half km that rounding
 //! asks for.
 
-use crate::point::Point;
+use crate::location::point::Point;
 
 /// The mean radius of the Earth in km (IUGG).
 const EARTH_RADIUS_KM: f64 = 6371.0088;

@@ -1,11 +1,11 @@
 //! One MaxMind DB file, read whole into runs of places.
 
+use crate::address::runs::Runs;
+use crate::address::special::SPACES;
+use crate::database::merge::Interner;
+use crate::database::record::Record;
 use crate::error::LoadFault;
-use crate::merge::Interner;
-use crate::place::Place;
-use crate::record::Record;
-use crate::runs::Runs;
-use crate::special::SPACES;
+use crate::location::place::Place;
 use maxminddb::{LookupResult, MaxMindDbError, Reader, WithinOptions};
 use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, HashMap};

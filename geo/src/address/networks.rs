@@ -1,8 +1,8 @@
 //! The narrowest of a set of prefixes around each address.
 
+use crate::address::prefix::Prefix;
+use crate::address::runs::Runs;
 use crate::overlay::{OverlayError, stack, v6_key};
-use crate::prefix::Prefix;
-use crate::runs::Runs;
 use std::net::IpAddr;
 
 /// A set of client networks, which may be nested; immutable.

@@ -5,8 +5,8 @@
 //! `region_code`, `city_name`, with numbers as texts. Told apart by field, as the type in the metadata says nothing
 //! of the schema.
 
-use crate::place::{Country, Place};
-use crate::point::Point;
+use crate::location::place::{Country, Place};
+use crate::location::point::Point;
 use serde::de::{
     Deserialize, DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor,
 };

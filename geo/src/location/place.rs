@@ -1,6 +1,6 @@
 //! What an address maps to.
 
-use crate::point::Point;
+use crate::location::point::Point;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;

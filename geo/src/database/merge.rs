@@ -1,6 +1,6 @@
 //! Merges what several sources have for one address into one place.
 
-use crate::place::Place;
+use crate::location::place::Place;
 use std::collections::HashMap;
 
 /// Places by number, each held once; number 0 is the unknown place.
@@ -70,7 +70,7 @@ fn agrees<T: PartialEq>(known: &Option<T>, other: &Option<T>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::point::Point;
+    use crate::location::point::Point;
 
     fn place(country: &str, city: &str, asn: u32) -> Place {
         Place {

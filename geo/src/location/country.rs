@@ -1,12 +1,12 @@
 //! The continent and population centre of each country.
 
-use crate::place::{Continent, Country, Place};
-use crate::point::Point;
+use crate::location::place::{Continent, Country, Place};
+use crate::location::point::Point;
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
 /// Population-weighted centres and radii; see `data/README.md`.
-const COUNTRIES: &str = include_str!("../data/countries.csv");
+const COUNTRIES: &str = include_str!("../../data/countries.csv");
 
 /// A centre with a wider spread than this says nothing about where a client is.
 const MAX_CENTRE_RADIUS_KM: u16 = 2500;

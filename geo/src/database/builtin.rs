@@ -1,19 +1,19 @@
 //! The country table that ships in the executable, for a node without place data of its own.
 
-use crate::edition::{Edition, EditionId};
+use crate::address::runs::{Key, Runs};
+use crate::database::edition::{Edition, EditionId};
+use crate::database::merge::Interner;
 use crate::error::LoadFault;
-use crate::merge::Interner;
-use crate::place::{Country, Place};
+use crate::location::place::{Country, Place};
 use crate::places::Places;
-use crate::runs::{Key, Runs};
 use flate2::read::GzDecoder;
 use std::io::Read;
 use std::sync::LazyLock;
 
 /// Ranges of IPv4 in units of /24; see `data/README.md` for origin and format.
-const V4: &[u8] = include_bytes!("../data/nro-country-v4.delta.csv.gz");
+const V4: &[u8] = include_bytes!("../../data/nro-country-v4.delta.csv.gz");
 /// Ranges of IPv6 in units of /48.
-const V6: &[u8] = include_bytes!("../data/nro-country-v6.delta.csv.gz");
+const V6: &[u8] = include_bytes!("../../data/nro-country-v6.delta.csv.gz");
 
 /// When the data was compiled: 2026-06-17.
 const BUILD_EPOCH_S: u64 = 1_781_654_400;

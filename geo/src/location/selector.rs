@@ -1,6 +1,6 @@
 //! How a rule names a set of places.
 
-use crate::place::{Continent, Country, Place, Subdivision};
+use crate::location::place::{Continent, Country, Place, Subdivision};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
