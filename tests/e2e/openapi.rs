@@ -18,7 +18,7 @@ const SOURCES: [&str; 9] = [
     "gslb-consensus/state/src/trail.rs",
     "gslb-node/api/src",
     "geo/src/location/place.rs",
-    "gslb-consensus/model/src/fault.rs",
+    "gslb-consensus/model/src/error.rs",
     "gslb-consensus/state/src/drill/record.rs",
     "gslb-consensus/state/src/safety/stuck_names.rs",
 ];

@@ -1,16 +1,16 @@
 //! The whole declared configuration.
 
-use super::endpoint::Endpoint;
+use super::dns::name::DnsName;
 use super::id::{EndpointId, MonitorId, PolicyId, PoolId, RegionId};
 use super::indexed::{EndpointPlaces, Indexed, PoliciesInUse};
 use super::monitor::{Check, Monitor};
-use super::name::DnsName;
-use super::place_patch::PlacePatch;
-use super::policy::Policy;
-use super::pool::Pool;
-use super::region::Region;
-use super::region_records::RecordData;
-use super::steered::SteeredName;
+use super::traffic::endpoint::Endpoint;
+use super::traffic::geoip_patch::PlacePatch;
+use super::traffic::policy::Policy;
+use super::traffic::pool::Pool;
+use super::traffic::region::Region;
+use super::traffic::region_records::RecordData;
+use super::traffic::steered::SteeredName;
 use super::zone::{Zone, type_number};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Finds rules that list several regions for a place when no later filter orders them.
 
 use crate::config::Config;
-use crate::fault::Fault;
+use crate::error::Fault;
 use crate::filter::{Filter, Geo};
 
 /// Other programs take such a list for an order.

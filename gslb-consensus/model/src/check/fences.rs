@@ -1,7 +1,7 @@
 //! Checks fences against the pools that use them.
 
 use crate::config::Config;
-use crate::fault::Faults;
+use crate::error::Faults;
 use crate::filter::{Fence, Filter};
 
 /// Whoever may get only some regions finds endpoints there, of each address family that the pool has.

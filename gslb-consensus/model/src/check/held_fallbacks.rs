@@ -1,8 +1,8 @@
 //! Finds pools where the mass-failure brake can keep clients from getting the fallback.
 
 use crate::config::Config;
-use crate::fault::Fault;
-use crate::share::Share;
+use crate::error::Fault;
+use crate::traffic::share::Share;
 
 /// Tells of each pool with a fallback on which failures the brake holds.
 pub(super) fn notes(config: &Config) -> Vec<Fault> {

@@ -2,10 +2,10 @@
 //! or an IPv4 address that is written as one of IPv6.
 
 use crate::config::Config;
-use crate::endpoint::Target;
-use crate::fault::Faults;
-use crate::looked_up::HostName;
-use crate::name::DnsName;
+use crate::dns::name::DnsName;
+use crate::error::Faults;
+use crate::traffic::endpoint::Target;
+use crate::traffic::looked_up::HostName;
 use std::collections::BTreeSet;
 
 /// What separates a host name from something else, or from the next one.

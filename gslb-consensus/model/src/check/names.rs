@@ -1,14 +1,14 @@
 //! Whether each steered name can be answered as it is declared.
 
 use super::region_records;
-use crate::all_down::{AllDown, Fallback, families_of};
 use crate::config::Config;
-use crate::fault::Faults;
-use crate::name::DnsName;
-use crate::policy::Policy;
-use crate::pool::{Families, Pool};
-use crate::record::rtype;
-use crate::steered::SteeredName;
+use crate::dns::name::DnsName;
+use crate::dns::record::rtype;
+use crate::error::Faults;
+use crate::traffic::all_down::{AllDown, Fallback, families_of};
+use crate::traffic::policy::Policy;
+use crate::traffic::pool::{Families, Pool};
+use crate::traffic::steered::SteeredName;
 use crate::zone::Zone;
 use crate::{PolicyId, PoolId};
 use std::collections::{BTreeSet, HashMap};

@@ -1,7 +1,7 @@
 //! Weights that a pool declares for its regions.
 
 use crate::config::Config;
-use crate::fault::Faults;
+use crate::error::Faults;
 
 /// A pool with weights has one for each of its regions, and for no other.
 pub(super) fn check(config: &Config, faults: &mut Faults) {

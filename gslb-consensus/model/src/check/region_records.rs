@@ -1,9 +1,9 @@
 //! Whether a steered name can have the records that it declares by region.
 
-use crate::fault::Faults;
-use crate::pool::Pool;
-use crate::region_records::RecordData;
-use crate::steered::SteeredName;
+use crate::error::Faults;
+use crate::traffic::pool::Pool;
+use crate::traffic::region_records::RecordData;
+use crate::traffic::steered::SteeredName;
 use crate::zone::type_number;
 
 /// Adds what is missing, and what stands in the zone as well; `here` are the types that it has there.

@@ -1,7 +1,7 @@
 //! Endpoints that are declared twice under different ids: a copied line whose address was not changed.
 
 use crate::config::Config;
-use crate::fault::Fault;
+use crate::error::Fault;
 use std::collections::BTreeMap;
 
 /// Tells of each endpoint that has the target and the probe of one before it in its pool.

@@ -3,11 +3,11 @@
 //! A kind of filter or monitor has its number in its own table. Any other field or rule that comes new has a row here.
 
 use crate::config::Config;
-use crate::fault::Faults;
+use crate::error::Faults;
 use crate::filter::Filter;
 use crate::monitor::{Check, HttpMethod};
-use crate::policy::Policy;
-use crate::pool::Pool;
+use crate::traffic::policy::Policy;
+use crate::traffic::pool::Pool;
 use crate::zone;
 use std::sync::Arc;
 

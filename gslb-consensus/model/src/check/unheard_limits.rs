@@ -1,9 +1,9 @@
 //! Finds load limits of regions whose load balancers have no monitor.
 
 use crate::config::Config;
-use crate::fault::Fault;
+use crate::error::Fault;
 use crate::monitor::Check;
-use crate::pool::Pool;
+use crate::traffic::pool::Pool;
 use std::collections::BTreeSet;
 
 pub(super) fn notes(config: &Config) -> Vec<Fault> {

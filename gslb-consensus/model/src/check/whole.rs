@@ -5,14 +5,14 @@ use super::{
     unheard_limits,
 };
 use crate::config::Config;
-use crate::endpoint::{Endpoint, Target};
-use crate::fault::{Fault, Faults};
+use crate::error::{Fault, Faults};
 use crate::filter::Filter;
 use crate::limits;
 use crate::monitor::{Check, Monitor};
-use crate::policy::Policy;
-use crate::pool::Pool;
-use crate::steered::SteeredName;
+use crate::traffic::endpoint::{Endpoint, Target};
+use crate::traffic::policy::Policy;
+use crate::traffic::pool::Pool;
+use crate::traffic::steered::SteeredName;
 use crate::{differing, zone};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use super::read_place::unassigned_codes;
 use crate::check;
 use crate::config::Config;
-use crate::fault::Fault;
+use crate::error::Fault;
 use std::collections::BTreeSet;
 
 /// The doubts that a configuration leaves: it must not keep anybody from changing something else.

@@ -2,7 +2,7 @@
 
 use crate::MonitorId;
 use crate::config::Config;
-use crate::fault::Faults;
+use crate::error::Faults;
 use crate::monitor::{Check, Monitor};
 use std::sync::Arc;
 

@@ -10,11 +10,11 @@ use super::{
 use crate::DnsName;
 use crate::check;
 use crate::config::Config;
-use crate::fault::{Fault, Faults};
+use crate::error::{Fault, Faults};
 use crate::limits;
-use crate::load_limits::LoadLimits;
-use crate::place_patch::PlacePatch;
-use crate::region::Region;
+use crate::traffic::geoip_patch::PlacePatch;
+use crate::traffic::load_limits::LoadLimits;
+use crate::traffic::region::Region;
 use crate::zone::read::{AliasLine, GenerateBudget, ZoneText};
 use crate::zone::{self, Primaries, Zone};
 use std::borrow::Cow;

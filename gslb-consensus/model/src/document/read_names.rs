@@ -4,8 +4,8 @@ use super::input::Fields;
 use super::read::insert;
 use crate::DnsName;
 use crate::limits;
-use crate::region_records;
-use crate::steered::SteeredName;
+use crate::traffic::region_records;
+use crate::traffic::steered::SteeredName;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 use super::input::Fields;
 use crate::config::Config;
 use crate::filter::{Filter, Geo, GeoRule, as_ipv4};
-use crate::place_patch::PlacePatch;
+use crate::traffic::geoip_patch::PlacePatch;
 use geo::{Country, Point, Selector, Subdivision};
 use std::collections::BTreeSet;
 

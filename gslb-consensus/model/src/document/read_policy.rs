@@ -2,11 +2,11 @@
 
 use super::input::{Address, Fields};
 use super::read::Sources;
-use crate::all_down::{AllDown, Fallback};
 use crate::filter::Filter;
 use crate::id::PoolId;
 use crate::limits;
-use crate::policy::Policy;
+use crate::traffic::all_down::{AllDown, Fallback};
+use crate::traffic::policy::Policy;
 use std::net::IpAddr;
 
 pub(super) fn policy(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Policy> {

@@ -1,10 +1,10 @@
 //! Reads pools and their endpoints.
 
 use super::input::{Address, Fields};
-use crate::endpoint::{Endpoint, Target};
 use crate::limits;
-use crate::pool::Pool;
-use crate::share::Share;
+use crate::traffic::endpoint::{Endpoint, Target};
+use crate::traffic::pool::Pool;
+use crate::traffic::share::Share;
 
 pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
     let id = fields.required("id");

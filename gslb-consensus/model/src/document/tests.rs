@@ -1,7 +1,7 @@
 //! The TOML form, there and back, and what is said of a faulty one.
 
 use super::{read, write};
-use crate::fault::Faults;
+use crate::error::Faults;
 use crate::{AllDown, Config, Fallback, Filter, Geo};
 
 const GOOD: &str = r#"

@@ -3,7 +3,7 @@
 use super::input::{Lines, closest};
 use crate::DnsName;
 use crate::config::Config;
-use crate::fault::{Fault, SHOWN_MAX};
+use crate::error::{Fault, SHOWN_MAX};
 use std::collections::{HashMap, HashSet};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

@@ -2,14 +2,14 @@
 
 use super::units::format_ms;
 use super::write_monitor::monitor;
-use crate::all_down::{AllDown, Fallback};
 use crate::config::Config;
-use crate::endpoint::Target;
 use crate::id::RegionId;
-use crate::policy::Policy;
-use crate::pool::Pool;
-use crate::region_records;
-use crate::share::Share;
+use crate::traffic::all_down::{AllDown, Fallback};
+use crate::traffic::endpoint::Target;
+use crate::traffic::policy::Policy;
+use crate::traffic::pool::Pool;
+use crate::traffic::region_records;
+use crate::traffic::share::Share;
 use crate::{PlacePatch, RecordRef, zone};
 use geo::Point;
 use std::fmt::{Display, Write as _};

@@ -2,15 +2,15 @@
 
 use crate::config::Config;
 use crate::digest::{hex, sha256};
-use crate::endpoint::{Endpoint, Target};
-use crate::fault::Fault;
+use crate::dns::name::DnsName;
+use crate::error::Fault;
 use crate::id::{PoolId, RegionId};
 use crate::limits::{TTL_MAX, TTL_MIN};
-use crate::name::DnsName;
-use crate::pool::Pool;
-use crate::region::Region;
-use crate::region_records::RegionRecords;
-use crate::steered::SteeredName;
+use crate::traffic::endpoint::{Endpoint, Target};
+use crate::traffic::pool::Pool;
+use crate::traffic::region::Region;
+use crate::traffic::region_records::RegionRecords;
+use crate::traffic::steered::SteeredName;
 use crate::zone::read::AliasLine;
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use super::input::Fields;
 use super::read::Sources;
 use crate::DnsName;
-use crate::fault::Fault;
+use crate::error::Fault;
 use crate::zone::read::{ALIAS, Line, Sought, ZoneText, lines_of};
 use crate::zone::type_number;
 use std::borrow::Cow;

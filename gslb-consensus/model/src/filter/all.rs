@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::{About, Kind};
 use crate::id::RegionId;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 
 /// It has no fields.
 pub(super) struct All;

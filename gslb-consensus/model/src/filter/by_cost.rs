@@ -1,6 +1,6 @@
 //! Ranks regions by a cost, such as distance or RTT.
 
-use crate::region::PerRegion;
+use crate::traffic::region::PerRegion;
 
 /// Groups costs from the lowest up and returns the group number of each. A group holds the costs that `is_tied` with its
 /// lowest one. Groups from `tail` on are merged; with `u8::MAX`, every region of a pool is ranked, for the same work.

@@ -7,7 +7,7 @@ use crate::document::input::Fields;
 use crate::document::write::region_list;
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use geo::Selector;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;

@@ -7,7 +7,7 @@ use crate::document::read_place;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use geo::{Continent, Place, Selector};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;

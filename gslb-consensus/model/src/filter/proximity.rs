@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::{About, Kind, by_cost};
 use crate::id::RegionId;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use geo::Place;
 use geo::distance::{biased_km, km};
 

@@ -6,7 +6,7 @@ use crate::document::input::Fields;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
 use crate::limits;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use geo::{OverlayError, Prefix};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -13,7 +13,7 @@ use super::weighted::{self, Weighted, Weights};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::id::RegionId;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use ::geo::{Prefix, Selector};
 use serde::{Deserialize, Serialize};
 

@@ -6,7 +6,7 @@ use crate::document::input::Fields;
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Row};
 use crate::limits;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 

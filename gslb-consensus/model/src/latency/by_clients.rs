@@ -3,7 +3,7 @@
 use crate::filter::Client;
 use crate::filter::subnet::Network;
 use crate::id::RegionId;
-use crate::region::PerRegion;
+use crate::traffic::region::PerRegion;
 use geo::{Continent, Country, Prefix, Subdivision};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

@@ -5,7 +5,7 @@ use super::measured::{Detour, Measured};
 use super::{is_equal, usual_tenths};
 use crate::filter::Client;
 use crate::id::RegionId;
-use crate::region::Region;
+use crate::traffic::region::Region;
 use geo::distance::km;
 use geo::{Place, Prefix};
 use std::cmp::Reverse;

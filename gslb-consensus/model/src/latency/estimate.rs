@@ -14,7 +14,7 @@ use super::reading::{Reading, take_off_lines};
 use super::usual_between;
 use crate::id::RegionId;
 use crate::limits::REGIONS_MAX;
-use crate::region::Region;
+use crate::traffic::region::Region;
 use geo::distance::km;
 use geo::{Place, Prefix};
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 use super::by_clients::{ByClients, Clients, Row};
 use crate::filter::Client;
 use crate::id::RegionId;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use geo::Country;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

@@ -2,8 +2,8 @@
 
 use super::fields::{field, number, optional, port, text};
 use super::table::{About, Kind};
+use crate::dns::name::DnsName;
 use crate::document::input::Fields;
-use crate::name::DnsName;
 use crate::zone;
 use serde::{Deserialize, Serialize};
 

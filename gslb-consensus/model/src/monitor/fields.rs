@@ -1,9 +1,9 @@
 //! What several kinds of checks read and write alike.
 
+use crate::dns::name::DnsName;
 use crate::document::input::Fields;
 use crate::document::write::quoted;
 use crate::limits;
-use crate::name::DnsName;
 use std::fmt::{Display, Write as _};
 
 /// The port of a check; without a default it must be given.

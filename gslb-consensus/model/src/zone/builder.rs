@@ -1,8 +1,8 @@
 //! Puts the records of a zone together.
 
 use super::records::{Records, record_at};
-use crate::record::RecordRef;
-use crate::wire_name;
+use crate::dns::record::RecordRef;
+use crate::dns::wire_name;
 use std::cmp::Ordering;
 
 /// Collects records in any order and packs them.

@@ -5,10 +5,10 @@ use super::digests::fault_of_digest;
 use super::rdata::type_word;
 use super::targets::{doubt_of_target, fault_of_server, has_address};
 use crate::config::Config;
-use crate::fault::{Fault, Faults};
+use crate::dns::name::DnsName;
+use crate::dns::record::{RecordRef, rtype};
+use crate::error::{Fault, Faults};
 use crate::limits;
-use crate::name::DnsName;
-use crate::record::{RecordRef, rtype};
 
 /// Everything that is wrong with a zone, by the rules that every version has.
 pub(crate) fn check(zone: &Zone, faults: &mut Faults) {

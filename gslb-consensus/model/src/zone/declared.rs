@@ -2,9 +2,9 @@
 
 use super::check::check;
 use super::records::Records;
-use crate::fault::Faults;
-use crate::name::DnsName;
-use crate::record::{RecordRef, rtype};
+use crate::dns::name::DnsName;
+use crate::dns::record::{RecordRef, rtype};
+use crate::error::Faults;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

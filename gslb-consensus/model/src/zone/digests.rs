@@ -1,6 +1,6 @@
 //! Digests in records: resolvers drop a whole answer if one has another length than its type says.
 
-use crate::record::{RecordRef, rtype};
+use crate::dns::record::{RecordRef, rtype};
 
 /// Digest types with their names and lengths.
 type Known = &'static [(u8, &'static str, usize)];

@@ -2,8 +2,8 @@
 
 use super::rdata;
 use super::read::{Lexer, Word};
+use crate::dns::record::rtype;
 use crate::encoding::Encoding;
-use crate::record::rtype;
 
 /// Whether `expected` means the data of a record: as in a zone file, where names may lack their last dot; of a TXT
 /// record also its text as it is, without quotes and however it is cut into strings.

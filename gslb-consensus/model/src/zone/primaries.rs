@@ -4,12 +4,12 @@
 //! since each has a SOA and an NS record. So history, chunks and the feed carry it as they carry any zone.
 
 use super::{RecordsBuilder, Zone};
+use crate::dns::server_address::{DNS_PORT, ServerAddress, TLS_PORT};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::limits::PRIMARIES_MAX;
 use crate::monitor::TlsOptions;
 use crate::monitor::fields::{field, list};
-use crate::server_address::{DNS_PORT, ServerAddress, TLS_PORT};
 use crate::{DnsName, RecordRef};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;

@@ -1,9 +1,9 @@
 //! The records of a zone, packed.
 
 use super::builder::{PackError, RecordsBuilder};
-use crate::name::DnsName;
-use crate::record::RecordRef;
-use crate::wire_name;
+use crate::dns::name::DnsName;
+use crate::dns::record::RecordRef;
+use crate::dns::wire_name;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -199,7 +199,7 @@ impl<'de> Visitor<'de> for RowsVisitor {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::Record;
+    use crate::dns::record::Record;
     use crate::zone::builder::NOT_CANONICAL;
 
     fn record(owner: &str, rtype: u16, ttl: u32, rdata: &[u8]) -> Record {

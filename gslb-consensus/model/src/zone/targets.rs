@@ -2,9 +2,9 @@
 
 use super::declared::Zone;
 use crate::config::Config;
-use crate::name::DnsName;
-use crate::record::{RecordRef, rtype};
-use crate::wire_name;
+use crate::dns::name::DnsName;
+use crate::dns::record::{RecordRef, rtype};
+use crate::dns::wire_name;
 
 /// Why a name server of the zone cannot be found, if it lies in the zone itself.
 pub(super) fn fault_of_server(zone: &Zone, config: &Config, server: &DnsName) -> Option<String> {

@@ -1,8 +1,8 @@
 //! Writes a zone in its one canonical text form: absolute names, one record a line, in order.
 
 use super::{Zone, rdata};
-use crate::record::{RecordRef, rtype};
-use crate::wire_name;
+use crate::dns::record::{RecordRef, rtype};
+use crate::dns::wire_name;
 use std::fmt::Write as _;
 
 /// The canonical text of a zone; reading it gives the same zone.

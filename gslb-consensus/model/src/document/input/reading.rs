@@ -4,7 +4,7 @@ use super::encoding::first_stray;
 use super::fields::Fields;
 use super::json;
 use super::lines::Lines;
-use crate::fault::{Fault, Faults};
+use crate::error::{Fault, Faults};
 use crate::limits::FAULTS_MAX;
 use std::cell::{OnceCell, RefCell};
 use toml::Spanned;

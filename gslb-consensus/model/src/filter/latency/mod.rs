@@ -16,7 +16,7 @@ use crate::document::input::Fields;
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Estimate, is_equal, usual_tenths};
 use crate::limits::EXPLORE_MAX;
-use crate::region::{PerRegion, Region};
+use crate::traffic::region::{PerRegion, Region};
 use geo::distance::{biased_km, km};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;

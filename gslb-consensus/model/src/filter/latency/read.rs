@@ -6,7 +6,7 @@
 //! ```
 
 use crate::encoding::decode;
-use crate::fault::{Fault, Faults};
+use crate::error::{Fault, Faults};
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Row};
 use crate::limits::{FAULTS_MAX, LATENCY_ROWS_MAX};

@@ -1,8 +1,8 @@
 //! What a field of a record is: how it is read from words and written as text.
 
+use crate::dns::name::NameError;
+use crate::dns::wire_name;
 use crate::encoding::Encoding;
-use crate::name::NameError;
-use crate::wire_name;
 use crate::zone::read::Word;
 
 /// A kind of field. Most types of records are a few of these in a row.

@@ -1,8 +1,8 @@
 //! Names in records: relative to the origin, and of any octets (RFC 2181 11).
 
 use super::kind::{Kind, NoText, take};
-use crate::name::{LABEL_MAX, NAME_WIRE_MAX};
-use crate::wire_name;
+use crate::dns::name::{LABEL_MAX, NAME_WIRE_MAX};
+use crate::dns::wire_name;
 
 pub(super) const NAME: Kind = Kind { read: |input, out| input.name(out), write };
 

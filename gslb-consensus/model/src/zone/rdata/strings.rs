@@ -1,7 +1,7 @@
 //! Texts: character strings of RFC 1035 3.3, and what newer types have in their place.
 
 use super::kind::{Flaw, Kind, NoText, take, take_array, wrong};
-use crate::wire_name::escaped;
+use crate::dns::wire_name::escaped;
 use crate::zone::read::Word;
 use std::fmt::Write as _;
 

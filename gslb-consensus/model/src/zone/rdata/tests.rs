@@ -1,5 +1,5 @@
 use super::types::{TYPES_BY_NUMBER, Type};
-use crate::name::DnsName;
+use crate::dns::name::DnsName;
 use crate::zone::read::read as read_zone;
 use crate::zone::write;
 use proptest::prelude::*;

@@ -1,6 +1,6 @@
 //! Warnings and other results of reading a zone, besides its records.
 
-use crate::fault::{Fault, Faults};
+use crate::error::{Fault, Faults};
 use crate::limits::FAULTS_MAX;
 
 #[derive(Debug, Default)]

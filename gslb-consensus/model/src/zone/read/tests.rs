@@ -1,6 +1,6 @@
 use super::*;
-use crate::name::DnsName;
-use crate::record::rtype;
+use crate::dns::name::DnsName;
+use crate::dns::record::rtype;
 use crate::zone::{Soa, Zone, write};
 use crate::{Fault, Faults};
 use std::collections::BTreeMap;

@@ -6,11 +6,11 @@
 //! ```
 
 use crate::config::Config;
-use crate::endpoint::{Endpoint, Target};
-use crate::name::DnsName;
-use crate::pool::{Families, Pool};
-use crate::record::rtype;
-use crate::steered::SteeredName;
+use crate::dns::name::DnsName;
+use crate::dns::record::rtype;
+use crate::traffic::endpoint::{Endpoint, Target};
+use crate::traffic::pool::{Families, Pool};
+use crate::traffic::steered::SteeredName;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

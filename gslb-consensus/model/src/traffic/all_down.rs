@@ -1,8 +1,8 @@
 //! What is answered when no region of a pool is up.
 
-use super::config::Config;
-use super::id::PoolId;
 use super::pool::Families;
+use crate::config::Config;
+use crate::id::PoolId;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -49,7 +49,7 @@ impl AllDown {
         }
     }
 
-    pub(super) fn is_usual(&self) -> bool {
+    pub(crate) fn is_usual(&self) -> bool {
         *self == Self::All
     }
 }

@@ -1,7 +1,7 @@
 //! One address, or alias host name, that can be given out.
 
-use super::id::{EndpointId, RegionId};
-use super::name::DnsName;
+use crate::dns::name::DnsName;
+use crate::id::{EndpointId, RegionId};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;

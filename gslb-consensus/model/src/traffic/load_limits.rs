@@ -3,7 +3,7 @@
 use crate::document::input::Fields;
 use crate::document::units::format_ms;
 use crate::limits;
-use crate::share;
+use crate::traffic::share;
 use serde::{Deserialize, Serialize};
 
 /// At least one is declared.

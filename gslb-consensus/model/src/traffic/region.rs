@@ -1,7 +1,7 @@
 //! A place that takes traffic.
 
-use super::id::RegionId;
 use super::load_limits::LoadLimits;
+use crate::id::RegionId;
 use geo::Point;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;

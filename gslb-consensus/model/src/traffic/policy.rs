@@ -1,9 +1,9 @@
 //! How one region is chosen for a client.
 
 use super::all_down::AllDown;
-use super::filter::{Client, Failover, Filter, Latency};
-use super::id::PolicyId;
-use super::latency::Measured;
+use crate::filter::{Client, Failover, Filter, Latency};
+use crate::id::PolicyId;
+use crate::latency::Measured;
 use geo::Place;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;

@@ -46,7 +46,7 @@ impl Record {
     }
 }
 
-/// One static resource record of class IN, where it lies in its zone's [`Records`](super::zone::Records).
+/// One static resource record of class IN, where it lies in its zone's [`Records`](crate::zone::Records).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordRef<'a> {
     /// Owner name: wire form, lower case.
@@ -69,12 +69,12 @@ impl RecordRef<'_> {
     }
 
     /// Whether the owner lies below that of `other`, or is the same.
-    pub(super) fn is_below(&self, other: &RecordRef<'_>) -> bool {
+    pub(crate) fn is_below(&self, other: &RecordRef<'_>) -> bool {
         wire_name::is_in(self.owner, other.owner)
     }
 
     /// The order of the records in a zone: by owner (RFC 4034 6.1), type and RDATA.
-    pub(super) fn compare(&self, other: &RecordRef<'_>) -> Ordering {
+    pub(crate) fn compare(&self, other: &RecordRef<'_>) -> Ordering {
         wire_name::compare(self.owner, other.owner)
             .then_with(|| self.rtype.cmp(&other.rtype))
             .then_with(|| self.rdata.cmp(other.rdata))
@@ -103,7 +103,7 @@ impl RecordRef<'_> {
         false
     }
 
-    pub(super) fn is_beside(&self, other: &RecordRef<'_>) -> bool {
+    pub(crate) fn is_beside(&self, other: &RecordRef<'_>) -> bool {
         self.rtype == other.rtype && self.owner == other.owner
     }
 }

@@ -1,8 +1,8 @@
 //! The endpoints that serve one thing.
 
 use super::endpoint::{Endpoint, Target};
-use super::id::{MonitorId, PoolId, RegionId};
 use super::share::Share;
+use crate::id::{MonitorId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,9 +1,9 @@
 //! Records that a steered name has beside its addresses: clients get those of the region that they are led to.
 
+use crate::dns::record::{RecordRef, rtype};
 use crate::document::input::Fields;
 use crate::document::write::quoted;
 use crate::id::RegionId;
-use crate::record::{RecordRef, rtype};
 use crate::zone::{data_of, type_number, type_word};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 /// The labels from the left, without the root.
-pub(super) fn labels(wire: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn labels(wire: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = wire;
     std::iter::from_fn(move || {
         let (length, tail) = rest.split_first()?;
@@ -23,7 +23,7 @@ fn first(wire: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// Whether these bytes are exactly one name in lower case, with its root label.
-pub(super) fn is_whole(wire: &[u8]) -> bool {
+pub(crate) fn is_whole(wire: &[u8]) -> bool {
     let mut rest = wire;
     while let Some((length, tail)) = rest.split_first() {
         if *length == 0 {
@@ -42,7 +42,7 @@ pub(super) fn is_whole(wire: &[u8]) -> bool {
 }
 
 /// Canonical order of RFC 4034 6.1: by labels from the right.
-pub(super) fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
+pub(crate) fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
     // Most names that are compared stand beside each other.
     if let (Some((mine, above)), Some((theirs, above_theirs))) = (first(one), first(other))
         && above == above_theirs
@@ -64,7 +64,7 @@ pub(super) fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
 }
 
 /// Whether `name` is `zone` or lies below it.
-pub(super) fn is_in(name: &[u8], zone: &[u8]) -> bool {
+pub(crate) fn is_in(name: &[u8], zone: &[u8]) -> bool {
     let mut rest = name;
     while rest.len() > zone.len() {
         let Some((length, tail)) = rest.split_first() else { return false };
@@ -76,12 +76,12 @@ pub(super) fn is_in(name: &[u8], zone: &[u8]) -> bool {
 /// Appends the name that `text` means to `wire`, lower-cased; the final dot may be left out.
 ///
 /// After an error `wire` ends with a part of the name.
-pub(super) fn read(text: &str, wire: &mut Vec<u8>) -> Result<(), NameError> {
+pub(crate) fn read(text: &str, wire: &mut Vec<u8>) -> Result<(), NameError> {
     read_below(text.as_bytes(), &[0], wire)
 }
 
 /// Appends the name that `text` means, lower-cased: below `origin` unless it ends with a dot.
-pub(super) fn read_below(text: &[u8], origin: &[u8], wire: &mut Vec<u8>) -> Result<(), NameError> {
+pub(crate) fn read_below(text: &[u8], origin: &[u8], wire: &mut Vec<u8>) -> Result<(), NameError> {
     let start = wire.len();
     let is_absolute = if text.is_ascii() {
         read_labels(text, wire)?
@@ -143,7 +143,7 @@ fn take_label(rest: &mut &[u8], label: &mut Vec<u8>) -> Result<bool, NameError> 
 
 /// The octet that an escape means, whose backslash stands before `text`, and what follows it:
 /// `\DDD` or `\X` (RFC 1035 5.1).
-pub(super) fn escaped(text: &[u8]) -> Option<(u8, &[u8])> {
+pub(crate) fn escaped(text: &[u8]) -> Option<(u8, &[u8])> {
     let (first, rest) = text.split_first()?;
     if !first.is_ascii_digit() {
         return Some((*first, rest));
@@ -173,7 +173,7 @@ fn in_ascii(text: &[u8]) -> Result<String, NameError> {
 }
 
 /// Writes the presentation form, with its final dot.
-pub(super) fn write(wire: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
+pub(crate) fn write(wire: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
     let mut empty = true;
     for label in labels(wire) {
         empty = false;

@@ -1,9 +1,9 @@
 //! An owner name whose answer is decided per client.
 
-use super::id::{PolicyId, PoolId};
-use super::limits::TTL_FLOOR_DEFAULT;
-use super::name::DnsName;
 use super::region_records::RegionRecords;
+use crate::dns::name::DnsName;
+use crate::id::{PolicyId, PoolId};
+use crate::limits::TTL_FLOOR_DEFAULT;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
