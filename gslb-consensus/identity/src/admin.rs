@@ -7,7 +7,7 @@ use rustls::ClientConfig;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::IdentityError;
-use super::tls::Credentials;
+use super::tls::config::Credentials;
 
 pub struct AdminIdentity {
     /// The operator's name, as it stands in the certificate and the audit trail.

@@ -21,58 +21,39 @@
 //! name, so that reaching the wrong node fails in the handshake, before a byte of Raft is sent.
 
 pub mod crypto;
-pub mod token;
 
-mod address;
 mod admin;
-mod authority;
-mod certificate_files;
-mod cluster_key;
+mod ca;
 mod error;
 mod files;
-mod issued;
-mod issuing_key;
-mod known_nodes;
 mod node;
-mod node_key;
-mod node_tls;
-mod peer;
 mod permissions;
-mod ports;
-mod starter;
-mod succession;
+mod secrets;
 mod tls;
-mod tls_trouble;
-mod token_file;
-mod validity;
-mod zone_key;
 
-pub use address::{Dialable, host_of, hosts_of, is_dialable};
+pub use secrets::token;
+
 pub use admin::AdminIdentity;
-pub use authority::Authority;
-pub use certificate_files::CertificateFiles;
-pub use cluster_key::ClusterKey;
+pub use ca::authority::Authority;
+pub use ca::issued::{AdminFiles, NodeFiles};
+pub use ca::issuing_key::{IssuingKey, NodeName};
+pub use ca::validity::Validity;
 pub use error::IdentityError;
-pub use issued::{AdminFiles, NodeFiles};
-pub use issuing_key::{IssuingKey, NodeName};
-pub use known_nodes::{save_founders, save_members};
-pub use node::Identity;
-pub use node_key::{Admission, NodeKey, key_of_request};
-pub use peer::Peer;
+pub use node::address::{Dialable, host_of, hosts_of, is_dialable};
+pub use node::identity::Identity;
+pub use node::known_nodes::{save_founders, save_members};
+pub use node::node_key::{Admission, NodeKey, key_of_request};
+pub use node::ports::{API_PORT, DNS_PORT, RAFT_PORT};
+pub use node::starter::{Starter, starter_file};
+pub use node::token_file::TokenFile;
 pub use permissions::{create_new, create_private_folder, make_private};
-pub use ports::{API_PORT, DNS_PORT, RAFT_PORT};
-pub use starter::{Starter, starter_file};
-pub use tls_trouble::{TlsTrouble, tls_trouble, with_causes};
-pub use token_file::TokenFile;
-pub use validity::Validity;
-pub use zone_key::{KeyParts, ZoneKey};
+pub use secrets::cluster_key::ClusterKey;
+pub use secrets::zone_key::{KeyParts, ZoneKey};
+pub use tls::certificate_files::CertificateFiles;
+pub use tls::handshake_errors::{TlsTrouble, tls_trouble, with_causes};
+pub use tls::peer::Peer;
 
-pub use authority::random_uuid;
+pub use ca::authority::random_uuid;
 pub use files::{PendingFile, create_anew, write_atomic};
-pub use node_tls::NodeTls;
-pub use peer::node_of_host;
-
-#[cfg(test)]
-mod issuing_tests;
-#[cfg(test)]
-mod reload_tests;
+pub use tls::node_tls::NodeTls;
+pub use tls::peer::node_of_host;

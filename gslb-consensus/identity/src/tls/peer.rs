@@ -4,8 +4,8 @@ use rustls_pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use super::IdentityError;
-use super::error::refused;
+use crate::IdentityError;
+use crate::error::refused;
 
 /// The other end of a connection whose certificate this cluster's authority signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub fn node_of_host(host: &str) -> Option<u64> {
     host.strip_prefix('n')?.split('.').next()?.parse().ok()
 }
 
-pub(super) fn role_uri(cluster_uuid: &str, peer: &Peer) -> String {
+pub(crate) fn role_uri(cluster_uuid: &str, peer: &Peer) -> String {
     match peer {
         Peer::Node(id) => format!("gslb://{cluster_uuid}/node/{id}"),
         Peer::Observer(id) => format!("gslb://{cluster_uuid}/observer/{id}"),
@@ -65,7 +65,7 @@ pub(super) fn role_uri(cluster_uuid: &str, peer: &Peer) -> String {
 ///
 /// What stands behind the first one leads to the authority. Who is no node must have been signed by
 /// the authority itself: the issuing key that the nodes hold makes nodes and no operators.
-pub(super) fn peer_of(
+pub(crate) fn peer_of(
     cluster_uuid: &str,
     shown: &[CertificateDer<'_>],
 ) -> Result<Peer, IdentityError> {

@@ -3,8 +3,8 @@
 use rustls_pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use super::IdentityError;
-use super::error::refused;
+use crate::IdentityError;
+use crate::error::refused;
 
 /// From when to when a node's certificates are valid, s since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -9,10 +9,10 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use serde::{Deserialize, Serialize};
 
 use super::authority::{member_params, set_validity, signer_params};
-use super::error::{crypto, refused};
-use super::node_key::read_request;
 use super::validity::span;
-use super::{Authority, ClusterKey, Identity, IdentityError, NodeKey, Peer};
+use crate::error::{crypto, refused};
+use crate::node::node_key::read_request;
+use crate::{Authority, ClusterKey, Identity, IdentityError, NodeKey, Peer};
 
 const ISSUING_LIFE: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
 
@@ -22,7 +22,7 @@ const PURPOSE: &str = "gslb issuing key 1";
 /// The key by which the nodes sign certificates of nodes; the cluster's authority signed its own.
 ///
 /// The authority's key stays with the operator. This one lies sealed in the agreed state. It makes no
-/// operators: see [`super::Identity::peer_of`].
+/// operators: see [`crate::Identity::peer_of`].
 #[derive(Serialize, Deserialize)]
 pub struct IssuingKey {
     cluster: String,

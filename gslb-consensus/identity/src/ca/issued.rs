@@ -4,34 +4,34 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::IdentityError;
-use super::files::{PUBLIC, SECRET, make_folder, replace_pair, write, write_toml};
-use super::node_tls::{CERTIFICATE, KEY};
-use super::permissions::second_name;
+use crate::IdentityError;
+use crate::files::{PUBLIC, SECRET, make_folder, replace_pair, write, write_toml};
+use crate::permissions::second_name;
+use crate::tls::node_tls::{CERTIFICATE, KEY};
 
 /// `identity.toml` of a node: who it is, in words that a person can read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct NodeCard {
-    pub(super) cluster: String,
+pub(crate) struct NodeCard {
+    pub(crate) cluster: String,
     /// The cluster's unique id, 32 hexadecimal digits.
-    pub(super) cluster_uuid: String,
+    pub(crate) cluster_uuid: String,
     /// The node's number; never given to another node.
-    pub(super) node_id: u64,
-    pub(super) name: String,
+    pub(crate) node_id: u64,
+    pub(crate) name: String,
     /// Whether this node starts the cluster; true for exactly one.
-    pub(super) founder: bool,
+    pub(crate) founder: bool,
     /// Whether it is an observer: it follows the feed and has no part in Raft.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) observer: bool,
+    pub(crate) observer: bool,
 }
 
 /// A freshly issued identity of a node, not yet on disk.
 pub struct NodeFiles {
-    pub(super) card: NodeCard,
-    pub(super) ca_pem: String,
-    pub(super) cert_pem: String,
-    pub(super) key_pem: String,
+    pub(crate) card: NodeCard,
+    pub(crate) ca_pem: String,
+    pub(crate) cert_pem: String,
+    pub(crate) key_pem: String,
 }
 
 impl NodeFiles {
@@ -59,9 +59,9 @@ const USER: [&str; 2] = ["user.key", "user.pem"];
 
 pub struct AdminFiles {
     pub(super) is_admin: bool,
-    pub(super) ca_pem: String,
-    pub(super) cert_pem: String,
-    pub(super) key_pem: String,
+    pub(crate) ca_pem: String,
+    pub(crate) cert_pem: String,
+    pub(crate) key_pem: String,
 }
 
 impl AdminFiles {

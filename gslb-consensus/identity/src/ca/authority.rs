@@ -10,13 +10,13 @@ use rcgen::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::error::crypto;
-use super::files::{PUBLIC, SECRET, finish_pair, make_folder, read, read_toml, write, write_toml};
 use super::issued::{AdminFiles, NodeCard, NodeFiles};
 use super::issuing_key::NodeName;
-use super::peer::{member_host, role_uri};
-use super::{IdentityError, Peer};
 use crate::crypto::random;
+use crate::error::crypto;
+use crate::files::{PUBLIC, SECRET, finish_pair, make_folder, read, read_toml, write, write_toml};
+use crate::tls::peer::{member_host, role_uri};
+use crate::{IdentityError, Peer};
 
 /// How far back certificates begin, so that a node whose clock is slow accepts them.
 pub(super) const BACKDATE: Duration = Duration::from_secs(24 * 3600);
@@ -35,11 +35,11 @@ struct ClusterCard {
 }
 
 pub struct Authority {
-    pub(super) cluster: String,
-    pub(super) cluster_uuid: String,
+    pub(crate) cluster: String,
+    pub(crate) cluster_uuid: String,
     /// Its certificate; behind it that of the one that it takes over from, while both are trusted.
-    pub(super) cert_pem: String,
-    pub(super) key_pem: String,
+    pub(crate) cert_pem: String,
+    pub(crate) key_pem: String,
 }
 
 impl Authority {
@@ -289,7 +289,7 @@ pub fn random_uuid() -> Result<String, IdentityError> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::{AdminIdentity, Identity};
     use std::os::unix::fs::PermissionsExt;

@@ -9,24 +9,24 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
-use super::IdentityError;
-use super::error::{crypto, refused};
-use super::files::read;
+use crate::IdentityError;
 use crate::crypto::provider;
+use crate::error::{crypto, refused};
+use crate::files::read;
 
 /// A certificate, its key and the authorities that are trusted, as TLS wants them.
-pub(super) struct Credentials {
+pub(crate) struct Credentials {
     /// The certificate itself, then what leads from it to an authority, if anything does.
-    pub(super) chain: Vec<CertificateDer<'static>>,
+    pub(crate) chain: Vec<CertificateDer<'static>>,
     /// The authorities: two while one takes over from another.
-    pub(super) authorities: Vec<CertificateDer<'static>>,
+    pub(crate) authorities: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
     roots: Arc<RootCertStore>,
 }
 
 impl Credentials {
     /// Reads `ca.pem`, and a certificate and key by the names of their files.
-    pub(super) fn load(dir: &Path, cert: &str, key: &str) -> Result<Self, IdentityError> {
+    pub(crate) fn load(dir: &Path, cert: &str, key: &str) -> Result<Self, IdentityError> {
         let key_pem = read(dir, key)?;
         let key = PrivateKeyDer::from_pem_slice(key_pem.as_bytes())
             .map_err(|error| IdentityError::broken(&dir.join(key), error))?;
@@ -41,13 +41,13 @@ impl Credentials {
         Ok(Self { chain, authorities, key, roots: Arc::new(roots) })
     }
 
-    pub(super) fn certificate(&self) -> Result<&CertificateDer<'static>, IdentityError> {
+    pub(crate) fn certificate(&self) -> Result<&CertificateDer<'static>, IdentityError> {
         self.chain.first().ok_or_else(|| refused("there is none"))
     }
 
     /// Checks that an authority signed a certificate, directly or by what stands behind it, and that all of them are
     /// valid at a time.
-    pub(super) fn check_chain(
+    pub(crate) fn check_chain(
         &self,
         chain: &[CertificateDer<'_>],
         at: UnixTime,
@@ -60,7 +60,7 @@ impl Credentials {
     }
 
     /// Settings for a listener; with `or_none`, a client may show no certificate.
-    pub(super) fn server_config(&self, or_none: bool) -> Result<ServerConfig, IdentityError> {
+    pub(crate) fn server_config(&self, or_none: bool) -> Result<ServerConfig, IdentityError> {
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(crypto)?
@@ -71,7 +71,7 @@ impl Credentials {
         Ok(config)
     }
 
-    pub(super) fn client_config(&self) -> Result<ClientConfig, IdentityError> {
+    pub(crate) fn client_config(&self) -> Result<ClientConfig, IdentityError> {
         let mut config = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(crypto)?

@@ -1,6 +1,6 @@
 //! A certificate that is not of the cluster: for DNS over TLS, or for servers that ask health checks for one.
 
-use super::crypto::provider;
+use crate::crypto::provider;
 use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
 use rustls::sign::CertifiedKey;

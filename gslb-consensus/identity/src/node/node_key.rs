@@ -7,11 +7,11 @@ use rcgen::{
     CertificateParams, CertificateSigningRequestParams, KeyPair, PublicKey, PublicKeyData,
 };
 
-use super::IdentityError;
-use super::error::{crypto, refused};
-use super::files::{PUBLIC, SECRET, make_folder, read, replace_pair, write, write_toml};
-use super::issued::NodeCard;
-use super::node_tls::{CERTIFICATE, KEY};
+use crate::IdentityError;
+use crate::ca::issued::NodeCard;
+use crate::error::{crypto, refused};
+use crate::files::{PUBLIC, SECRET, make_folder, read, replace_pair, write, write_toml};
+use crate::tls::node_tls::{CERTIFICATE, KEY};
 use gslb_model::digest::sha256;
 
 /// A key that a node makes for itself: it never leaves the node.
@@ -60,7 +60,7 @@ impl NodeKey {
 }
 
 /// The public key of a request, if whoever made it has the other one.
-pub(super) fn read_request(request_pem: &str) -> Result<PublicKey, IdentityError> {
+pub(crate) fn read_request(request_pem: &str) -> Result<PublicKey, IdentityError> {
     let request = CertificateSigningRequestParams::from_pem(request_pem);
     Ok(request.map_err(|error| refused(format_args!("the request: {error}")))?.public_key)
 }

@@ -6,10 +6,10 @@ use std::path::Path;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::hmac;
 
-use super::IdentityError;
-use super::error::crypto;
-use super::files::{SECRET, make_folder, read, write};
+use crate::IdentityError;
 use crate::crypto::random;
+use crate::error::crypto;
+use crate::files::{SECRET, make_folder, read, write};
 use crate::permissions::is_open_to_others;
 use gslb_model::digest::{hex, unhex_hash};
 

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use super::authority::tests::{lab, successor};
-use super::files::write;
-use super::{Authority, Identity};
+use crate::ca::authority::tests::{lab, successor};
+use crate::files::write;
+use crate::{Authority, Identity};
 
 const DAY: Duration = Duration::from_secs(86_400);
 

@@ -8,7 +8,7 @@ use rustls::{ClientConfig, ClientConnection, ServerConnection};
 use rustls_pki_types::ServerName;
 
 use super::authority::tests::{authority, lab, node as issued, successor};
-use super::{
+use crate::{
     AdminIdentity, Admission, Authority, ClusterKey, Identity, IssuingKey, NodeKey, NodeName, Peer,
     key_of_request,
 };
@@ -121,12 +121,13 @@ fn a_key_of_the_nodes_makes_no_operators() {
         all.map(Result::unwrap).collect::<Vec<_>>()
     };
     let uuid = ours.cluster_uuid();
-    let alone = super::peer::peer_of(uuid, &shown(&["ann/admin.pem"]));
+    let alone = crate::tls::peer::peer_of(uuid, &shown(&["ann/admin.pem"]));
     assert_eq!(alone.unwrap(), Peer::Admin("ann".to_owned()));
     // With anything between it and the authority it may have been signed by a node.
-    let error = super::peer::peer_of(uuid, &shown(&["ann/admin.pem", "ca/ca.pem"])).unwrap_err();
+    let error =
+        crate::tls::peer::peer_of(uuid, &shown(&["ann/admin.pem", "ca/ca.pem"])).unwrap_err();
     assert!(error.to_string().contains("which is only for nodes"), "{error}");
-    assert!(super::peer::peer_of(uuid, &[]).is_err());
+    assert!(crate::tls::peer::peer_of(uuid, &[]).is_err());
 }
 
 #[test]

@@ -10,8 +10,8 @@
 
 use std::path::Path;
 
-use super::files::{PUBLIC, SECRET, read, replace_pair, write};
-use super::{Authority, IdentityError};
+use crate::files::{PUBLIC, SECRET, read, replace_pair, write};
+use crate::{Authority, IdentityError};
 
 const OLD_KEY: &str = "ca.key.old";
 
@@ -55,8 +55,8 @@ fn certificates(pem: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::super::authority::tests::{authority, node};
-    use super::super::{AdminIdentity, Identity};
     use super::*;
+    use crate::{AdminIdentity, Identity};
 
     #[test]
     fn one_takes_over_signs_from_then_on_and_the_other_is_trusted_until_it_retires() {

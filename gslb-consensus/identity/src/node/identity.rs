@@ -8,14 +8,14 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use rustls::{ClientConfig, ServerConfig};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
-use super::files::{PUBLIC, read, read_toml, write};
-use super::issued::NodeCard;
 use super::known_nodes::{FOUNDERS, MEMBERS, load};
-use super::node_tls::{CERTIFICATE, NodeTls};
-use super::peer::{host_name, member_host, peer_of};
-use super::permissions::is_open_to_others;
-use super::validity::Validity;
-use super::{ClusterKey, IdentityError, Peer};
+use crate::ca::issued::NodeCard;
+use crate::ca::validity::Validity;
+use crate::files::{PUBLIC, read, read_toml, write};
+use crate::permissions::is_open_to_others;
+use crate::tls::node_tls::{CERTIFICATE, NodeTls};
+use crate::tls::peer::{host_name, member_host, peer_of};
+use crate::{ClusterKey, IdentityError, Peer};
 use gslb_state::KnownNode;
 
 const FOUNDED: &str = "founded";
@@ -37,7 +37,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Reads the folder written by [`super::NodeFiles::save`] and checks that its parts fit.
+    /// Reads the folder written by [`crate::NodeFiles::save`] and checks that its parts fit.
     pub fn load(dir: &Path) -> Result<Self, IdentityError> {
         let card: NodeCard = read_toml(dir, "identity.toml")?;
         let identity = Self {
@@ -104,7 +104,7 @@ impl Identity {
 
     /// The files of keys that others than their owner may read.
     pub fn check_private(&self) -> Vec<IdentityError> {
-        let key = self.dir.join(super::node_tls::KEY);
+        let key = self.dir.join(crate::tls::node_tls::KEY);
         let open = is_open_to_others(&key).unwrap_or(false);
         let why = "other users can read it: chmod 600";
         open.then(|| IdentityError::broken(&key, why)).into_iter().collect()
@@ -120,7 +120,7 @@ impl Identity {
 
     /// The files that [`Self::reload`] reads.
     pub fn files(&self) -> Vec<PathBuf> {
-        super::node_tls::FILES.map(|name| self.dir.join(name)).to_vec()
+        crate::tls::node_tls::FILES.map(|name| self.dir.join(name)).to_vec()
     }
 
     /// Whether this node has begun the cluster before.

@@ -10,8 +10,8 @@ use aws_lc_rs::signature::{
 use gslb_model::SigningAlgorithm;
 use zeroize::Zeroizing;
 
-use super::error::crypto;
-use super::{ClusterKey, IdentityError};
+use crate::error::crypto;
+use crate::{ClusterKey, IdentityError};
 
 /// What the sealed bytes are, so that nothing else is taken for them.
 const PURPOSE: &str = "gslb zone key 1";

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use gslb_state::KnownNode;
 
-use super::IdentityError;
-use super::files::{make_folder, read_toml, write_toml};
+use crate::IdentityError;
+use crate::files::{make_folder, read_toml, write_toml};
 
 /// The nodes that a cluster begins with, in the folder of the one that founds it.
 pub(super) const FOUNDERS: &str = "founders.toml";
@@ -47,7 +47,7 @@ fn save(all: &[KnownNode], dir: &Path, (file, head): (&str, &str)) -> Result<(),
 }
 
 /// Reads one of the two files; none if it is not there.
-pub(super) fn load(dir: &Path, file: &str) -> Result<Vec<KnownNode>, IdentityError> {
+pub(crate) fn load(dir: &Path, file: &str) -> Result<Vec<KnownNode>, IdentityError> {
     if !dir.join(file).exists() {
         return Ok(Vec::new());
     }

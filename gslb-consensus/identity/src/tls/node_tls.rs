@@ -8,25 +8,25 @@ use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, ServerConfig};
 use rustls_pki_types::{ServerName, UnixTime};
 
-use super::error::refused;
-use super::files::finish_pair;
+use super::config::Credentials;
 use super::peer::peer_of;
-use super::tls::Credentials;
-use super::validity::Validity;
-use super::{IdentityError, Peer};
+use crate::ca::validity::Validity;
+use crate::error::refused;
+use crate::files::finish_pair;
+use crate::{IdentityError, Peer};
 
-pub(super) const CERTIFICATE: &str = "node.pem";
+pub(crate) const CERTIFICATE: &str = "node.pem";
 
-pub(super) const KEY: &str = "node.key";
+pub(crate) const KEY: &str = "node.key";
 
-pub(super) const FILES: [&str; 3] = ["ca.pem", CERTIFICATE, KEY];
+pub(crate) const FILES: [&str; 3] = ["ca.pem", CERTIFICATE, KEY];
 
 /// What a node shows and trusts in TLS at one time; taken whole, so that its parts fit.
 pub struct NodeTls {
-    pub(super) credentials: Credentials,
-    pub(super) for_nodes: Arc<ServerConfig>,
-    pub(super) for_callers: Arc<ServerConfig>,
-    pub(super) validity: Validity,
+    pub(crate) credentials: Credentials,
+    pub(crate) for_nodes: Arc<ServerConfig>,
+    pub(crate) for_callers: Arc<ServerConfig>,
+    pub(crate) validity: Validity,
 }
 
 impl NodeTls {
@@ -34,7 +34,7 @@ impl NodeTls {
     ///
     /// That its time may be over is not looked at: such a node cannot speak with others, but goes
     /// on answering queries.
-    pub(super) fn load(dir: &Path) -> Result<Self, IdentityError> {
+    pub(crate) fn load(dir: &Path) -> Result<Self, IdentityError> {
         let path = dir.join(CERTIFICATE);
         let broken = |error: IdentityError| IdentityError::broken(&path, error);
         finish_pair(dir, CERTIFICATE, KEY)?;
@@ -53,12 +53,12 @@ impl NodeTls {
         })
     }
 
-    pub(super) fn peer(&self, cluster_uuid: &str) -> Result<Peer, IdentityError> {
+    pub(crate) fn peer(&self, cluster_uuid: &str) -> Result<Peer, IdentityError> {
         peer_of(cluster_uuid, &self.credentials.chain)
     }
 
     /// Checks that the certificate can be used now, by the name that the others dial.
-    pub(super) fn check_usable(&self, host: &str, now: UnixTime) -> Result<(), IdentityError> {
+    pub(crate) fn check_usable(&self, host: &str, now: UnixTime) -> Result<(), IdentityError> {
         self.credentials.check_chain(&self.credentials.chain, now)?;
         let name = ServerName::try_from(host).map_err(refused)?;
         let parsed =
