@@ -1,9 +1,9 @@
 //! Gives a zone a new zone-signing key, or goes back to a single key.
 
-use super::key_plan::check_every;
-use super::sign_zone::check_key;
-use super::{RecordKey, ZoneSigning};
 use crate::command::change::{Change, Sender, both};
+use crate::dnssec::ksk::key_plan::check_every;
+use crate::dnssec::sign_zone::check_key;
+use crate::dnssec::{RecordKey, ZoneSigning};
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};

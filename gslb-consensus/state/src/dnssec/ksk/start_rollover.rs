@@ -1,8 +1,8 @@
 //! Begins to replace the key of a signed zone.
 
-use super::key_command::KeyCommand;
-use super::sign_zone::check_key;
-use super::{Rollover, Stage};
+use crate::dnssec::key_command::KeyCommand;
+use crate::dnssec::sign_zone::check_key;
+use crate::dnssec::{Rollover, Stage};
 use crate::{Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ impl KeyCommand for StartRollover {
 
 impl StartRollover {
     /// Begins with a stage that lasts so long.
-    pub(super) fn begin(
+    pub(in crate::dnssec) fn begin(
         &self,
         state: &mut State,
         stage: Stage,

@@ -20,7 +20,7 @@ impl KeyPlan {
 }
 
 /// Refuses to replace keys more often than caches can follow.
-pub(super) fn check_every(every_ms: Option<u64>) -> Result<(), Reply> {
+pub(in crate::dnssec) fn check_every(every_ms: Option<u64>) -> Result<(), Reply> {
     if every_ms.is_some_and(|every| every < EVERY_MS_MIN) {
         refuse!(Invalid, "a key stays for a day at least");
     }

@@ -1,7 +1,7 @@
 //! The parent of a zone has the DS record of the new key, and that of the old one no longer.
 
-use super::Stage;
-use super::key_command::KeyCommand;
+use crate::dnssec::Stage;
+use crate::dnssec::key_command::KeyCommand;
 use crate::{Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,8 @@
 //! Sets how often the key of a signed zone is replaced.
 
-use super::KeyPlan;
 use super::key_plan::check_every;
 use crate::command::change::{Change, Sender, both};
+use crate::dnssec::KeyPlan;
 use crate::{Command, Generation, Reply, State};
 use gslb_model::DnsName;
 use gslb_model::document::units::format_ms;

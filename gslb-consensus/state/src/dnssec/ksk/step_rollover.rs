@@ -1,7 +1,7 @@
 //! The leader takes the next step of a rollover, once the old records have expired from caches.
 
-use super::key_command::KeyCommand;
-use super::{Rollover, Stage};
+use crate::dnssec::key_command::KeyCommand;
+use crate::dnssec::{Rollover, Stage};
 use crate::{Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};

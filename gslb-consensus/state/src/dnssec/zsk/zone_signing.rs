@@ -53,11 +53,11 @@ impl ZoneSigning {
         self.next.is_some() || self.previous.is_some()
     }
 
-    pub(super) fn keys(&self) -> impl Iterator<Item = &RecordKey> {
+    pub(in crate::dnssec) fn keys(&self) -> impl Iterator<Item = &RecordKey> {
         [&self.current, &self.next, &self.previous].into_iter().flatten()
     }
 
-    pub(super) fn keys_mut(&mut self) -> impl Iterator<Item = &mut RecordKey> {
+    pub(in crate::dnssec) fn keys_mut(&mut self) -> impl Iterator<Item = &mut RecordKey> {
         [&mut self.current, &mut self.next, &mut self.previous].into_iter().flatten()
     }
 

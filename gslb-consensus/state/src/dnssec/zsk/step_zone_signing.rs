@@ -1,7 +1,7 @@
 //! Takes the next step in the replacement of a zone-signing key.
 
-use super::ZoneSigning;
 use crate::command::change::{Change, Sender};
+use crate::dnssec::ZoneSigning;
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Begins to replace the key of a signed zone by one of another algorithm.
 
-use super::key_command::KeyCommand;
-use super::{Stage, StartRollover};
+use crate::dnssec::key_command::KeyCommand;
+use crate::dnssec::{Stage, StartRollover};
 use crate::{Reply, State};
 use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Abandons a key rollover, unless the parent has the DS record of the new key.
 
-use super::Stage;
-use super::key_command::KeyCommand;
+use crate::dnssec::Stage;
+use crate::dnssec::key_command::KeyCommand;
 use crate::{Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};

@@ -16,7 +16,7 @@
 //! A key of another algorithm has to sign all for as long as a cache knows it (RFC 6781 4.1.4). So it signs before it is
 //! published (`ChangeAlgorithm`), and the old one signs for a while after its DNSKEY record is gone.
 
-use super::SignedZone;
+use crate::dnssec::SignedZone;
 use gslb_model::SigningAlgorithm;
 use serde::{Deserialize, Serialize};
 use std::mem::swap;
@@ -70,7 +70,7 @@ impl Rollover {
         signed.algorithm = SigningAlgorithm::of_key(&signed.public);
     }
 
-    pub(super) fn begin(&mut self, stage: Stage, (now_ms, lasts_ms): (u64, u64)) {
+    pub(in crate::dnssec) fn begin(&mut self, stage: Stage, (now_ms, lasts_ms): (u64, u64)) {
         (self.stage, self.since_ms) = (stage, now_ms);
         self.until_ms = now_ms.saturating_add(lasts_ms);
     }
