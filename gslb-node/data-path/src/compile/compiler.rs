@@ -1,17 +1,17 @@
 //! From the agreed state and the place data to the serving set, building anew only what changed.
 
-use super::answer_bodies::AnswerBodies;
-use super::built_names::BuiltNames;
-use super::decisions::every_region;
-use super::declared_names::DeclaredNames;
-use super::inputs::Inputs;
+use super::decision::answer_bodies::AnswerBodies;
+use super::decision::decisions::every_region;
+use super::decision::table::TableFault;
+use super::dnssec::signed_names::{SignedNames, SigningBacklog, SigningLimit};
+use super::dnssec::signing::{Signer, ZoneKey, ZoneKeys};
 use super::maps::{Map, Maps, MissingMap, TableLimits};
+use super::pool::declared_names::DeclaredNames;
 use super::published::{Published, Revision, Steered};
-use super::signed_names::{SignedNames, SigningBacklog, SigningLimit};
-use super::signing::{Signer, ZoneKey, ZoneKeys};
-use super::steered_ids::SteeredIds;
-use super::table::TableFault;
-use super::zone::ZoneFault;
+use super::zone::build::ZoneFault;
+use super::zone::built_names::BuiltNames;
+use super::zone::inputs::Inputs;
+use super::zone::steered_ids::SteeredIds;
 use geo::{OverlayError, PlacePatch, PlaceTable};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{DnsName, RegionId};

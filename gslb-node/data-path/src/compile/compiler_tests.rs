@@ -1,8 +1,8 @@
 //! The compiler over whole states: what is decided, and what is kept from one to the next.
 
 use super::Compiler;
+use super::decision::table::Answers;
 use super::published::{Published, Steered};
-use super::table::Answers;
 use crate::tests::{TWO_REGIONS, agree, explained, state};
 use geo::PlaceTable;
 use gslb_state::command::SetWeight;

@@ -1,9 +1,9 @@
 //! Why a client is answered as it is, told by the code that decides.
 
-use super::all_down_answer::AllDownAnswer;
-use super::answer_source::{AnswerSource, Decider, Outcome};
+use super::decision::all_down_answer::AllDownAnswer;
+use super::decision::answer_source::{AnswerSource, Decider, Outcome};
 use super::maps::{OwnTable, Rankers};
-use super::pool_view::{Kind, PoolView};
+use super::pool::pool_view::{Kind, PoolView};
 use super::published::Published;
 use crate::steer::blend::WHOLE;
 use crate::steer::explain::{Step, explain as trace};

@@ -18,68 +18,40 @@
 //!
 //! Nothing here reads a clock, a file or a random source.
 
-mod aliases;
-mod all_down_answer;
-mod answer_bodies;
-mod answer_source;
-mod blended_rows;
 pub mod bodies;
-pub mod built_names;
-mod chain;
-mod changed_pools;
-mod changes;
 mod compiler;
 mod cost;
-mod decisions;
-mod declared_names;
-mod denials;
+mod decision;
+mod dnssec;
 pub mod explain;
-mod inputs;
-mod known_tables;
 mod maps;
-mod name_hash;
-mod name_index;
 pub mod names;
 pub mod pending_change;
-pub mod pool_view;
+mod pool;
 pub mod published;
 pub mod ranked;
-mod region_records;
-mod sample;
-mod shares;
-pub mod shortage;
-mod signed_answers;
-mod signed_names;
-pub mod signing;
-mod stand_ins;
-mod steered_ids;
-mod steered_records;
-pub mod sticky;
-pub mod subtract;
-mod table;
-mod tree;
 mod zone;
-mod zone_answer;
-mod zone_compiler;
-mod zone_copy;
 
-pub use all_down_answer::AllDownAnswer;
-pub use answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
-pub use answer_source::{AnswerSource, Decider, Group, Outcome, names_by_group};
+pub use decision::sticky;
+pub use dnssec::signing;
+pub use pool::{pool_view, shortage, subtract};
+pub use zone::built_names;
+
 pub use bodies::BodyId;
 pub use compiler::{CompileFault, Compiler};
+pub use decision::all_down_answer::AllDownAnswer;
+pub use decision::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
+pub use decision::answer_source::{AnswerSource, Decider, Group, Outcome, names_by_group};
+pub use decision::table::{Answers, Drawn, Table, TableBuilder, WeightedAnswer};
+pub use dnssec::signed_names::{SigningBacklog, SigningLimit};
 pub use maps::{Map, MissingMap};
 pub use names::{Names, NamesBuilder, SteeredId};
+pub use pool::steered_records::SteeredRecords;
 pub use published::{Published, Steered};
-pub use signed_names::{SigningBacklog, SigningLimit};
 pub use signing::{Sign, Signing, ZoneKey, ZoneKeys};
-pub use steered_records::SteeredRecords;
 pub use subtract::OwnVerdicts;
-pub use table::{Answers, Drawn, Table, TableBuilder, WeightedAnswer};
-pub use zone::{SteeredSource, ZoneFault, ZoneSource};
+pub use zone::build::{SteeredSource, ZoneFault, ZoneSource};
 
 #[cfg(test)]
 mod compiler_tests;
-#[cfg(test)]
-mod latency_tests;
-pub use zone_copy::ZoneCopy;
+pub use zone::zone_copy::ZoneCopy;

@@ -1,9 +1,9 @@
 //! The serving set: one immutable value from which every query of a moment is answered.
 
-use super::answer_bodies::AnswerBodies;
+use super::decision::answer_bodies::AnswerBodies;
+use super::decision::table::Table;
+use super::dnssec::signed_answers::SignedAnswers;
 use super::names::Names;
-use super::signed_answers::SignedAnswers;
-use super::table::Table;
 use crate::wire::name;
 use geo::ClassTable;
 pub use gslb_state::Revision;

@@ -1,6 +1,6 @@
 //! The region sets of a state, in the order in which they get own tables.
 
-use crate::compile::answer_source::names_by_group;
+use crate::compile::decision::answer_source::names_by_group;
 use crate::steer::{Classifier, Digest, MapKey, MapKeys};
 use gslb_model::latency::Measured;
 use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, SteeredName, Target};
@@ -39,7 +39,7 @@ enum Layout<'s> {
 
 impl<'s> Layout<'s> {
     fn new(pool: &'s Pool, policy: &Policy) -> Self {
-        if !crate::compile::decisions::shares_tables(policy) {
+        if !crate::compile::decision::decisions::shares_tables(policy) {
             return Self::Own(&pool.id);
         }
         let region_and_family = |endpoint: &'s Endpoint| match endpoint.target {

@@ -4,7 +4,7 @@
 //! therefore still covers what it did, and what a retired one covered is covered by one of the later ones.
 
 use crate::compile::BodyId;
-use crate::compile::name_hash::{NameHash, name_hash};
+use crate::compile::dnssec::name_hash::{NameHash, name_hash};
 use crate::wire::name::{SORT_KEY, sort_key};
 use gslb_state::SharedMap;
 use std::sync::Arc;

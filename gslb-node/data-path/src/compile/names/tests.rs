@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::compile::BodyId;
-use crate::compile::zone::text as text_of;
+use crate::compile::zone::build::text as text_of;
 use crate::tests::name;
 use crate::wire::name::NameBuffer;
 use crate::wire::question::Question;

@@ -1,11 +1,11 @@
 //! Encodes every answer that a pool can give at one revision, without looking at a location or a network.
 
 use super::{Combined, Given, Ranked, RegionEntry};
-use crate::compile::answer_source::Decider;
-use crate::compile::decisions::Rows;
+use crate::compile::decision::answer_source::Decider;
+use crate::compile::decision::decisions::Rows;
+use crate::compile::decision::table::TableFault;
 use crate::compile::maps::Ranker;
-use crate::compile::pool_view::Kind;
-use crate::compile::table::TableFault;
+use crate::compile::pool::pool_view::Kind;
 use crate::steer::{Basis, RegionSet, RegionStatus};
 use gslb_model::Policy;
 use std::cmp::Reverse;

@@ -11,11 +11,11 @@ mod build;
 
 pub(super) use build::build;
 
-use super::decisions::RegionAnswers;
+use super::decision::decisions::RegionAnswers;
+use super::decision::sticky::{self, Candidate};
+use super::decision::table::{Answers, Drawn, WeightedAnswer};
 use super::maps::Ranker;
-use super::pool_view::Kind;
-use super::sticky::{self, Candidate};
-use super::table::{Answers, Drawn, WeightedAnswer};
+use super::pool::pool_view::Kind;
 use crate::steer::{
     Basis, Decision, RankBuffer, RegionSet, RegionStatus, Selection, Serving, Stages, Steering,
 };

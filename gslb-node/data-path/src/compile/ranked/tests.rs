@@ -1,9 +1,9 @@
 //! Compares ranking per query with own tables, over seeded random pools, policies and health.
 
 use super::RankedQuery;
+use crate::compile::decision::table::{Answers, Drawn};
 use crate::compile::explain::{Asker, Lookup, explain};
-use crate::compile::pool_view::Kind;
-use crate::compile::table::{Answers, Drawn};
+use crate::compile::pool::pool_view::Kind;
 use crate::compile::{Compiler, Published, Steered};
 use crate::tests::{agree, state, with_override};
 use crate::wire::code::rtype;

@@ -1,0 +1,483 @@
+//! What each class of a map is answered from a pool by a policy.
+
+use super::all_down_answer::AllDownAnswer;
+use super::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
+use super::answer_source::{AnswerSource, Decider, Outcome};
+use super::blended_rows::{blend_in, coupled};
+use super::known_tables::{Form, KnownTables};
+use super::region_records::RecordsOf;
+use super::sample::{SUBSETS, subsets};
+use super::sticky::{Candidate, Endpoints, StickyRow};
+use super::table::{Answers, Table, TableBuilder, TableFault, WeightedAnswer};
+use crate::compile::maps::Classes;
+use crate::compile::pool::pool_view::{Kind, PoolView};
+use crate::compile::ranked;
+use crate::steer::{Basis, Choice, Part, Ranks, shares};
+use crate::wire::code::rtype;
+use gslb_model::limits::ANSWERS_MAX;
+use gslb_model::{Endpoint, Policy, RegionId, Target};
+use std::collections::{BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::sync::{Arc, LazyLock};
+
+/// Shares within a region are told in parts of this.
+const PARTS: u32 = 1 << 16;
+
+/// A table, and the answers that it leads to.
+pub(in crate::compile) type Decided = (Arc<Table>, Arc<AnswerBodies>);
+
+/// Builds the table of an answer source over the classes of a map, with the answers that it leads to.
+///
+/// With `records` it is for those instead of the addresses. `region_index` says how a region is counted. Pools that are
+/// decided alike share one of the `known` tables.
+///
+/// # Errors
+/// An answer that fits no message, or too many of them: bugs of the limits, not of the operator.
+pub(in crate::compile) fn table(
+    answer_source: &AnswerSource,
+    ttl: u32,
+    classes: &Classes,
+    region_index: impl Fn(&RegionId) -> u16,
+    known: &mut KnownTables,
+    records: Option<RecordsOf<'_>>,
+) -> Result<Decided, TableFault> {
+    let (outcome, all_down_answer) = answer_source.outcome();
+    let most = answer_source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
+    let mut answers = AnswerBuilder { ttl, most: most.into(), ..AnswerBuilder::default() };
+    if let Some(all_down_answer) = all_down_answer {
+        answers.rows.tell(all_down_answer.ede());
+    }
+    let decider = match outcome {
+        Outcome::Regions(decider) if records.is_some() => {
+            // They do not hang on the family of the addresses.
+            Decider { serving: [None, None], ..decider }
+        }
+        Outcome::Regions(decider) => decider,
+        fixed => {
+            let same = answers.fixed(&fixed, records)?;
+            return answers.for_all(&same, classes);
+        }
+    };
+    // Clients ask for such records beside addresses, and are counted by these.
+    let index = |id| if records.is_some() { WeightedAnswer::NO_REGION } else { region_index(id) };
+    let region_index: Vec<u16> =
+        decider.view.regions.iter().map(|region| index(&region.id)).collect();
+    let mut rows = Rows::new(decider.view, answers, region_index);
+    rows.records = records;
+    rows.answers_all = decider.policy.is_some_and(Policy::answers_all);
+    match (classes, decider.policy.and(answer_source.policy.as_ref())) {
+        (Classes::Listed { classes, .. }, _) => {
+            listed(&decider, classes, all_down_answer, rows, known)
+        }
+        (Classes::Ranked(ranker), Some(policy)) => {
+            let ranked = ranked::build(decider, policy, ranker, &mut rows)?;
+            let AnswerBuilder { rows, bodies, .. } = rows.answers;
+            Ok((Arc::new(rows.finish().with_ranked(ranked)), Arc::new(bodies.finish())))
+        }
+        // A fallback pool answers all clients by weight.
+        (Classes::Ranked(_), None) => listed(&decider, &ONE_CLASS, all_down_answer, rows, known),
+    }
+}
+
+/// The classes where locations play no part.
+pub(in crate::compile) static ONE_CLASS: LazyLock<Arc<[Ranks]>> =
+    LazyLock::new(|| Arc::from([Ranks::new()]));
+
+/// Returns whether pools that differ only in their addresses can share a table under a policy.
+pub(in crate::compile) fn shares_tables(policy: &Policy) -> bool {
+    // What sticky clients keep depends on the endpoints themselves; the others have answers of several regions or of none.
+    !(policy.is_sticky() || policy.has_fence() || policy.answers_all())
+}
+
+/// Builds a table with a row for each class.
+fn listed(
+    decider: &Decider<'_>,
+    classes: &Arc<[Ranks]>,
+    all_down_answer: Option<AllDownAnswer>,
+    mut rows: Rows<'_>,
+    known: &mut KnownTables,
+) -> Result<Decided, TableFault> {
+    let form = Form::new(decider, &rows.region_index, (classes, all_down_answer));
+    let is_sticky = decider.policy.is_some_and(Policy::is_sticky);
+    let is_shared = rows.records.is_none() && decider.policy.is_none_or(shares_tables);
+    if is_shared && let Some(table) = known.find(&form, &mut rows)? {
+        return Ok((table, Arc::new(rows.answers.bodies.finish())));
+    }
+    let mut sticky: HashMap<Vec<WeightedAnswer>, StickyRow> = HashMap::new();
+    // Most classes differ only in regions that are not chosen.
+    let mut seen: HashMap<(Vec<Part>, Option<Vec<Part>>), usize> = HashMap::new();
+    for (number, class) in classes.iter().enumerate() {
+        geo::checkpoint::step();
+        let v6 = (!decider.is_alike()).then(|| decider.parts(class, Kind::V6));
+        let parts = (decider.parts(class, Kind::V4), v6);
+        if let Some(same) = seen.get(&parts) {
+            rows.answers.rows.repeat(*same);
+            continue;
+        }
+        seen.insert(parts.clone(), number);
+        let (v4, v6) = parts;
+        if let Some((instead, _)) = decider.fenced_off(&v4) {
+            let row = without_region(&rows.fixed(&instead)?);
+            rows.answers.rows.push_row(&row)?;
+            rows.answers.rows.push_sticky(StickyRow::default());
+            continue;
+        }
+        let mut row = rows.blended(&v4)?;
+        if let Some(v6) = &v6 {
+            row = coupled(&row, &rows.blended(v6)?);
+        }
+        rows.answers.rows.push_row(&row)?;
+        if is_sticky {
+            let kept = match sticky.get(&row) {
+                Some(kept) => kept.clone(),
+                None => {
+                    let v6 = rows.kept(v6.as_ref().unwrap_or(&v4), Kind::V6)?;
+                    StickyRow { v4: rows.kept(&v4, Kind::V4)?, v6 }
+                }
+            };
+            rows.answers.rows.push_sticky(kept.clone());
+            sticky.insert(row, kept);
+        }
+    }
+    let (led_to, decided) = (rows.known, rows.answers.finish());
+    if is_shared {
+        known.add(form, Arc::clone(&decided.0), led_to);
+    }
+    Ok(decided)
+}
+
+/// What each region of a pool is answered with while it is up, whoever is led there now.
+pub(in crate::compile) fn every_region(
+    view: &PoolView,
+    most: usize,
+    ttl: u32,
+) -> Result<AnswerBodies, TableFault> {
+    let answers = AnswerBuilder { ttl, most, ..AnswerBuilder::default() };
+    let mut rows = Rows::new(view, answers, Vec::new());
+    for region in 0..view.regions.len() {
+        rows.answers((region, Basis::Up))?;
+    }
+    Ok(rows.answers.bodies.finish())
+}
+
+/// The answers of one region, and the share of each in [`PARTS`].
+pub(in crate::compile) type RegionAnswers = Vec<(Answers, u32)>;
+
+pub(in crate::compile) struct Rows<'v> {
+    view: &'v PoolView,
+    region_index: Vec<u16>,
+    /// What is given instead of addresses.
+    records: Option<RecordsOf<'v>>,
+    /// Whether an answer holds endpoints of every region that is chosen.
+    answers_all: bool,
+    /// What several regions are then answered with.
+    together: HashMap<(Vec<usize>, Basis), RegionAnswers>,
+    answers: AnswerBuilder,
+    /// What regions are answered with, in the order in which they were met: there are few.
+    known: Vec<LedTo>,
+}
+
+/// Answers of a region, given on that basis.
+pub(in crate::compile) type LedTo = ((usize, Basis), RegionAnswers);
+
+impl<'v> Rows<'v> {
+    fn new(view: &'v PoolView, answers: AnswerBuilder, region_index: Vec<u16>) -> Self {
+        let (together, known) = (HashMap::new(), Vec::new());
+        Self { view, region_index, records: None, answers_all: false, together, answers, known }
+    }
+
+    /// Forgets all that was encoded.
+    pub(super) fn begin_again(&mut self) {
+        self.answers.bodies = AnswerBodiesBuilder::default();
+    }
+
+    pub(in crate::compile) fn region_index(&self, region: usize) -> u16 {
+        self.region_index.get(region).copied().unwrap_or(0)
+    }
+
+    /// Encodes what is answered without any region of the pool.
+    pub(in crate::compile) fn fixed(
+        &mut self,
+        outcome: &Outcome<'_>,
+    ) -> Result<RegionAnswers, TableFault> {
+        self.answers.fixed(outcome, self.records)
+    }
+
+    fn blended(&mut self, parts: &[Part]) -> Result<Vec<WeightedAnswer>, TableFault> {
+        if let [Part { choice, .. }] = parts {
+            return self.row(choice);
+        }
+        let whole: u64 = parts.iter().map(|part| part.part).sum();
+        let mut blended = Vec::new();
+        for Part { choice, part } in parts {
+            blend_in(&mut blended, &self.row(choice)?, (*part, whole));
+        }
+        Ok(blended)
+    }
+
+    fn row(&mut self, choice: &Choice) -> Result<Vec<WeightedAnswer>, TableFault> {
+        let mut row = Vec::new();
+        let of_all = if self.answers_all { Some(self.answers_of_all(choice)?) } else { None };
+        for candidate in &choice.candidates {
+            let given = (candidate.region, choice.basis);
+            let answers = match (&of_all, self.known.iter().find(|(known, _)| *known == given)) {
+                (Some(answers), _) | (None, Some((_, answers))) => answers.clone(),
+                (None, None) => {
+                    let answers = self.answers(given)?;
+                    self.known.push((given, answers.clone()));
+                    answers
+                }
+            };
+            let region = self.region_index(candidate.region);
+            let all_zero = choice.candidates.iter().all(|c| c.weight == 0);
+            let weight = if all_zero { 1 } else { u32::from(candidate.weight) };
+            row.extend(answers.into_iter().map(|(answers, parts)| WeightedAnswer {
+                region,
+                aaaa_region: region,
+                weight: weight * parts,
+                answers,
+            }));
+        }
+        Ok(row)
+    }
+
+    /// The endpoints of each region that clients are led to, by the region's share.
+    fn kept(
+        &mut self,
+        parts: &[Part],
+        kind: Kind,
+    ) -> Result<Arc<[Candidate<Endpoints>]>, TableFault> {
+        let mut regions = Vec::new();
+        for (position, share) in shares(parts).into_iter().filter(|(_, share)| *share > 0.0) {
+            let leads_there =
+                |part: &&Part| part.choice.candidates.iter().any(|c| c.region == position);
+            let basis = parts.iter().find(leads_there).map_or(Basis::Up, |part| part.choice.basis);
+            let Some(region) = self.view.regions.get(position) else { continue };
+            let endpoints = self.endpoints((position, basis), kind)?;
+            let index = self.region_index(position);
+            if !endpoints.is_empty() {
+                regions.push(Candidate::new(region.id.as_str(), share, (index, endpoints)));
+            }
+        }
+        Ok(regions.into())
+    }
+
+    /// Each endpoint that a region is answered with, alone.
+    pub(in crate::compile) fn endpoints(
+        &mut self,
+        (region, basis): (usize, Basis),
+        kind: Kind,
+    ) -> Result<Box<[Candidate<Answers>]>, TableFault> {
+        if self.records.is_some() {
+            let all = self.answers((region, basis))?;
+            return Ok(all.into_iter().map(|(of, _)| Candidate::new("", 1.0, of)).collect());
+        }
+        let aliases = self.view.given(region, basis, Kind::Alias);
+        let given = if aliases.is_empty() { self.view.given(region, basis, kind) } else { aliases };
+        let is_weighted = given.iter().any(|endpoint| endpoint.weight > 0);
+        let one = |endpoint: &&Endpoint| {
+            let (bodies, ttl) = (&mut self.answers.bodies, self.answers.ttl);
+            let answers = match &endpoint.target {
+                Target::Alias(target) => {
+                    Answers::Alias(bodies.add(rtype::CNAME, ttl, &[target.wire()])?)
+                }
+                Target::Address(address @ IpAddr::V4(_)) => {
+                    let a = Some(bodies.add(rtype::A, ttl, &[rdata(*address)])?);
+                    Answers::Addresses { a, aaaa: None }
+                }
+                Target::Address(address) => {
+                    let aaaa = Some(bodies.add(rtype::AAAA, ttl, &[rdata(*address)])?);
+                    Answers::Addresses { a: None, aaaa }
+                }
+            };
+            let weight = if is_weighted { endpoint.weight.into() } else { 1.0 };
+            Ok(Candidate::new(endpoint.id.as_str(), weight, answers))
+        };
+        given.iter().map(one).collect()
+    }
+
+    /// What all regions of a choice are answered with together, whole or in subsets.
+    fn answers_of_all(&mut self, choice: &Choice) -> Result<RegionAnswers, TableFault> {
+        let regions: Vec<usize> = choice.candidates.iter().map(|of| of.region).collect();
+        let by = (regions, choice.basis);
+        if let Some(answers) = self.together.get(&by) {
+            return Ok(answers.clone());
+        }
+        let answers = self.answers_of(&by.0, by.1)?;
+        self.together.insert(by, answers.clone());
+        Ok(answers)
+    }
+
+    /// What a region is answered with, whole or in subsets.
+    pub(in crate::compile) fn answers(
+        &mut self,
+        (region, basis): (usize, Basis),
+    ) -> Result<RegionAnswers, TableFault> {
+        self.answers_of(&[region], basis)
+    }
+
+    pub(in crate::compile) fn answers_of(
+        &mut self,
+        regions: &[usize],
+        basis: Basis,
+    ) -> Result<RegionAnswers, TableFault> {
+        if let Some(records) = self.records {
+            let of = |region: &usize| records.rdatas(self.view, *region, basis);
+            // In one order whatever the regions', and none twice.
+            let rdatas: BTreeSet<Vec<u8>> = regions.iter().flat_map(of).collect();
+            return self.answers.records(records.rtype, &rdatas);
+        }
+        let given = |kind| -> Vec<&Endpoint> {
+            regions.iter().flat_map(|region| self.view.given(*region, basis, kind)).collect()
+        };
+        let aliases = given(Kind::Alias);
+        if !aliases.is_empty() {
+            return self.answers.aliases(&aliases);
+        }
+        let weighted = |kind| -> Vec<(IpAddr, u16)> {
+            let address = |endpoint: &Endpoint| match endpoint.target {
+                Target::Address(address) => Some((address, endpoint.weight)),
+                Target::Alias(_) => None,
+            };
+            given(kind).into_iter().filter_map(address).collect()
+        };
+        let [v4, v6] = [Kind::V4, Kind::V6].map(weighted);
+        self.answers.addresses(&[v4, v6])
+    }
+}
+
+/// Addresses that an answer is made of, with their weights: IPv4 and IPv6.
+type ByFamily = [Vec<(IpAddr, u16)>; 2];
+
+/// Addresses of equal weight, by family.
+fn everywhere(addresses: &[IpAddr]) -> ByFamily {
+    let (v4, v6) = addresses.iter().map(|address| (*address, 1)).partition(|(a, _)| a.is_ipv4());
+    [v4, v6]
+}
+
+#[derive(Default)]
+struct AnswerBuilder {
+    rows: TableBuilder,
+    bodies: AnswerBodiesBuilder,
+    ttl: u32,
+    most: usize,
+}
+
+impl AnswerBuilder {
+    /// Records of another type than addresses.
+    fn records(
+        &mut self,
+        rtype: u16,
+        rdatas: &BTreeSet<Vec<u8>>,
+    ) -> Result<RegionAnswers, TableFault> {
+        if rdatas.is_empty() {
+            return Ok(vec![(Answers::Nodata { ttl_s: self.ttl }, PARTS)]);
+        }
+        let rdatas: Vec<&Vec<u8>> = rdatas.iter().collect();
+        // As an alias it is given whatever is asked.
+        Ok(vec![(Answers::Alias(self.bodies.add(rtype, self.ttl, &rdatas)?), PARTS)])
+    }
+
+    /// Addresses, whole or in subsets.
+    fn addresses(&mut self, [v4, v6]: &ByFamily) -> Result<RegionAnswers, TableFault> {
+        let v4 = self.family(v4, rtype::A)?;
+        let v6 = self.family(v6, rtype::AAAA)?;
+        let count = v4.len().max(v6.len()).max(1);
+        let parts = PARTS / count as u32;
+        let of = |ids: &[AnswerId], n: usize| ids.get(n).or_else(|| ids.first()).copied();
+        Ok((0..count)
+            .map(|n| (Answers::Addresses { a: of(&v4, n), aaaa: of(&v6, n) }, parts))
+            .collect())
+    }
+
+    /// One answer a subset: none, one, or [`SUBSETS`].
+    fn family(&mut self, given: &[(IpAddr, u16)], rtype: u16) -> Result<Vec<AnswerId>, TableFault> {
+        if given.is_empty() {
+            return Ok(Vec::new());
+        }
+        let weights: Vec<u16> = given.iter().map(|(_, weight)| *weight).collect();
+        let mut ids = Vec::new();
+        for subset in subsets(&weights, self.most) {
+            let chosen = subset.iter().filter_map(|n| given.get(*n));
+            // No record stands twice in a set (RFC 2181 5): endpoints may share an address.
+            let mut seen = BTreeSet::new();
+            let chosen = chosen.filter(|(address, _)| seen.insert(*address));
+            let rdatas: Vec<Vec<u8>> = chosen.map(|(address, _)| rdata(*address)).collect();
+            ids.push(self.bodies.add(rtype, self.ttl, &rdatas)?);
+        }
+        debug_assert!(
+            ids.len() == 1 || ids.len() == SUBSETS as usize,
+            "families share their subsets"
+        );
+        Ok(ids)
+    }
+
+    /// An alias is one answer; several share by endpoint weight.
+    fn aliases(&mut self, endpoints: &[&Endpoint]) -> Result<RegionAnswers, TableFault> {
+        let sum: u32 = endpoints.iter().map(|e| u32::from(e.weight)).sum();
+        let mut answers = Vec::new();
+        for endpoint in endpoints {
+            let Target::Alias(target) = &endpoint.target else { continue };
+            let id = self.bodies.add(rtype::CNAME, self.ttl, &[target.wire()])?;
+            let parts = (PARTS * u32::from(endpoint.weight))
+                .checked_div(sum)
+                .unwrap_or(PARTS / endpoints.len() as u32);
+            answers.push((Answers::Alias(id), parts.max(1)));
+        }
+        Ok(answers)
+    }
+
+    /// What is answered without any region of the pool.
+    fn fixed(
+        &mut self,
+        outcome: &Outcome<'_>,
+        records: Option<RecordsOf<'_>>,
+    ) -> Result<RegionAnswers, TableFault> {
+        Ok(match (outcome, records) {
+            // Other addresses stand in, but no other records.
+            (Outcome::Addresses(_), Some(records)) => {
+                self.records(records.rtype, &records.of_all())?
+            }
+            (Outcome::Addresses(addresses), None) => self.addresses(&everywhere(addresses))?,
+            (Outcome::Servfail, _) => vec![(Answers::Servfail, 1)],
+            (Outcome::Nodata | Outcome::Regions(_), _) => {
+                vec![(Answers::Nodata { ttl_s: self.ttl }, 1)]
+            }
+        })
+    }
+
+    /// The table that answers every class alike, without any region.
+    fn for_all(
+        mut self,
+        answers: &[(Answers, u32)],
+        classes: &Classes,
+    ) -> Result<Decided, TableFault> {
+        self.rows.push_row(&without_region(answers))?;
+        if let Classes::Listed { classes, .. } = classes {
+            (1..classes.len()).for_each(|_| self.rows.repeat(0));
+        }
+        Ok(self.finish())
+    }
+
+    fn finish(self) -> Decided {
+        (Arc::new(self.rows.finish()), Arc::new(self.bodies.finish()))
+    }
+}
+
+fn without_region(answers: &[(Answers, u32)]) -> Vec<WeightedAnswer> {
+    let region = WeightedAnswer::NO_REGION;
+    let answer = |(answers, weight): &(Answers, u32)| WeightedAnswer {
+        region,
+        aaaa_region: region,
+        weight: *weight,
+        answers: *answers,
+    };
+    answers.iter().map(answer).collect()
+}
+
+fn rdata(address: IpAddr) -> Vec<u8> {
+    match address {
+        IpAddr::V4(v4) => v4.octets().to_vec(),
+        IpAddr::V6(v6) => v6.octets().to_vec(),
+    }
+}

@@ -1,0 +1,306 @@
+//! How far clients end up from the fastest region while load balancers measure them, by the round trips between 49 real
+//! places.
+//!
+//! Two days in steps of ten minutes: each client network has an access line of its own, and paths are congested for hours. What
+//! clients get on the second day is compared with the same rule if it knew everything.
+
+use crate::compile::pool::pool_view::Kind;
+use crate::compile::{AnswerSource, Outcome};
+use crate::steer::{Classifier, shares};
+use crate::tests::state;
+use geo::distance::km;
+use geo::{Place, Point, Prefix};
+use gslb_model::Client;
+use gslb_model::latency::{Connections, Measured, Sample, Samples, usual_tenths};
+use gslb_state::State;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// How many regions there are.
+const REGIONS: usize = 8;
+/// Where the regions are hangs on it; others come to about the same.
+const SEED: u64 = 1;
+/// As many as `gslbctl latency report` goes by.
+const NEWEST: u32 = 10;
+const STEPS_A_DAY: usize = 144;
+/// Client networks at each place.
+const NETWORKS: usize = 2;
+/// Round trips that are within this of the best are equal, ms or share.
+const EQUAL: (f64, f64) = (10.0, 0.15);
+
+/// Numbers that look random, the same each time (splitmix64).
+struct Dice(u64);
+
+impl Dice {
+    /// From 0 to below 1.
+    fn roll(&mut self) -> f64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut z = self.0;
+        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        ((z ^ (z >> 31)) >> 11) as f64 / (1_u64 << 53) as f64
+    }
+}
+
+struct Network {
+    prefix: Prefix,
+    place: Place,
+    /// The row of its place in the matrix.
+    at: usize,
+    line_ms: f64,
+    connections: usize,
+    /// For each region what its load balancer has measured, and of how many connections within a day.
+    measured: Vec<(Connections, f64)>,
+}
+
+struct World {
+    state: State,
+    networks: Vec<Network>,
+    /// By place and region, ms.
+    matrix: Vec<Vec<f64>>,
+    /// The same: until which step a path is congested, and by how much.
+    congested: Vec<Vec<(usize, f64)>>,
+    dice: Dice,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Rule {
+    Distance,
+    /// The round trips without congestion, as an operator has them from old logs.
+    Table,
+    Measured,
+    /// One region stands behind a proxy, and measures the way to that.
+    MeasuredButOne,
+}
+
+impl Rule {
+    fn measures(self) -> bool {
+        matches!(self, Self::Measured | Self::MeasuredButOne)
+    }
+}
+
+fn world(rule: Rule) -> World {
+    let file = include_str!("../../../../../tests/data/latency/azure.csv");
+    let lines: Vec<Vec<&str>> = file.lines().map(|line| line.split(',').collect()).collect();
+    let (head, rows) = lines.split_first().unwrap();
+    let place = |row: &[&str]| {
+        Point::from_degrees(row[2].parse().unwrap(), row[3].parse().unwrap()).unwrap()
+    };
+    let (mut regions, mut endpoints) = (String::new(), String::new());
+    let mut dice = Dice(SEED);
+    let mut free: Vec<&Vec<&str>> = rows.iter().collect();
+    for n in 0..REGIONS {
+        let row = free.remove((dice.roll() * free.len() as f64) as usize);
+        let id = row[0];
+        regions +=
+            &format!("{{ id = \"{id}\", location = {{ lat = {}, lon = {} }} }},", row[2], row[3]);
+        endpoints += &format!("{{ id = \"e{n}\", region = \"{id}\", address = \"192.0.2.{n}\" }},");
+    }
+    let declared = |table: &str| {
+        state(&format!(
+            "regions = [{regions}]\nnames = [{{ name = \"www.g.example\", pool = \"web\", policy = \"fast\" }}]\n\
+             [[pools]]\nid = \"web\"\nendpoints = [{endpoints}]\n\
+             [[policies]]\nid = \"fast\"\n[[policies.filters]]\nkind = \"latency\"\n{table}"
+        ))
+    };
+    let mut state = declared("");
+    let ms = |row: &Vec<&str>, id: &String| {
+        let column = head.iter().position(|of| of == id).unwrap();
+        let there = rows.iter().find(|of| of[0] == *id).unwrap();
+        // Within a region, or not published.
+        let usual = || {
+            if row[0] == *id {
+                2.0
+            } else {
+                f64::from(usual_tenths(km(place(row), place(there)))) / 10.0
+            }
+        };
+        row[column].parse().unwrap_or_else(|_| usual())
+    };
+    // As the state has them: in the order of their names.
+    let ids: Vec<String> = state.config.regions.keys().map(ToString::to_string).collect();
+    let matrix: Vec<Vec<f64>> =
+        rows.iter().map(|row| ids.iter().map(|id| ms(row, id)).collect()).collect();
+    let network = |(n, row): (usize, &Vec<&str>)| Network {
+        prefix: format!("10.{}.{}.0/24", n / NETWORKS, n % NETWORKS).parse().unwrap(),
+        place: Place {
+            country: row[1].parse().ok(),
+            location: Some(place(row)),
+            asn: Some(64_500 + (n % 2) as u32),
+            ..Place::default()
+        },
+        at: n / NETWORKS,
+        line_ms: dice.roll() * 40.0,
+        connections: 20 + (dice.roll() * 200.0) as usize,
+        measured: vec![Default::default(); REGIONS],
+    };
+    let all = rows.iter().flat_map(|row| std::iter::repeat_n(row, NETWORKS));
+    let networks: Vec<Network> = all.enumerate().map(network).collect();
+    if rule == Rule::Table {
+        let mut table = String::from("table = '''\nclients,region,ms\n");
+        for of in &networks {
+            for (id, ms) in ids.iter().zip::<&Vec<f64>>(&matrix[of.at]) {
+                table += &format!("{},{id},{:.1}\n", of.prefix, ms + of.line_ms);
+            }
+        }
+        state = declared(&(table + "'''\n"));
+    }
+    let congested = vec![vec![(0, 0.0); REGIONS]; matrix.len()];
+    World { state, networks, matrix, congested, dice }
+}
+
+impl World {
+    /// The real round trips of a network at a step, ms; a path is congested for hours now and then.
+    fn real(&mut self, network: usize, step: usize) -> Vec<f64> {
+        let (of, dice) = (&self.networks[network], &mut self.dice);
+        // Once a step for all networks of a place.
+        if network.is_multiple_of(NETWORKS) {
+            for (until, by) in &mut self.congested[of.at] {
+                if *until <= step && dice.roll() < 0.003 {
+                    *until = step + 6 + (dice.roll() * 30.0) as usize;
+                    *by = 20.0 + dice.roll() * 60.0;
+                }
+            }
+        }
+        let path = |(ms, (until, by)): (&f64, &(usize, f64))| {
+            ms + of.line_ms + if *until > step { *by } else { 0.0 }
+        };
+        self.matrix[of.at].iter().zip(&self.congested[of.at]).map(path).collect()
+    }
+
+    /// What load balancers measure of the connections that a network makes to a region.
+    fn measure(&mut self, network: usize, region: usize, real_ms: f64, connections: usize) {
+        let (measured, day) = &mut self.networks[network].measured[region];
+        for _ in 0..connections {
+            let noise = (0..4).map(|_| self.dice.roll()).sum::<f64>() - 2.0;
+            let outlier = if self.dice.roll() < 0.05 { 4.0 } else { 1.0 };
+            let ms = real_ms * (1.0 + noise * 0.2) * outlier;
+            measured.add(ms * 1_000.0);
+        }
+        *day += connections as f64;
+    }
+
+    /// What the load balancers report after a step.
+    fn samples(&mut self, hour: u32) -> Vec<Sample> {
+        let mut samples = Vec::new();
+        let regions: Vec<_> = self.state.config.regions.keys().cloned().collect();
+        for network in &mut self.networks {
+            for ((measured, day), region) in network.measured.iter_mut().zip(&regions) {
+                if measured.count() > 0 {
+                    samples.push(Sample {
+                        network: network.prefix,
+                        region: region.clone(),
+                        tenths: measured.median_tenths(),
+                        connections: day.round() as u32,
+                        hour,
+                    });
+                }
+                measured.fade(NEWEST);
+                *day *= 1.0 - 1.0 / STEPS_A_DAY as f64;
+            }
+        }
+        samples
+    }
+
+    /// The share of each region in the answers to each network.
+    fn given(&self) -> Vec<BTreeMap<usize, f64>> {
+        let (pool, policy) = ("web".parse().unwrap(), "fast".parse().unwrap());
+        let source = AnswerSource::of(&self.state, (&pool, Some(&policy))).unwrap();
+        let (Outcome::Regions(decider), _) = source.outcome() else { panic!() };
+        let classifier = Classifier::new(&self.state, source.policy.as_ref(), &source.view.pool);
+        let one = |of: &Network| {
+            let client = Client { network: Some(of.prefix), ..(&of.place).into() };
+            shares(&decider.parts(&classifier.ranks(client), Kind::V4))
+        };
+        self.networks.iter().map(one).collect()
+    }
+}
+
+/// What clients get by the rule if everything is known, ms.
+fn ideal(real: &[f64]) -> f64 {
+    let best = real.iter().copied().fold(f64::MAX, f64::min);
+    let is_equal = |ms: &&f64| **ms - best <= EQUAL.0.max(best * EQUAL.1);
+    let equal: Vec<f64> = real.iter().filter(is_equal).copied().collect();
+    equal.iter().sum::<f64>() / equal.len() as f64
+}
+
+/// What came of the second day.
+#[derive(Default)]
+struct Outcomes {
+    /// By how much clients were slower than by the ideal rule, ms.
+    worse: Vec<f64>,
+    /// How often a network was led to another region.
+    moves: f64,
+}
+
+impl World {
+    /// Has the nodes agree on a new table if it differs; tells whether it does.
+    fn agree(&mut self, step: usize) -> bool {
+        let hour = 500_000 + (step / 6) as u32;
+        let samples = self.samples(hour);
+        let places: BTreeMap<Prefix, &Place> =
+            self.networks.iter().map(|of| (of.prefix, &of.place)).collect();
+        let before = Arc::clone(&self.state.latency.measured);
+        let samples = Samples::new(&self.state.config.regions, samples, |of| places[&of].clone());
+        let measured: Measured = samples.estimate(&before, hour);
+        let is_new = measured.differs(&before);
+        if is_new {
+            Arc::make_mut(&mut self.state.latency).measured = Arc::new(measured);
+        }
+        is_new
+    }
+
+    fn run(mut self, rule: Rule, outcomes: &mut Outcomes) {
+        let mut given = self.given();
+        for step in 0..2 * STEPS_A_DAY {
+            for (network, shares) in given.iter().enumerate() {
+                let real = self.real(network, step);
+                if step >= STEPS_A_DAY {
+                    let mean: f64 = shares.iter().map(|(region, part)| real[*region] * part).sum();
+                    outcomes.worse.push((mean - ideal(&real)).max(0.0));
+                }
+                let connections = self.networks[network].connections as f64;
+                for (region, share) in shares.iter().filter(|_| rule.measures()) {
+                    let expected = connections * share;
+                    let more = usize::from(self.dice.roll() < expected.fract());
+                    let is_proxy = rule == Rule::MeasuredButOne && *region == 0;
+                    let ms = if is_proxy { 2.0 } else { real[*region] };
+                    self.measure(network, *region, ms, expected as usize + more);
+                }
+            }
+            if rule.measures() && self.agree(step) {
+                let new = self.given();
+                for (old, new) in given.iter().zip(&new).filter(|_| step >= STEPS_A_DAY) {
+                    let more = |(region, part): (&usize, &f64)| {
+                        (part - old.get(region).copied().unwrap_or(0.0)).max(0.0)
+                    };
+                    outcomes.moves += new.iter().map(more).sum::<f64>();
+                }
+                given = new;
+            }
+        }
+    }
+}
+
+#[test]
+fn measured_round_trips_lead_clients_to_the_fastest_region_within_a_day() {
+    for (rule, goal) in [
+        (Rule::Distance, f64::MAX),
+        (Rule::Table, f64::MAX),
+        (Rule::Measured, 5.0),
+        // Clients are led to it by distance alone.
+        (Rule::MeasuredButOne, 10.0),
+    ] {
+        let mut all = Outcomes::default();
+        world(rule).run(rule, &mut all);
+        all.worse.sort_by(f64::total_cmp);
+        let mean = all.worse.iter().sum::<f64>() / all.worse.len() as f64;
+        let most = all.worse[all.worse.len() * 95 / 100];
+        let moves = all.moves * STEPS_A_DAY as f64 / all.worse.len() as f64;
+        println!(
+            "{rule:?}: {mean:.1} ms slower than the ideal on average, {most:.1} ms at the 95th percentile; a network \
+             moved {moves:.1} times a day"
+        );
+        assert!(most < goal && (!rule.measures() || mean < 2.0) && moves < 5.0, "{rule:?}");
+    }
+}

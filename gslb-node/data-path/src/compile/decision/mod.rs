@@ -1,0 +1,19 @@
+//! Decision tables, which map each client class to weighted answers.
+//!
+//! `answer_source` runs a policy over the view of a pool. `decisions` turns the chosen regions into the rows of a
+//! `table`, and `answer_bodies` holds the encoded answers that the rows refer to. `known_tables` shares one table
+//! between pools that have the same decisions.
+
+pub(super) mod all_down_answer;
+pub(super) mod answer_bodies;
+pub(super) mod answer_source;
+mod blended_rows;
+pub(super) mod decisions;
+pub(super) mod known_tables;
+pub(super) mod region_records;
+mod sample;
+pub mod sticky;
+pub(super) mod table;
+
+#[cfg(test)]
+mod latency_tests;

@@ -1,0 +1,99 @@
+//! Records that a steered name has beside its addresses, each region its own: encoded with the addresses of that region
+//! as hints, where they ask for these.
+
+use crate::compile::pool::pool_view::{Kind, PoolView};
+use crate::steer::Basis;
+use crate::wire::name;
+use gslb_model::region_records::{Record, RecordData};
+use gslb_model::{Endpoint, Target};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// Keys of the parameters with addresses (RFC 9460 7.3).
+const IPV4HINT: u16 = 4;
+const IPV6HINT: u16 = 6;
+
+/// The records of one type.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::compile) struct RecordsOf<'s> {
+    pub(in crate::compile) rtype: u16,
+    pub(in crate::compile) data: &'s RecordData,
+}
+
+impl RecordsOf<'_> {
+    /// What clients get that are led to a region on that basis.
+    pub(in crate::compile) fn rdatas(
+        &self,
+        view: &PoolView,
+        region: usize,
+        basis: Basis,
+    ) -> Vec<Vec<u8>> {
+        let Some(id) = view.regions.get(region).map(|region| &region.id) else { return Vec::new() };
+        let addresses = |has_hint: bool, kind| -> Vec<u8> {
+            let given = if has_hint { view.given(region, basis, kind) } else { Vec::new() };
+            given.into_iter().flat_map(octets).collect()
+        };
+        let rdata = |record: Record| {
+            let v4 = addresses(record.has_v4_hint, Kind::V4);
+            let v6 = addresses(record.has_v6_hint, Kind::V6);
+            with_parameter(with_parameter(record.rdata, IPV4HINT, &v4), IPV6HINT, &v6)
+        };
+        let own = self.data.of(self.rtype, id);
+        // The regions of another pool, which stands in, have none.
+        let given = if own.is_empty() { self.data.of_all(self.rtype) } else { own };
+        given.into_iter().map(rdata).collect()
+    }
+
+    /// Those of every region, without addresses.
+    pub(in crate::compile) fn of_all(&self) -> BTreeSet<Vec<u8>> {
+        self.data.of_all(self.rtype).into_iter().map(|record| record.rdata).collect()
+    }
+}
+
+fn octets(endpoint: &Endpoint) -> Vec<u8> {
+    match endpoint.target {
+        Target::Address(IpAddr::V4(v4)) => v4.octets().to_vec(),
+        Target::Address(IpAddr::V6(v6)) => v6.octets().to_vec(),
+        Target::Alias(_) => Vec::new(),
+    }
+}
+
+/// The data of an SVCB or HTTPS record with one more parameter; these are in the order of their keys (RFC 9460 2.2).
+fn with_parameter(mut rdata: Vec<u8>, key: u16, value: &[u8]) -> Vec<u8> {
+    let Ok(length) = u16::try_from(value.len()) else { return rdata };
+    if value.is_empty() {
+        return rdata;
+    }
+    // Behind the priority and the target.
+    let mut at = 2 + rdata.get(2..).and_then(name::encoded_length).unwrap_or(0);
+    while let Some([k0, k1, l0, l1]) = rdata.get(at..).and_then(<[u8]>::first_chunk)
+        && u16::from_be_bytes([*k0, *k1]) < key
+    {
+        at += 4 + usize::from(u16::from_be_bytes([*l0, *l1]));
+    }
+    let at = at.min(rdata.len());
+    let parameter = [&key.to_be_bytes()[..], &length.to_be_bytes(), value].concat();
+    rdata.splice(at..at, parameter);
+    rdata
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parameters_stay_in_the_order_of_their_keys() {
+        // 1 . alpn=h2 port=443 ech=x: keys 1, 3 and 5.
+        let rdata = b"\0\x01\0\0\x01\0\x03\x02h2\0\x03\0\x02\x01\xbb\0\x05\0\x01x".to_vec();
+        let with_v6 = with_parameter(rdata, IPV6HINT, &[6; 16]);
+        let both = with_parameter(with_v6, IPV4HINT, &[4; 4]);
+        let expected = [
+            &b"\0\x01\0\0\x01\0\x03\x02h2\0\x03\0\x02\x01\xbb\0\x04\0\x04"[..],
+            &[4; 4],
+            b"\0\x05\0\x01x\0\x06\0\x10",
+            &[6; 16],
+        ];
+        assert_eq!(both, expected.concat());
+        assert_eq!(with_parameter(vec![0, 1, 0], IPV4HINT, &[]), [0, 1, 0]);
+    }
+}

@@ -1,0 +1,153 @@
+//! Rows from which each client gets the same region and endpoint every time.
+//!
+//! A client has a score for each region, made of a hash of both and the region's weight, and gets the highest (weighted
+//! rendezvous hashing). So shares follow the weights, and if one changes, only the clients move that its share changes by.
+//! The endpoint is found in the same way among those of the region.
+
+use super::table::{Answers, Drawn};
+use crate::wire::code::rtype;
+use crate::wire::name::{self, fold};
+use std::sync::Arc;
+
+/// One thing that a client may get.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::compile) struct Candidate<T> {
+    /// The same on every node and after a restart.
+    seed: u64,
+    weight: f64,
+    of: T,
+}
+
+/// The endpoints of a region, by its index.
+pub(in crate::compile) type Endpoints = (u16, Box<[Candidate<Answers>]>);
+
+/// What the clients of one class get.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct StickyRow {
+    /// By A queries.
+    pub(in crate::compile) v4: Arc<[Candidate<Endpoints>]>,
+    /// By AAAA queries.
+    pub(in crate::compile) v6: Arc<[Candidate<Endpoints>]>,
+}
+
+impl<T> Candidate<T> {
+    pub(in crate::compile) fn new(id: &str, weight: f64, of: T) -> Self {
+        Self { seed: name::hash(id.as_bytes(), name::STABLE_SEED), weight, of }
+    }
+
+    fn score(&self, client: u64) -> f64 {
+        let hash = fold(client ^ 0xa076_1d64_78bd_642f, self.seed ^ 0xe703_7ed1_a0b4_28db);
+        let hash = fold(hash ^ self.seed, 0x9e37_79b9_7f4a_7c15);
+        // Within 0 and 1, both left out.
+        let even = ((hash >> 12) as f64 + 0.5) / (1_u64 << 52) as f64;
+        self.weight / -even.ln()
+    }
+}
+
+pub(in crate::compile) fn best<T>(candidates: &[Candidate<T>], client: u64) -> Option<&T> {
+    let borrowed =
+        candidates.iter().map(|one| Candidate { seed: one.seed, weight: one.weight, of: &one.of });
+    best_of(borrowed, client)
+}
+
+pub(in crate::compile) fn best_of<T>(
+    candidates: impl Iterator<Item = Candidate<T>>,
+    client: u64,
+) -> Option<T> {
+    let scored = candidates.map(|candidate| (candidate.score(client), candidate));
+    scored.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, best)| best.of)
+}
+
+impl StickyRow {
+    /// Whether these clients keep nothing: a fence keeps them from every region that is up.
+    pub(in crate::compile) fn is_empty(&self) -> bool {
+        self.v4.is_empty() && self.v6.is_empty()
+    }
+
+    /// What a client gets, who stands for a number that is spread evenly.
+    pub fn draw(&self, client: u64, qtype: u16) -> Option<Drawn> {
+        let (first, other) = match qtype {
+            rtype::AAAA => (&self.v6, &self.v4),
+            _ => (&self.v4, &self.v6),
+        };
+        let drawn = [first, other].into_iter().find_map(|family| {
+            let (region, endpoints) = best(family, client)?;
+            Some((*region, *best(endpoints, client)?))
+        });
+        let (region, answers) = drawn?;
+        Some(Drawn { region, aaaa_region: region, answers })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLIENTS: u64 = 100_000;
+
+    /// Regions by weight, each with two endpoints that are told apart by their TTL.
+    fn row(weights: &[f64]) -> StickyRow {
+        let regions = weights.iter().zip(0..).map(|(weight, region)| {
+            let endpoint = |n| {
+                let answers = Answers::Nodata { ttl_s: u32::from(region) * 2 + n };
+                Candidate::new(&format!("r{region}-{n}"), 1.0, answers)
+            };
+            let endpoints: Box<[_]> = [0, 1].map(endpoint).into();
+            Candidate::new(&format!("r{region}"), *weight, (region, endpoints))
+        });
+        let all: Arc<[_]> = regions.filter(|region| region.weight > 0.0).collect();
+        StickyRow { v4: Arc::clone(&all), v6: all }
+    }
+
+    fn region(row: &StickyRow, client: u64) -> u16 {
+        row.draw(fold(client, 0x9e37_79b9_7f4a_7c15), rtype::A).unwrap().region
+    }
+
+    fn share(row: &StickyRow, of: u16) -> f64 {
+        (0..CLIENTS).filter(|client| region(row, *client) == of).count() as f64 / CLIENTS as f64
+    }
+
+    #[test]
+    fn shares_follow_the_weights_and_both_families_agree() {
+        let row = row(&[60.0, 30.0, 10.0]);
+        for (of, expected) in [(0, 0.6), (1, 0.3), (2, 0.1)] {
+            // Six standard deviations.
+            let got = share(&row, of);
+            assert!((got - expected).abs() < 0.01, "{of}: {got}");
+        }
+        let agrees = |client: u64| {
+            let drawn = [rtype::A, rtype::AAAA].map(|rtype| row.draw(client, rtype).unwrap());
+            drawn[0].answers == drawn[1].answers && drawn[0].region == drawn[1].region
+        };
+        assert!((0..1_000).all(agrees));
+    }
+
+    #[test]
+    fn only_those_move_whose_region_changes_its_weight_or_is_lost() {
+        let before = [40.0, 30.0, 20.0, 10.0];
+        for after in [[40.0, 30.0, 20.0, 0.0], [40.0, 30.0, 5.0, 10.0], [80.0, 30.0, 20.0, 10.0]] {
+            let [old, new] = [row(&before), row(&after)];
+            let moved = (0..CLIENTS).filter(|c| region(&old, *c) != region(&new, *c)).count();
+            let sums = [before, after].map(|weights| weights.iter().sum::<f64>());
+            let changes = before.iter().zip(after).map(|(b, a)| (b / sums[0] - a / sums[1]).abs());
+            let (moved, share) = (moved as f64 / CLIENTS as f64, changes.sum::<f64>() / 2.0);
+            assert!(moved <= share + 0.01, "{after:?}: {moved} of {share}");
+        }
+    }
+
+    #[test]
+    fn a_lost_endpoint_moves_its_own_clients_only() {
+        let old = row(&[1.0]);
+        let mut new = old.clone();
+        let (region, endpoints) = &new.v4[0].of;
+        let left = Candidate { of: (*region, endpoints[..1].into()), ..new.v4[0].clone() };
+        new.v4 = [left].into();
+        let answers = |row: &StickyRow, client| row.draw(client, rtype::A).unwrap().answers;
+        let kept = Answers::Nodata { ttl_s: 0 };
+        for client in (0..1_000).map(|n| fold(n, 0x9e37_79b9_7f4a_7c15)) {
+            assert_eq!(answers(&new, client), kept);
+        }
+        let first = (0..CLIENTS).filter(|n| answers(&old, fold(*n, 0x9e37_79b9_7f4a_7c15)) == kept);
+        assert!(first.count().abs_diff(50_000) < 1_000);
+    }
+}

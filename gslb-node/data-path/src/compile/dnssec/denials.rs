@@ -1,0 +1,288 @@
+//! The names of a signed zone, each with the record that names its types and the next name: in canonical order (RFC 4034
+//! 4), or by their hashes (RFC 5155). They prove what does not exist.
+
+use super::name_hash::{self, NameHash, name_hash};
+use super::signing::Signer;
+use crate::compile::BodyId;
+use crate::compile::bodies::Proof;
+use crate::compile::names::NamesBuilder;
+use crate::compile::zone::build::{ZoneFault, text};
+use crate::compile::zone::tree::{Node, Tree};
+use crate::wire::body::{BodyEncoder, Owner, Section};
+use crate::wire::code::rtype;
+use crate::wire::{header, name};
+use gslb_model::pool::Families;
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+#[derive(Debug)]
+pub(in crate::compile) struct Denial<'a> {
+    name: &'a [u8],
+    /// The name, or its hash below the apex.
+    pub(in crate::compile) owner: Cow<'a, [u8]>,
+    pub(in crate::compile) rdata: Vec<u8>,
+    pub(in crate::compile) signatures: Vec<Vec<u8>>,
+}
+
+#[derive(Debug)]
+pub(in crate::compile) struct Denials<'a> {
+    list: Vec<Denial<'a>>,
+    /// The hashes of the names, in the order of the list; none: they stand there themselves.
+    hashes: Option<Vec<NameHash>>,
+    pub(in crate::compile) ttl: u32,
+    /// The places of those that went into answers.
+    used: RefCell<Vec<usize>>,
+}
+
+/// A name with its types.
+type Typed<'a> = (&'a [u8], Vec<u16>);
+
+impl<'a> Denials<'a> {
+    /// `ttl` is that of negative answers (RFC 9077). Of a part of a zone there are those that cover the `asked` names.
+    pub(in crate::compile) fn new(
+        tree: &Tree<'a>,
+        signer: &Signer<'_>,
+        ttl: u32,
+        asked: Option<&BTreeSet<&[u8]>>,
+    ) -> Result<Self, ZoneFault> {
+        let is_hashed = signer.key.hashes_names;
+        let types = |node: &Node<'a>| Some((node.owner, types(tree, node, is_hashed)?));
+        let names: Vec<Typed<'a>> = tree.nodes.iter().filter_map(types).collect();
+        if is_hashed {
+            return Self::by_hash(names, signer, ttl, asked);
+        }
+        let cover = |asked: &[u8]| {
+            let is_before = |(owner, _): &Typed<'_>| name::canonical_cmp(owner, asked).is_le();
+            names.partition_point(is_before).checked_sub(1)
+        };
+        let mut list = Vec::with_capacity(names.len());
+        for (at, (name, types)) in needed(&names, asked, cover) {
+            let next = names.get(at + 1).map_or(tree.apex, |(next, _)| *next);
+            let rdata = [next, &bitmap(types)].concat();
+            let signatures = signer.sign(name, (rtype::NSEC, ttl), &[&rdata])?;
+            list.push(Denial { name, owner: Cow::Borrowed(*name), rdata, signatures });
+        }
+        Ok(Self { list, hashes: None, ttl, used: RefCell::default() })
+    }
+
+    fn by_hash(
+        names: Vec<Typed<'a>>,
+        signer: &Signer<'_>,
+        ttl: u32,
+        asked: Option<&BTreeSet<&[u8]>>,
+    ) -> Result<Self, ZoneFault> {
+        let mut names: Vec<_> = names.into_iter().map(|of| (name_hash(of.0), of)).collect();
+        names.sort_unstable();
+        let all: Vec<NameHash> = names.iter().map(|(hash, _)| *hash).collect();
+        let cover = |asked: &[u8]| covering(&all, &name_hash(asked));
+        let (mut list, mut hashes) = (Vec::with_capacity(names.len()), Vec::new());
+        for (at, (hash, (name, types))) in needed(&names, asked, cover) {
+            let next = all.get(at + 1).or(all.first()).unwrap_or(hash);
+            let rdata = [name_hash::before_types(next), bitmap(types)].concat();
+            let owner = name_hash::owner(hash, signer.apex);
+            let signatures = signer.sign(&owner, (rtype::NSEC3, ttl), &[&rdata])?;
+            list.push(Denial { name, owner: Cow::Owned(owner), rdata, signatures });
+            hashes.push(*hash);
+        }
+        Ok(Self { list, hashes: Some(hashes), ttl, used: RefCell::default() })
+    }
+
+    /// The hashes of the names, in their order; none, unless these are hidden.
+    pub(in crate::compile) fn hashes(&self) -> &[NameHash] {
+        self.hashes.as_deref().unwrap_or_default()
+    }
+
+    /// The names whose records went into answers since the last call.
+    pub(in crate::compile) fn take_used(&self) -> Vec<&'a [u8]> {
+        self.used.take().into_iter().filter_map(|at| Some(self.list.get(at)?.name)).collect()
+    }
+
+    pub(in crate::compile) fn rtype(&self) -> u16 {
+        if self.hashes.is_some() { rtype::NSEC3 } else { rtype::NSEC }
+    }
+
+    /// The record of a name that exists.
+    pub(in crate::compile) fn own(&self, name: &[u8]) -> Option<&Denial<'a>> {
+        let at = match &self.hashes {
+            Some(hashes) => hashes.binary_search(&name_hash(name)).ok(),
+            None => self.covering(name),
+        };
+        self.list.get(at?)
+    }
+
+    /// The records which prove that a name does not exist, or has no other types.
+    pub(in crate::compile) fn proving(&self, asked: &[u8]) -> Vec<usize> {
+        let Some(hashes) = &self.hashes else { return self.covering(asked).into_iter().collect() };
+        let asked = asked.to_ascii_lowercase();
+        let mut below = None;
+        for name in name::ancestry(&asked) {
+            if let Ok(own) = hashes.binary_search(&name_hash(name)) {
+                // The closest name that exists, and that none right below it leads to the asked one.
+                let missing = below.and_then(|below| covering(hashes, &name_hash(below)));
+                return missing.into_iter().chain([own]).collect();
+            }
+            below = Some(name);
+        }
+        Vec::new()
+    }
+
+    /// That of the last name that does not come behind this one: its own, or the one that says that it does not exist.
+    fn covering(&self, asked: &[u8]) -> Option<usize> {
+        let is_before =
+            |of: &Denial<'_>| name::canonical_cmp(&of.owner, asked) != Ordering::Greater;
+        self.list.partition_point(is_before).checked_sub(1)
+    }
+
+    /// The RDATA for a steered name that has nothing to give just now.
+    pub(in crate::compile) fn without_addresses<'n>(
+        &self,
+        tree: &Tree<'n>,
+        node: &Node<'n>,
+    ) -> Vec<u8> {
+        let own = self.own(node.owner);
+        let is_hashed = self.hashes.is_some();
+        let next = own.map_or(&[][..], |of| {
+            let length = if is_hashed {
+                name_hash::before_types(&NameHash::default()).len()
+            } else {
+                name::length_at_start(&of.rdata).map_or(0, |(length, _)| length)
+            };
+            of.rdata.get(..length).unwrap_or_default()
+        });
+        let mut types = types(tree, node, is_hashed).unwrap_or_default();
+        let by_region = tree.steered(node).map_or(&[][..], |steered| steered.records);
+        types.retain(|rtype| {
+            let is_given = [rtype::A, rtype::AAAA, rtype::CNAME].contains(rtype);
+            !is_given && by_region.iter().all(|(of, _)| of != rtype)
+        });
+        if types == [rtype::RRSIG] {
+            types.clear();
+        }
+        [next, &bitmap(&types)].concat()
+    }
+
+    pub(in crate::compile) fn get(&self, at: usize) -> Option<&Denial<'a>> {
+        self.used.borrow_mut().push(at);
+        self.list.get(at)
+    }
+
+    /// Lays those of the names that are due out for queries: each as the answer for its own type.
+    pub(in crate::compile) fn lay_out(
+        &self,
+        apex: &[u8],
+        is_due: impl Fn(&[u8]) -> bool,
+        builder: &mut NamesBuilder,
+    ) -> Result<Vec<(&'a [u8], BodyId)>, ZoneFault> {
+        let body = |of: &Denial<'_>, signatures: &[Vec<u8>]| {
+            let (mut encoder, owner) = (BodyEncoder::new(apex), Owner::Name(&of.owner));
+            encoder.record(Section::Answer, owner, self.rtype(), self.ttl, &of.rdata);
+            for signature in signatures {
+                encoder.record(Section::Answer, owner, rtype::RRSIG, self.ttl, signature);
+            }
+            encoder.finish(header::AA, 0).ok_or_else(|| ZoneFault::TooLarge(text(&of.owner)))
+        };
+        let mut laid = Vec::with_capacity(self.list.len());
+        for of in self.list.iter().filter(|of| is_due(of.name)) {
+            let signed = (&body(of, &of.signatures)?, Proof::Whole);
+            laid.push((of.name, builder.bodies.add_signed(&body(of, &[])?, signed)?));
+        }
+        Ok(laid)
+    }
+}
+
+/// All, or those that `cover` the asked names, with their places.
+fn needed<'l, T>(
+    all: &'l [T],
+    asked: Option<&BTreeSet<&[u8]>>,
+    cover: impl Fn(&[u8]) -> Option<usize>,
+) -> Vec<(usize, &'l T)> {
+    let places: Option<BTreeSet<usize>> =
+        asked.map(|asked| asked.iter().filter_map(|name| cover(name)).collect());
+    all.iter()
+        .enumerate()
+        .filter(|(at, _)| places.as_ref().is_none_or(|of| of.contains(at)))
+        .collect()
+}
+
+/// The place of the last hash that is not behind this one; before the first one, the last of all.
+pub(in crate::compile) fn covering(hashes: &[NameHash], asked: &NameHash) -> Option<usize> {
+    let behind = hashes.partition_point(|hash| hash <= asked);
+    behind.checked_sub(1).or(hashes.len().checked_sub(1))
+}
+
+/// The types that a name has in its zone; none: it has no record that names them.
+fn types<'a>(tree: &Tree<'a>, node: &Node<'a>, is_hashed: bool) -> Option<Vec<u16>> {
+    if node.occluded && !node.is_child {
+        return None;
+    }
+    let own = tree.rrsets(node).map(|rrset| rrset.rtype());
+    let steered = tree.steered(node);
+    let is_delegation = node.is_cut || node.is_child;
+    let mut types: Vec<u16> = match steered {
+        _ if is_delegation => own.filter(|rtype| *rtype == rtype::DS).chain([rtype::NS]).collect(),
+        Some(steered) if steered.kind.alias => vec![rtype::CNAME],
+        Some(steered) => {
+            let by_region = steered.records.iter().map(|(rtype, _)| *rtype);
+            let own = own.filter(|rtype| !ADDRESSES.contains(rtype));
+            own.chain(address_types(steered.kind)).chain(by_region).collect()
+        }
+        None => own.collect(),
+    };
+    if types.is_empty() && steered.is_none() {
+        // RFC 5155 7.1: a name that has only others below it counts, too.
+        return is_hashed.then_some(types);
+    }
+    // An NSEC record is signed and stands at the name itself; an NSEC3 record does not.
+    if !is_hashed {
+        types.extend([rtype::RRSIG, rtype::NSEC]);
+    } else if !is_delegation || types.contains(&rtype::DS) {
+        types.push(rtype::RRSIG);
+    }
+    types.sort_unstable();
+    Some(types)
+}
+
+pub(in crate::compile) const ADDRESSES: [u16; 2] = [rtype::A, rtype::AAAA];
+
+/// The types of the addresses that a steered name gives out.
+pub(in crate::compile) fn address_types(kind: Families) -> impl Iterator<Item = u16> {
+    let types = [kind.v4, kind.v6].into_iter().zip(ADDRESSES);
+    types.filter(|(has, _)| *has).map(|(_, rtype)| rtype)
+}
+
+/// Sorted types as NSEC records have them (RFC 4034 4.1.2).
+pub(super) fn bitmap(types: &[u16]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for window in types.chunk_by(|a, b| a >> 8 == b >> 8) {
+        let mut bits = [0_u8; 32];
+        let mut length = 0;
+        for rtype in window {
+            let at = usize::from(rtype & 0xff);
+            if let Some(byte) = bits.get_mut(at / 8) {
+                *byte |= 0x80 >> (at % 8);
+            }
+            length = at / 8 + 1;
+        }
+        let number = window.first().map_or(0, |rtype| (rtype >> 8) as u8);
+        bytes.extend([number, length as u8]);
+        bytes.extend(bits.iter().take(length));
+    }
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bitmap_has_a_bit_for_each_type_in_windows_of_256() {
+        // RFC 4034 4.3.
+        let types = [rtype::A, rtype::MX, rtype::RRSIG, rtype::NSEC, 1_234];
+        let mut wanted = vec![0, 6, 0x40, 0x01, 0, 0, 0, 0x03, 4, 0x1b];
+        wanted.extend([0; 26]);
+        wanted.push(0x20);
+        assert_eq!(bitmap(&types), wanted);
+    }
+}

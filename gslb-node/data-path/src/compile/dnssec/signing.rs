@@ -1,0 +1,234 @@
+//! Signs RRsets (RFC 4034 3): when a zone or a decision is compiled, never in a query.
+
+use crate::compile::names::Slot;
+use crate::compile::zone::build::{ZoneFault, text};
+use crate::wire::code::{class, rtype};
+use crate::wire::{canonical, name};
+use gslb_model::DnsName;
+use gslb_model::digest::sha256;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+/// Signs with the key of a zone. What was signed before may come from memory.
+pub trait Sign: fmt::Debug + Send + Sync {
+    /// The signature of these bytes, in the form of the key's algorithm; none: the key cannot be used.
+    fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>>;
+}
+
+/// What the parent of a zone is told by CDS and CDNSKEY records.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cds {
+    /// Nothing.
+    #[default]
+    None,
+    /// To have the DS record of the key (RFC 7344).
+    Key,
+    /// To have no DS record (RFC 8078 4).
+    Delete,
+}
+
+#[derive(Clone, Debug)]
+pub struct ZoneKey {
+    /// The RDATA of its DNSKEY record.
+    pub dnskey: Arc<[u8]>,
+    /// When signatures begin to hold, s since 1970.
+    pub inception: u32,
+    pub expiration: u32,
+    pub cds: Cds,
+    /// Whether what does not exist is proved by hashes of names, so that nobody can list them (RFC 5155).
+    pub hashes_names: bool,
+    pub signer: Arc<dyn Sign>,
+    /// Another key of the zone while one replaces the other.
+    pub second: Option<SecondKey>,
+    /// A key that signs the records in its place; then it signs the keys only.
+    pub for_records: Option<OtherKey>,
+    /// The RDATA of one more DNSKEY record: another key for the records, which signs nothing now.
+    pub published: Option<Arc<[u8]>>,
+}
+
+impl ZoneKey {
+    /// The RDATAs of all its DNSKEY records.
+    pub fn dnskeys(&self) -> impl Iterator<Item = &[u8]> {
+        let second = self.second.iter().filter(|of| of.is_published).map(|of| &of.key);
+        let others = second.chain(&self.for_records).map(|key| &*key.dnskey);
+        let published = self.published.iter().map(|key| &**key);
+        std::iter::once(&*self.dnskey).chain(others).chain(published)
+    }
+
+    /// Equal for keys that give the same records.
+    pub fn digest(&self) -> [u8; 32] {
+        let mut bytes = [self.inception, self.expiration].map(u32::to_be_bytes).concat();
+        bytes.extend([self.cds as u8, self.hashes_names.into()]);
+        for signing in [self.for_records.as_ref(), self.signing_too()] {
+            bytes.extend(sha256(signing.map_or(&[], |key| &key.dnskey)));
+        }
+        bytes.extend(self.dnskeys().flatten());
+        sha256(&bytes)
+    }
+
+    /// The second key, if it signs all that the first one signs.
+    pub fn signing_too(&self) -> Option<&OtherKey> {
+        self.second.as_ref().filter(|of| of.signs_all).map(|of| &of.key)
+    }
+}
+
+/// The other key of a zone while one replaces the other. It signs the keys.
+#[derive(Clone, Debug)]
+pub struct SecondKey {
+    pub key: OtherKey,
+    /// Whether it signs all else, too: it is of another algorithm, and each one that is published has to sign all
+    /// (RFC 4035 2.2).
+    pub signs_all: bool,
+    pub is_published: bool,
+}
+
+/// A key of a zone besides the one of the parent's DS record.
+#[derive(Clone, Debug)]
+pub struct OtherKey {
+    /// The RDATA of its DNSKEY record.
+    pub dnskey: Arc<[u8]>,
+    pub signer: Arc<dyn Sign>,
+}
+
+impl PartialEq for ZoneKey {
+    /// Whether both give the same records.
+    fn eq(&self, other: &Self) -> bool {
+        let told = |of: &Self| (of.inception, of.expiration, of.cds, of.hashes_names);
+        let signing = |of: &Self| {
+            [of.for_records.as_ref(), of.signing_too()].map(|key| Some(Arc::clone(&key?.dnskey)))
+        };
+        told(self) == told(other)
+            && signing(self) == signing(other)
+            && self.dnskeys().eq(other.dnskeys())
+    }
+}
+
+/// The signed zones; none: there is no key that can be used, so that the zone cannot be answered.
+pub type ZoneKeys = BTreeMap<DnsName, Option<ZoneKey>>;
+
+/// How a zone is answered.
+#[derive(Clone, Copy, Debug)]
+pub enum Signing<'a> {
+    Unsigned,
+    /// With signatures for who asks for them.
+    Signed(&'a ZoneKey),
+    /// Not at all: it is signed, and there is no key.
+    NoKey,
+    /// Not at all: it is a secondary zone that was not transferred yet, or has expired.
+    NoRecords,
+}
+
+impl<'a> Signing<'a> {
+    pub(in crate::compile) fn key(self) -> Option<&'a ZoneKey> {
+        if let Self::Signed(key) = self { Some(key) } else { None }
+    }
+
+    /// What the zone answers to everything if it cannot be served.
+    pub(in crate::compile) fn failure(self) -> Option<Slot> {
+        match self {
+            Self::NoKey => Some(Slot::NO_KEY),
+            Self::NoRecords => Some(Slot::NO_RECORDS),
+            Self::Unsigned | Self::Signed(_) => None,
+        }
+    }
+}
+
+/// The types that tell of keys.
+pub(in crate::compile) const KEYS: [u16; 3] = [rtype::DNSKEY, rtype::CDS, rtype::CDNSKEY];
+
+/// The tag by which signatures name a key (RFC 4034 appendix B).
+pub fn key_tag(dnskey: &[u8]) -> u16 {
+    let add = |sum: u32, (at, byte): (usize, &u8)| {
+        sum + if at % 2 == 0 { u32::from(*byte) << 8 } else { u32::from(*byte) }
+    };
+    let sum = dnskey.iter().enumerate().fold(0, add);
+    (sum + (sum >> 16)) as u16
+}
+
+/// Signs the RRsets of one zone.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::compile) struct Signer<'a> {
+    pub(in crate::compile) apex: &'a [u8],
+    pub(in crate::compile) key: &'a ZoneKey,
+}
+
+impl<'a> Signer<'a> {
+    /// The RDATAs of the RRSIG records of an RRset; `owner` is as declared: a wildcard where one stands for the name.
+    pub(in crate::compile) fn sign<D: AsRef<[u8]>>(
+        &self,
+        owner: &[u8],
+        set: (u16, u32),
+        rdatas: &[D],
+    ) -> Result<Vec<Vec<u8>>, ZoneFault> {
+        geo::checkpoint::step();
+        let tells_of_keys = KEYS.contains(&set.0);
+        let of_zone = (&*self.key.dnskey, &*self.key.signer);
+        let by = |key: &'a OtherKey| (&*key.dnskey, &*key.signer);
+        let first = self.key.for_records.as_ref().filter(|_| !tells_of_keys).map_or(of_zone, by);
+        let second = self.key.second.as_ref().filter(|of| of.signs_all || tells_of_keys);
+        let all = [Some(first), second.map(|of| by(&of.key))];
+        all.into_iter().flatten().map(|by| self.sign_by(by, owner, set, rdatas)).collect()
+    }
+
+    fn sign_by<D: AsRef<[u8]>>(
+        &self,
+        (dnskey, signer): (&[u8], &dyn Sign),
+        owner: &[u8],
+        (rtype, ttl): (u16, u32),
+        rdatas: &[D],
+    ) -> Result<Vec<u8>, ZoneFault> {
+        let is_wildcard = owner.starts_with(b"\x01*");
+        let labels = name::labels(owner) - usize::from(is_wildcard);
+        let algorithm = dnskey.get(3).copied().unwrap_or_default();
+        let mut data = rtype.to_be_bytes().to_vec();
+        data.extend([algorithm, labels as u8]);
+        for number in [ttl, self.key.expiration, self.key.inception] {
+            data.extend(number.to_be_bytes());
+        }
+        data.extend(key_tag(dnskey).to_be_bytes());
+        data.extend(self.apex);
+        let head = data.len();
+        let canonical = rdatas.iter().map(|rdata| canonical::rdata(rtype, rdata.as_ref()));
+        let mut records: Vec<Cow<'_, [u8]>> = canonical.collect();
+        records.sort_unstable();
+        records.dedup();
+        records.iter().for_each(|rdata| put_record(&mut data, owner, (rtype, ttl), rdata));
+        let signature = signer.sign(&data);
+        let signature = signature.ok_or_else(|| ZoneFault::Unsigned(text(self.apex)))?;
+        data.truncate(head);
+        data.extend(signature.iter());
+        Ok(data)
+    }
+}
+
+/// Appends a record; the owner is a whole name or a pointer to one.
+pub(super) fn put_record(
+    bytes: &mut Vec<u8>,
+    owner: &[u8],
+    (rtype, ttl): (u16, u32),
+    rdata: &[u8],
+) {
+    bytes.extend(owner);
+    bytes.extend(rtype.to_be_bytes());
+    bytes.extend(class::IN.to_be_bytes());
+    bytes.extend(ttl.to_be_bytes());
+    bytes.extend((rdata.len() as u16).to_be_bytes());
+    bytes.extend(rdata);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tag_of_a_key_is_that_of_the_standard() {
+        // RFC 8080 6.1, the first example.
+        let key = "l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=";
+        let mut dnskey = vec![1, 1, 3, 15];
+        dnskey.extend(data_encoding::BASE64.decode(key.as_bytes()).unwrap());
+        assert_eq!(key_tag(&dnskey), 3_613);
+    }
+}

@@ -1,0 +1,168 @@
+//! Finds the pools that a change of the traffic state affects, so that the others need not be looked at.
+
+use gslb_model::{PoolId, RegionId, differing};
+use gslb_state::{OverrideTarget, State};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Returns the pools whose view may differ between two states, or `None` if that is all of them.
+///
+/// It must cover every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
+pub(in crate::compile) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
+    let has_weights =
+        |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
+    let is_comparable = Arc::ptr_eq(&old.config, &new.config)
+        && Arc::ptr_eq(&old.latency.measured, &new.latency.measured)
+        && old.hosts == new.hosts
+        && old.drills.running == new.drills.running;
+    if !is_comparable {
+        return None;
+    }
+    let mut endpoints = BTreeSet::new();
+    if !Arc::ptr_eq(&old.health, &new.health) {
+        endpoints.extend(differing(&old.health.agreed, &new.health.agreed));
+    }
+    endpoints.extend(differing(&old.server_shares, &new.server_shares));
+    endpoints.extend(old.disputed.symmetric_difference(&new.disputed));
+
+    let mut regions: BTreeSet<&RegionId> = BTreeSet::new();
+    regions.extend(differing(&old.weights.regions, &new.weights.regions));
+    regions.extend(differing(&old.load_shedding, &new.load_shedding));
+
+    let pairs = differing(&old.weights.pools, &new.weights.pools).into_iter();
+    let pairs = pairs.chain(differing(&old.slow_starts, &new.slow_starts));
+    let pairs = pairs.chain(differing(&old.awaiting_failback, &new.awaiting_failback));
+    let mut pools: BTreeSet<PoolId> = pairs.map(|(pool, _)| pool.clone()).collect();
+
+    regions.extend(old.weights.dials.symmetric_difference(&new.weights.dials).map(|(_, id)| id));
+    for target in differing(&old.overrides, &new.overrides) {
+        match target {
+            OverrideTarget::Region(region) => regions.insert(region),
+            OverrideTarget::Endpoint(endpoint) => endpoints.insert(endpoint),
+            OverrideTarget::Pool(pool, _) => pools.insert(pool.clone()),
+        };
+    }
+    let config = &new.config;
+    pools.extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
+    // The first runtime weight changes the unit of the shares that pools declare.
+    let is_rescaled = has_weights(old) != has_weights(new);
+    if is_rescaled || !regions.is_empty() {
+        let touched = config.pools.values().filter(|pool| {
+            (is_rescaled && !pool.weights.is_empty())
+                || pool.endpoints.iter().any(|endpoint| regions.contains(&endpoint.region))
+        });
+        pools.extend(touched.map(|pool| pool.id.clone()));
+    }
+    Some(pools)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compile::AnswerSource;
+    use crate::compile::pool::name_index::NameIndex;
+    use crate::tests::{agree, state};
+    use gslb_state::command::{ClearOverride, SetOverride, SetWeight};
+    use gslb_state::{Command, OverrideKind, SlowStart};
+    use proptest::prelude::*;
+
+    const FILE: &str = r#"
+        regions = [{ id = "r0" }, { id = "r1" }, { id = "r2" }]
+        monitors = [{ id = "m", kind = "tcp", port = 80 }]
+        policies = [{ id = "spare", filters = [{ kind = "weighted" }], all_down = "fallback", fallback_pool = "p2" }]
+        names = [
+            { name = "a.g.example", pool = "p0", policy = "spare" },
+            { name = "b.g.example", pool = "p1" },
+            { name = "c.g.example", pool = "p2" },
+        ]
+        [[pools]]
+        id = "p0"
+        monitor = "m"
+        partial_weight = true
+        endpoints = [{ id = "e0", region = "r0", address = "192.0.2.1" }]
+        [[pools]]
+        id = "p1"
+        monitor = "m"
+        weights = { r0 = 3, r1 = 1 }
+        endpoints = [
+            { id = "e1", region = "r0", address = "192.0.2.2" },
+            { id = "e2", region = "r1", address = "192.0.2.3" },
+        ]
+        [[pools]]
+        id = "p2"
+        monitor = "m"
+        endpoints = [{ id = "e3", region = "r2", address = "192.0.2.4" }]
+    "#;
+
+    /// Makes the change with this number; the others choose its target and value.
+    fn changed(before: &State, (change, target, is_on): (u8, u8, bool)) -> State {
+        let mut state = before.clone();
+        let endpoint = format!("e{}", target % 4);
+        let region: RegionId = format!("r{}", target % 3).parse().unwrap();
+        let pool: PoolId = format!("p{}", target % 3).parse().unwrap();
+        let (reason, pair) = ("test".to_owned(), (pool.clone(), region.clone()));
+        let weight = |pool| SetWeight {
+            region: region.clone(),
+            pool,
+            weight: is_on.then_some(target.into()),
+            reason: reason.clone(),
+            dial: target % 2 == 0,
+        };
+        let drain = |target| match is_on {
+            true => Command::SetOverride(SetOverride {
+                target,
+                kind: OverrideKind::Drain,
+                reason: reason.clone(),
+                for_ms: None,
+            }),
+            false => Command::ClearOverride(ClearOverride { target, reason: reason.clone() }),
+        };
+        let tried = |command| before.tried(command).unwrap_or_else(|_| before.clone());
+        match change {
+            0 => agree(&mut state, &[&endpoint], is_on),
+            1 => _ = Arc::make_mut(&mut state.disputed).insert(endpoint.parse().unwrap()),
+            2 => {
+                _ = Arc::make_mut(&mut state.server_shares)
+                    .insert(endpoint.parse().unwrap(), target)
+            }
+            3 => _ = Arc::make_mut(&mut state.load_shedding).insert(region.clone(), target.into()),
+            4 => _ = Arc::make_mut(&mut state.awaiting_failback).insert(pair, 1),
+            5 => {
+                let start = SlowStart { keep: target.into(), ahead: Vec::new() };
+                Arc::make_mut(&mut state.slow_starts).insert(pair, start);
+            }
+            6 => return tried(Command::SetWeight(weight(None))),
+            7 => return tried(Command::SetWeight(weight(Some(pool)))),
+            8 => return tried(drain(OverrideTarget::Region(region.clone()))),
+            9 => return tried(drain(OverrideTarget::Pool(pool, region.clone()))),
+            _ => return tried(drain(OverrideTarget::Endpoint(endpoint.parse().unwrap()))),
+        }
+        state
+    }
+
+    proptest! {
+        #[test]
+        fn every_changed_answer_source_is_found(
+            changes in prop::collection::vec((0..11_u8, 0..100_u8, any::<bool>()), 1..12),
+        ) {
+            let mut old = state(FILE);
+            for change in changes {
+                let new = changed(&old, change);
+                let found = NameIndex::new(&new.config).served_by(&changed_pools(&old, &new).unwrap());
+                for (position, name) in new.config.names.values().enumerate() {
+                    let is_same = AnswerSource::of_name(&old, name) == AnswerSource::of_name(&new, name);
+                    prop_assert!(is_same || found.contains(&position), "{}", name.name);
+                }
+                old = new;
+            }
+        }
+    }
+
+    #[test]
+    fn failed_endpoint_affects_only_its_pool() {
+        let old = state(FILE);
+        let found = changed_pools(&old, &changed(&old, (0, 1, false))).unwrap();
+        assert_eq!(found, ["p1".parse().unwrap()].into());
+        assert_eq!(NameIndex::new(&old.config).served_by(&found), [1]);
+    }
+}

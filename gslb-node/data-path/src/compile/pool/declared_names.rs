@@ -1,0 +1,260 @@
+//! Builds the decision tables of the declared names, and reuses the tables that a change does not affect.
+
+use super::changed_pools::changed_pools;
+use super::name_index::{Entry, NameIndex};
+use super::pool_view::PoolView;
+use crate::compile::compiler::CompileFault;
+use crate::compile::decision::answer_source::{AnswerSource, Group};
+use crate::compile::decision::decisions::{self, Decided, ONE_CLASS};
+use crate::compile::decision::known_tables::KnownTables;
+use crate::compile::decision::region_records::RecordsOf;
+use crate::compile::decision::table::TableFault;
+use crate::compile::maps::{Classes, Maps};
+use crate::compile::published::Steered;
+use geo::PlaceTable;
+use gslb_model::{DnsName, PolicyId, PoolId, RegionId, SteeredName};
+use gslb_state::State;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+/// The decision tables of the last update.
+#[derive(Clone, Debug, Default)]
+pub(in crate::compile) struct DeclaredNames {
+    tables: Tables,
+    records: RecordTables,
+    last: Option<Arc<LastUpdate>>,
+}
+
+/// The inputs of the last update, and its unsigned result for the declared names.
+#[derive(Debug)]
+struct LastUpdate {
+    state: State,
+    places: Arc<PlaceTable>,
+    steered: Vec<Steered>,
+    index: Arc<NameIndex>,
+}
+
+#[derive(Clone, Debug)]
+struct BuiltTable {
+    answer_source: AnswerSource,
+    classes: Classes,
+    decided: Decided,
+}
+
+/// The pool, policy and TTL, and whether aliases are resolved. Names that agree in these share a table.
+type TableKey = (PoolId, Option<PolicyId>, u32, bool);
+
+type Tables = HashMap<TableKey, BuiltTable>;
+
+/// Tables of records that names have by region, with what they were built of.
+type RecordTables = HashMap<(DnsName, u16), (Arc<SteeredName>, BuiltTable)>;
+
+impl DeclaredNames {
+    /// Decides the answers of the declared names and of their records by region.
+    pub(in crate::compile) fn update(
+        &mut self,
+        state: &State,
+        places: Arc<PlaceTable>,
+        regions: &[RegionId],
+        maps: &Maps,
+    ) -> Result<Vec<Steered>, CompileFault> {
+        let last = self.last.as_deref();
+        let index = match last.filter(|last| Arc::ptr_eq(&last.state.config, &state.config)) {
+            Some(last) => Arc::clone(&last.index),
+            None => Arc::new(NameIndex::new(&state.config)),
+        };
+        let last = last.filter(|last| Arc::ptr_eq(&last.places, &places));
+        let changed = last.and_then(|last| Some((last, changed_pools(&last.state, state)?)));
+        let mut build = Build {
+            state,
+            regions: regions.iter().zip(0..).collect(),
+            maps,
+            old_tables: &self.tables,
+            tables: Tables::new(),
+            old_records: &self.records,
+            records: RecordTables::new(),
+            views: HashMap::new(),
+            resolved: &index.resolved,
+            answered: HashMap::new(),
+            known_tables: KnownTables::default(),
+        };
+        let steered = if let Some((last, pools)) = changed {
+            let (mut steered, positions) = (last.steered.clone(), index.served_by(&pools));
+            for position in &positions {
+                if let Some((slot, entry)) =
+                    steered.get_mut(*position).zip(index.entries.get(*position))
+                {
+                    *slot = build.entry(entry)?;
+                }
+            }
+            let Build { tables, records, .. } = build;
+            // A new table may have the other one of a name's two TTLs.
+            let entries = positions.iter().filter_map(|position| index.entries.get(*position));
+            for key in entries.flat_map(|entry| table_keys(&entry.name, &index)) {
+                self.tables.remove(&key);
+            }
+            self.tables.extend(tables);
+            self.records.extend(records);
+            steered
+        } else {
+            let steered = index.entries.iter().map(|entry| build.entry(entry));
+            let steered = steered.collect::<Result<Vec<_>, _>>()?;
+            let Build { tables, records, .. } = build;
+            (self.tables, self.records) = (tables, records);
+            steered
+        };
+        let last = LastUpdate { state: state.clone(), places, steered: steered.clone(), index };
+        self.last = Some(Arc::new(last));
+        Ok(steered)
+    }
+
+    /// Returns the answer source and the TTL of a name's table.
+    pub(in crate::compile) fn source(&self, name: &SteeredName) -> Option<(&AnswerSource, u32)> {
+        table_keys(name, &self.last.as_ref()?.index).into_iter().find_map(|key| {
+            let (_, _, ttl, _) = key;
+            Some((&self.tables.get(&key)?.answer_source, ttl))
+        })
+    }
+}
+
+/// Returns the keys that the table of a name can have.
+fn table_keys(name: &SteeredName, index: &NameIndex) -> [TableKey; 2] {
+    let is_resolved = index.resolved.contains(&name.name);
+    [name.ttl, name.ttl_min()].map(|ttl| (name.pool.clone(), name.policy.clone(), ttl, is_resolved))
+}
+
+/// One compilation: what is there already, and what is being collected.
+struct Build<'a> {
+    state: &'a State,
+    regions: HashMap<&'a RegionId, u16>,
+    maps: &'a Maps,
+    old_tables: &'a Tables,
+    tables: Tables,
+    old_records: &'a RecordTables,
+    records: RecordTables,
+    views: HashMap<(PoolId, bool), Arc<PoolView>>,
+    /// The names that are answered with the addresses behind aliases.
+    resolved: &'a HashSet<DnsName>,
+    /// What is decided for names by pool, policy and TTLs: there may be very many names, and few of these.
+    answered: HashMap<AnsweredBy<'a>, Answered>,
+    known_tables: KnownTables,
+}
+
+/// With both TTLs, and whether aliases are resolved.
+type AnsweredBy<'a> = (Group<'a>, (u32, u32), bool);
+
+type Source = (Option<u16>, Classes, AnswerSource);
+
+fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
+    if answer_source.view.is_unsettled { name.ttl_min() } else { name.ttl }
+}
+
+/// The map of names, and what is decided by it.
+type Answered = (Option<u16>, Decided);
+
+impl<'a> Build<'a> {
+    fn entry(&mut self, Entry { name, records }: &'a Entry) -> Result<Steered, CompileFault> {
+        match records {
+            None => self.steered(name),
+            Some((rtype, data)) => self.records(name, RecordsOf { rtype: *rtype, data }),
+        }
+    }
+
+    fn steered(&mut self, name: &'a SteeredName) -> Result<Steered, CompileFault> {
+        let is_resolved = self.resolved.contains(&name.name);
+        let by = ((&name.pool, name.policy.as_ref()), (name.ttl, name.ttl_min()), is_resolved);
+        let (map, (table, bodies)) = match self.answered.get(&by) {
+            Some(known) => known.clone(),
+            None => {
+                let answered = self.answered(name)?;
+                self.answered.entry(by).or_insert(answered).clone()
+            }
+        };
+        let key = Steered::key_of(name.name.wire());
+        Ok(Steered { map, table, bodies, key, signed: None })
+    }
+
+    /// The records of one type that a name has by region.
+    fn records(
+        &mut self,
+        name: &Arc<SteeredName>,
+        records: RecordsOf<'_>,
+    ) -> Result<Steered, CompileFault> {
+        let (map, classes, answer_source) = self.source(name)?;
+        let by = (name.name.clone(), records.rtype);
+        let fits = |(of, t): &&(Arc<SteeredName>, BuiltTable)| {
+            t.answer_source == answer_source && t.classes.are_like(&classes) && *of == *name
+        };
+        let decided = match self.old_records.get(&by).filter(fits) {
+            Some((_, old)) => old.decided.clone(),
+            None => {
+                let ttl = ttl_of(name, &answer_source);
+                let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
+                let known = &mut self.known_tables;
+                decisions::table(&answer_source, ttl, &classes, index, known, Some(records))
+                    .map_err(|fault| CompileFault::Table(name.name.clone(), fault))?
+            }
+        };
+        let (table, bodies) = decided.clone();
+        let built = BuiltTable { answer_source, classes, decided };
+        // Clients are counted by the addresses that they ask for.
+        let key = Steered::key_of(name.name.wire()) ^ u64::from(records.rtype);
+        self.records.insert(by, (Arc::clone(name), built));
+        Ok(Steered { map, table, bodies, key, signed: None })
+    }
+
+    fn answered(&mut self, name: &SteeredName) -> Result<Answered, CompileFault> {
+        let (map, classes, answer_source) = self.source(name)?;
+        let decided = self.decided(name, answer_source, &classes);
+        let decided = decided.map_err(|fault| CompileFault::Table(name.name.clone(), fault))?;
+        Ok((map, decided))
+    }
+
+    /// The number of the map by which clients of a name are told apart, its classes, and what the name is answered from.
+    fn source(&mut self, name: &SteeredName) -> Result<Source, CompileFault> {
+        crate::compile::cost::begin_answers(&name.pool, name.policy.as_ref());
+        let empty = || CompileFault::Table(name.name.clone(), TableFault::EmptyRow);
+        let pool = self.state.config.pools.get(&name.pool).ok_or_else(empty)?;
+        let policy =
+            name.policy.as_ref().and_then(|id| self.state.config.policies.get(id)).cloned();
+        let one_class = || Classes::Listed { map: None, classes: Arc::clone(&ONE_CLASS) };
+        let classes = self.maps.of(name).cloned().unwrap_or_else(one_class);
+        let is_resolved = self.resolved.contains(&name.name);
+        let views = &mut self.views;
+        let answer_source = AnswerSource::new(self.state, pool, policy.as_ref(), |pool| {
+            let view = views.entry((pool.id.clone(), is_resolved));
+            let new = || Arc::new(PoolView::of(self.state, pool, is_resolved));
+            Arc::clone(view.or_insert_with(new))
+        });
+        Ok((classes.map(), classes, answer_source))
+    }
+
+    /// What is decided by an answer source: in this compilation already, in the last one if that holds, or now.
+    fn decided(
+        &mut self,
+        name: &SteeredName,
+        answer_source: AnswerSource,
+        classes: &Classes,
+    ) -> Result<Decided, TableFault> {
+        let ttl = ttl_of(name, &answer_source);
+        let is_resolved = self.resolved.contains(&name.name);
+        let key = (name.pool.clone(), name.policy.clone(), ttl, is_resolved);
+        if let Some(known) = self.tables.get(&key) {
+            return Ok(known.decided.clone());
+        }
+        let fits =
+            |t: &&BuiltTable| t.answer_source == answer_source && t.classes.are_like(classes);
+        let decided = match self.old_tables.get(&key).filter(fits) {
+            Some(old) => old.decided.clone(),
+            None => {
+                let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
+                let known = &mut self.known_tables;
+                decisions::table(&answer_source, ttl, classes, index, known, None)?
+            }
+        };
+        let built =
+            BuiltTable { answer_source, classes: classes.clone(), decided: decided.clone() };
+        self.tables.insert(key, built);
+        Ok(decided)
+    }
+}

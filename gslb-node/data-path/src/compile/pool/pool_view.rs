@@ -1,0 +1,337 @@
+//! A pool at one revision: the effective weights of its regions and states of its endpoints.
+
+use crate::steer::classifier::regions_of;
+use crate::steer::{Basis, RegionStatus, Serving};
+use gslb_model::{Endpoint, EndpointId, Pool, Region, Target};
+use gslb_state::{EndpointState, State};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What counts of a pool at one revision. Equal views are decided alike.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PoolView {
+    pub pool: Arc<Pool>,
+    pub regions: Vec<Arc<Region>>,
+    pub status: Vec<RegionStatus>,
+    /// The state of each endpoint, in the pool's order.
+    pub states: Vec<EndpointState>,
+    /// For each of `regions`, the indexes of its endpoints in the pool.
+    members: Vec<Vec<usize>>,
+    /// Whether it is answered with the addresses behind aliases, and never with a CNAME.
+    is_resolved: bool,
+    /// Whether what is answered may change soon, so that answers are given for a shorter time.
+    pub is_unsettled: bool,
+    /// While no region is up: the pool when one last was.
+    pub last_good: Option<Arc<Self>>,
+}
+
+impl PoolView {
+    pub fn new(state: &State, pool: &Arc<Pool>) -> Self {
+        Self::of(state, pool, false)
+    }
+
+    /// The same, with the addresses behind aliases if it `is_resolved`.
+    pub fn of(state: &State, pool: &Arc<Pool>, is_resolved: bool) -> Self {
+        let resolved = is_resolved.then(|| state.with_addresses(pool));
+        let pool = resolved.as_ref().unwrap_or(pool);
+        let with_states = |states| Self { is_resolved, ..Self::with_states(state, pool, states) };
+        let view = with_states(state.endpoint_states(pool));
+        let last = if view.is_up() { None } else { state.last_good(pool) };
+        let last_good = last.map(|states| Arc::new(with_states(states)));
+        Self { last_good, ..view }
+    }
+
+    fn with_states(state: &State, pool: &Arc<Pool>, states: Vec<EndpointState>) -> Self {
+        let regions: Vec<Arc<Region>> =
+            regions_of(&state.config, pool).into_iter().cloned().collect();
+        let mut of_endpoint = states.iter();
+        let seen = state.regions_if(pool, |_| of_endpoint.next() == Some(&EndpointState::Up));
+        let members = members(pool, &regions);
+        let status = |(region, members): (&Arc<Region>, &Vec<usize>)| {
+            let of = seen.get(&region.id)?;
+            let here = endpoints_at(pool, &states, members);
+            Some(RegionStatus {
+                up: of.is_up(),
+                servable: here.clone().any(|(_, state)| state <= EndpointState::Sick),
+                endpoints: (of.up, of.declared),
+                weight: match pool.partial_weight {
+                    true => partial(of.weight, &here.collect::<Vec<_>>(), &state.server_shares),
+                    false => of.weight,
+                },
+                dial: of.dial,
+                kept: of.kept,
+                left: of.awaits_failback,
+            })
+        };
+        // Each has an endpoint here.
+        let status = regions.iter().zip(&members).filter_map(status).collect();
+        let (pool, is_unsettled) = (Arc::clone(pool), state.unsettled(pool).is_some());
+        Self {
+            pool,
+            regions,
+            status,
+            states,
+            members,
+            is_resolved: false,
+            is_unsettled,
+            last_good: None,
+        }
+    }
+
+    /// Returns the endpoints of the region at this index of `regions`, with their states.
+    pub(in crate::compile) fn endpoints_in(
+        &self,
+        region: usize,
+    ) -> impl Iterator<Item = (&Endpoint, EndpointState)> {
+        let members = self.members.get(region).map(Vec::as_slice).unwrap_or_default();
+        endpoints_at(&self.pool, &self.states, members)
+    }
+
+    pub fn is_up(&self) -> bool {
+        self.status.iter().any(|region| region.up) && !self.lacks_addresses()
+    }
+
+    /// Whether no address is known to answer with.
+    pub fn lacks_addresses(&self) -> bool {
+        let is_alias = |endpoint: &Endpoint| matches!(endpoint.target, Target::Alias(_));
+        self.is_resolved && self.pool.endpoints.iter().all(is_alias)
+    }
+
+    /// The regions that answer queries of one kind, and what counts of them for it; none: those that answer all of them.
+    ///
+    /// These are the ones that are up and have an endpoint of that kind which is. If there is none, others that have
+    /// such an endpoint stand in: the types of a name do not vary.
+    pub fn serving(&self, kind: Kind) -> Option<Serving> {
+        let best_state = |region| {
+            let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.holds(&e.target));
+            of_kind.map(|(_, state)| state).min()
+        };
+        let best: Vec<Option<EndpointState>> = (0..self.regions.len()).map(best_state).collect();
+        let of_all = self.status.iter().zip(&best);
+        let serves = |(region, best): (&RegionStatus, &Option<EndpointState>)| {
+            region.up && *best == Some(EndpointState::Up)
+        };
+        let serving: Vec<bool> = of_all.clone().map(serves).collect();
+        let mut like_all = of_all.clone().zip(&serving);
+        // A kind that the pool has nowhere is answered by nobody.
+        if like_all.all(|((region, best), serves)| best.is_some() && region.up == *serves)
+            || best.iter().all(Option::is_none)
+        {
+            return None;
+        }
+        // The next best are regions that are up by endpoints of another kind.
+        let is_up = of_all.clone().map(|(region, best)| region.up && best.is_some()).collect();
+        for regions in [serving, is_up] {
+            if regions.contains(&true) {
+                return Some(Serving { regions, status: self.status.clone() });
+            }
+        }
+        let status = of_all.map(|(region, best)| RegionStatus {
+            up: false,
+            servable: best.is_some_and(|best| best <= EndpointState::Sick),
+            ..*region
+        });
+        Some(Serving {
+            regions: best.iter().map(Option::is_some).collect(),
+            status: status.collect(),
+        })
+    }
+
+    /// The regions without their counters, as the filters take them.
+    pub fn regions(&self) -> Vec<&Region> {
+        self.regions.iter().map(AsRef::as_ref).collect()
+    }
+
+    /// The endpoints of a region that are given out on that basis and are of that kind; never none if it has any.
+    ///
+    /// Endpoints of weight 0 are given only if there are no others.
+    pub fn given(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
+        if kind == Kind::Alias && self.is_resolved {
+            return Vec::new();
+        }
+        let of_kind: Vec<(&Endpoint, EndpointState)> =
+            self.endpoints_in(region).filter(|(e, _)| kind.holds(&e.target)).collect();
+        let worst = match basis {
+            Basis::Up => EndpointState::Up,
+            Basis::AllSick => EndpointState::Sick,
+            Basis::AllOut => EndpointState::Drained,
+        };
+        // Where no region has a healthy endpoint of this family the next best stand in: the types of a name do
+        // not vary.
+        for limit in [worst, EndpointState::Sick, EndpointState::ForcedDown] {
+            let kept: Vec<&Endpoint> =
+                of_kind.iter().filter(|(_, s)| *s <= limit).map(|(e, _)| *e).collect();
+            let weighted: Vec<&Endpoint> = kept.iter().copied().filter(|e| e.weight > 0).collect();
+            if !kept.is_empty() {
+                return if weighted.is_empty() { kept } else { weighted };
+            }
+        }
+        Vec::new()
+    }
+}
+
+/// Returns the indexes of the pool's endpoints in each of `regions`, which are sorted by ID.
+fn members(pool: &Pool, regions: &[Arc<Region>]) -> Vec<Vec<usize>> {
+    let mut members = vec![Vec::new(); regions.len()];
+    for (index, endpoint) in pool.endpoints.iter().enumerate() {
+        let position = regions.binary_search_by(|region| region.id.cmp(&endpoint.region)).ok();
+        if let Some(own) = position.and_then(|position| members.get_mut(position)) {
+            own.push(index);
+        }
+    }
+    members
+}
+
+/// Returns the endpoints at these indexes of a pool, with their states.
+fn endpoints_at<'p>(
+    pool: &'p Pool,
+    states: &'p [EndpointState],
+    indexes: &'p [usize],
+) -> impl Iterator<Item = (&'p Endpoint, EndpointState)> + Clone {
+    indexes
+        .iter()
+        .filter_map(move |index| Some((pool.endpoints.get(*index)?, *states.get(*index)?)))
+}
+
+/// The weight of a region by the share of its endpoints that are up, taken by their own weights and by the servers that they
+/// have up themselves, and never nothing; with none up it stays, for then it counts only if every region is down.
+fn partial(
+    whole: u16,
+    endpoints: &[(&Endpoint, EndpointState)],
+    server_shares: &BTreeMap<EndpointId, u8>,
+) -> u16 {
+    let here = || endpoints.iter().copied();
+    // Where all have weight 0 each counts as one.
+    let weighted = here().any(|(endpoint, _)| endpoint.weight > 0);
+    let of = |(endpoint, _): (&Endpoint, _)| if weighted { u64::from(endpoint.weight) } else { 1 };
+    let all: u64 = here().map(of).sum::<u64>() * 100;
+    let by_servers = |one: (&Endpoint, _)| {
+        of(one) * u64::from(server_shares.get(&one.0.id).copied().unwrap_or(100))
+    };
+    let up = here().filter(|(_, state)| *state == EndpointState::Up);
+    let up: Vec<u64> = up.map(by_servers).collect();
+    if up.is_empty() {
+        return whole;
+    }
+    let part = (u64::from(whole) * up.iter().sum::<u64>()).div_ceil(all.max(1));
+    // Only what has no weight itself may be left.
+    u16::try_from(part).unwrap_or(whole).max(whole.min(1))
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    V4,
+    V6,
+    Alias,
+}
+
+impl Kind {
+    fn holds(self, target: &Target) -> bool {
+        match target {
+            Target::Address(address) => {
+                address.is_ipv4() == (self == Self::V4) && self != Self::Alias
+            }
+            Target::Alias(_) => self == Self::Alias,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{agree, state};
+
+    const CONFIG: &str = r#"
+        regions = [{ id = "fra", weight = 10 }, { id = "iad" }]
+        monitors = [{ id = "m", kind = "icmp" }]
+        [[pools]]
+        id = "web"
+        monitor = "m"
+        endpoints = [
+            { id = "f1", region = "fra", address = "192.0.2.1", weight = 100 },
+            { id = "f2", region = "fra", address = "192.0.2.2", weight = 100 },
+            { id = "f3", region = "fra", address = "192.0.2.3", weight = 150 },
+            { id = "f4", region = "fra", address = "192.0.2.4", weight = 50 },
+            { id = "i1", region = "iad", address = "192.0.2.9", weight = 0 },
+        ]
+    "#;
+
+    /// Whether `fra` is up while some endpoints are down, and its weight.
+    fn seen(pool: &str, down: &[&str]) -> (bool, u16) {
+        let mut state = state(&format!("{CONFIG}{pool}"));
+        agree(&mut state, down, false);
+        let view = PoolView::new(&state, &state.config.pools["web"]);
+        (view.status[0].up, view.status[0].weight)
+    }
+
+    #[test]
+    fn a_region_is_up_by_a_count_or_by_a_share_of_its_endpoints() {
+        for (pool, down, up) in [
+            ("", &["f1", "f2", "f3"][..], true),
+            ("", &["f1", "f2", "f3", "f4"], false),
+            ("min_healthy = 1", &["f1", "f2", "f3"], true),
+            ("min_healthy = \"50%\"", &["f1", "f2"], true),
+            ("min_healthy = \"50%\"", &["f1", "f2", "f3"], false),
+            ("min_healthy = \"51%\"", &["f1", "f2"], false),
+            ("min_healthy = \"100%\"", &["f1"], false),
+        ] {
+            assert_eq!(seen(pool, down), (up, 10), "{pool} {down:?}");
+        }
+    }
+
+    #[test]
+    fn endpoints_are_grouped_by_region_in_whatever_order_they_are_declared() {
+        let mut state = state(
+            r#"
+            regions = [{ id = "sin" }, { id = "fra" }, { id = "ams" }]
+            monitors = [{ id = "m", kind = "icmp" }]
+            [[pools]]
+            id = "web"
+            monitor = "m"
+            endpoints = [
+                { id = "e1", region = "sin", address = "192.0.2.1" },
+                { id = "e2", region = "fra", address = "192.0.2.2" },
+                { id = "e3", region = "sin", address = "192.0.2.3" },
+                { id = "e4", region = "fra", address = "192.0.2.4" },
+                { id = "e5", region = "sin", address = "192.0.2.5" },
+            ]
+            "#,
+        );
+        agree(&mut state, &["e3"], false);
+        let view = PoolView::new(&state, &state.config.pools["web"]);
+        let given = |region| -> Vec<&str> {
+            view.given(region, Basis::Up, Kind::V4).into_iter().map(|e| e.id.as_str()).collect()
+        };
+        assert_eq!(given(0), ["e2", "e4"]);
+        assert_eq!(given(1), ["e1", "e5"]);
+        assert!(given(2).is_empty(), "the pool has two regions");
+    }
+
+    #[test]
+    fn a_load_balancer_with_a_third_of_its_servers_has_a_third_of_its_weight() {
+        let mut state = state(&format!("{CONFIG}partial_weight = true"));
+        let weight =
+            |state: &State| PoolView::new(state, &state.config.pools["web"]).status[0].weight;
+        let shares = Arc::make_mut(&mut state.server_shares);
+        shares.extend(["f1", "f2", "f3", "f4"].map(|id| (id.parse().unwrap(), 33)));
+        assert_eq!(weight(&state), 4);
+        Arc::make_mut(&mut state.server_shares).remove("f3");
+        assert_eq!(weight(&state), 6);
+    }
+
+    #[test]
+    fn a_region_that_is_up_in_part_has_its_weight_in_proportion_if_asked_to() {
+        let partial = "partial_weight = true";
+        for (down, weight) in [
+            (&[][..], 10),
+            (&["f3"], 7),
+            (&["f1", "f2"], 5),
+            (&["f1", "f2", "f3"], 2),
+            // Nothing is up: it counts only if nothing is anywhere, and then as declared.
+            (&["f1", "f2", "f3", "f4"], 10),
+        ] {
+            assert_eq!(seen(partial, down).1, weight, "{down:?}");
+            assert_eq!(seen("", down).1, 10);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! How the answers of all names fall to the regions, by what is decided.
+
+use crate::compile::decision::table::Table;
+use crate::compile::published::Published;
+use geo::Place;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+/// One in so many countries stands for a class of a region set without its own table.
+const COUNTRY_STEP: usize = 16;
+
+impl Published {
+    /// The share of each region in the answers of all names, per mille.
+    ///
+    /// Of what is decided, not of what was asked: every class of a name counts alike.
+    pub fn shares(&self) -> BTreeMap<String, u16> {
+        // Names that agree in pool and policy share a table.
+        let mut tables: HashMap<*const Table, (&Arc<Table>, u64)> = HashMap::new();
+        for steered in &self.steered {
+            tables.entry(Arc::as_ptr(&steered.table)).or_insert((&steered.table, 0)).1 += 1;
+        }
+        let mut of_regions = vec![0.0; self.regions.len()];
+        let mut whole = 0.0;
+        // The unknown location, and countries in all parts of the world.
+        let countries = geo::country::all().into_iter().step_by(COUNTRY_STEP);
+        let examples: Vec<Place> = countries.chain([Place::default()]).collect();
+        for (table, names) in tables.into_values() {
+            for (ranked, place) in table
+                .ranked()
+                .iter()
+                .flat_map(|ranked| examples.iter().map(move |place| (ranked, place)))
+            {
+                whole += names as f64;
+                ranked.shares(place.into(), |region, share| {
+                    if let Some(sum) = of_regions.get_mut(usize::from(region)) {
+                        *sum += share * names as f64;
+                    }
+                });
+            }
+            for class in 0..u16::try_from(table.classes()).unwrap_or(u16::MAX) {
+                let names = names as f64;
+                whole += names;
+                for (region, share) in table.shares(class) {
+                    if let Some(sum) = of_regions.get_mut(usize::from(region)) {
+                        *sum += share * names;
+                    }
+                }
+            }
+        }
+        let per_mille = |sum: f64| if whole > 0.0 { (sum / whole * 1_000.0).round() } else { 0.0 };
+        let regions = self.regions.iter().map(ToString::to_string);
+        regions.zip(of_regions).map(|(id, sum)| (id, per_mille(sum) as u16)).collect()
+    }
+}

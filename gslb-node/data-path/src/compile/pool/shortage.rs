@@ -1,0 +1,126 @@
+//! What a state lacks: pools of which no region is up, and failover tiers of which too little is.
+
+use super::pool_view::PoolView;
+use crate::compile::decision::all_down_answer::AllDownAnswer;
+use crate::compile::decision::answer_source::{AnswerSource, Decider, names_by_group};
+use crate::steer::blend::WHOLE;
+use gslb_model::{Policy, PolicyId, PoolId, RegionId, SteeredName};
+use gslb_state::State;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Names of one pool and policy while no region of the pool is up.
+#[derive(Clone, Debug)]
+pub struct AllDownNames<'s> {
+    pub pool: &'s PoolId,
+    /// The policy; none: by weight.
+    pub policy: Option<&'s Policy>,
+    /// The names, one at least.
+    pub names: Vec<&'s SteeredName>,
+    pub all_down_answer: AllDownAnswer,
+}
+
+/// A failover tier that hands over a part or all of what comes to it, though some of it is up.
+#[derive(Clone, Debug)]
+pub struct ShortTier<'s> {
+    pub policy: &'s PolicyId,
+    pub pool: &'s PoolId,
+    /// Its regions that the pool has.
+    pub regions: Vec<RegionId>,
+    pub up: usize,
+    pub needs: usize,
+    /// What it keeps of what comes to it, per mille.
+    pub kept: u16,
+}
+
+/// The names of whose pool no region is up, but for those that go on being served by the only one, which an operator has
+/// taken out in good health.
+pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
+    let mut are_up: BTreeMap<&PoolId, bool> = BTreeMap::new();
+    let groups = names_by_group(&state.config).into_iter();
+    let down = groups.filter_map(|((pool, policy), names)| {
+        let is_up =
+            || state.config.pools.get(pool).is_none_or(|of| PoolView::new(state, of).is_up());
+        if *are_up.entry(pool).or_insert_with(is_up) {
+            return None;
+        }
+        let answer_source = AnswerSource::of(state, (pool, policy))?;
+        let all_down_answer = answer_source.outcome().1?;
+        if all_down_answer == AllDownAnswer::All
+            && state.is_served_while_out(&answer_source.view.pool)
+        {
+            return None;
+        }
+        let policy = policy.and_then(|id| state.config.policies.get(id)).map(AsRef::as_ref);
+        Some(AllDownNames { pool, policy, names, all_down_answer })
+    });
+    down.collect()
+}
+
+/// The tiers of which some is up, and too little.
+pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
+    let config = &state.config;
+    let names = config.names.values();
+    let used: BTreeSet<(&PolicyId, &PoolId)> =
+        names.filter_map(|name| Some((name.policy.as_ref()?, &name.pool))).collect();
+    let mut short = Vec::new();
+    for (id, pool) in used {
+        let (Some(policy), Some(of)) = (config.policies.get(id), config.pools.get(pool)) else {
+            continue;
+        };
+        if policy.failover().is_none_or(|failover| failover.is_plain()) {
+            continue;
+        }
+        let view = PoolView::new(state, of);
+        let Some(stages) = Decider::new(&view, Some(policy)).stages else { continue };
+        for stage in &stages.stages {
+            let (up, kept) = (stages.up(stage, &view.status), stages.kept(stage, &view.status));
+            if kept == WHOLE || up == 0 {
+                continue;
+            }
+            let regions = stage.regions.iter().filter_map(|region| view.regions.get(region));
+            let regions = regions.map(|region| region.id.clone()).collect();
+            short.push(ShortTier { policy: id, pool, regions, up, needs: stage.needs, kept });
+        }
+    }
+    short
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compile::pool::pool_view::Kind;
+    use crate::steer::Basis;
+    use crate::tests::{agree, state, with_override};
+    use gslb_state::OverrideKind;
+
+    const CONFIG: &str = r#"
+        regions = [{ id = "fra" }]
+        monitors = [{ id = "m", kind = "icmp" }]
+        names = [{ name = "old.g.example", pool = "old" }]
+        [[pools]]
+        id = "old"
+        monitor = "m"
+        endpoints = [
+            { id = "o1", region = "fra", address = "192.0.2.1" },
+            { id = "o2", region = "fra", address = "192.0.2.2" },
+        ]
+    "#;
+
+    #[test]
+    fn the_only_region_of_a_pool_goes_on_serving_it_while_it_is_drained() {
+        let drained = with_override(&state(CONFIG), "fra", OverrideKind::Drain);
+        for (down, given, is_told) in [
+            (&[][..], &["o1", "o2"][..], false),
+            (&["o1"], &["o2"], false),
+            (&["o1", "o2"], &["o1", "o2"], true),
+        ] {
+            let mut state = drained.clone();
+            agree(&mut state, down, false);
+            let view = PoolView::new(&state, &state.config.pools["old"]);
+            let got = view.given(0, Basis::AllOut, Kind::V4);
+            let got: Vec<&str> = got.iter().map(|endpoint| endpoint.id.as_str()).collect();
+            assert_eq!(got, given, "{down:?}");
+            assert_eq!(!all_down_names(&state).is_empty(), is_told, "{down:?}");
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! What steered names answer to one client, as records: for secondary servers, which do not steer.
+
+use crate::compile::decision::table::Answers;
+use crate::compile::names::Slot;
+use crate::compile::published::{Published, Steered};
+use crate::wire::code::rtype;
+use crate::wire::question::Question;
+use crate::wire::records::request;
+use gslb_model::zone::{Records, RecordsBuilder, type_number};
+use gslb_model::{Config, DnsName, RecordRef};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// By zone.
+pub type SteeredRecords = BTreeMap<DnsName, Records>;
+
+impl Published {
+    /// `config` is the one that it serves. Where weights decide, the answer is the likeliest one.
+    pub fn steered_records(&self, config: &Config, client: IpAddr) -> SteeredRecords {
+        let mut zones: BTreeMap<&DnsName, RecordsBuilder> = BTreeMap::new();
+        for name in config.names.values() {
+            let Some(zone) = config.zone_of(&name.name) else { continue };
+            let records = zones.entry(&zone.name).or_default();
+            let by_region = name.records.keys().filter_map(|word| type_number(word));
+            for asked in [rtype::A, rtype::AAAA].into_iter().chain(by_region) {
+                for record in self.likeliest(&name.name, asked, client).unwrap_or_default() {
+                    // It was part of an answer, so it fits.
+                    let _ = records.push(record);
+                }
+            }
+        }
+        zones.into_iter().map(|(apex, records)| (apex.clone(), records.finish())).collect()
+    }
+
+    /// Returns the steered name that answers a question.
+    pub(in crate::compile) fn find_steered(&self, name: &DnsName, qtype: u16) -> Option<&Steered> {
+        let mut lower = [0; 256];
+        let question = Question::read(&request(0, 0, name, qtype), self.names.seed, &mut lower)?;
+        let Slot::Steered(id) = self.names.find(&lower, &question)? else { return None };
+        self.steered.get(id.0 as usize)
+    }
+
+    fn likeliest<'p>(
+        &'p self,
+        name: &'p DnsName,
+        asked: u16,
+        client: IpAddr,
+    ) -> Option<Vec<RecordRef<'p>>> {
+        let steered = self.find_steered(name, asked)?;
+        let map = steered.map.and_then(|map| self.maps.get(usize::from(map)));
+        let class = map.map_or(0, |map| map.class_of_source(client));
+        let drawn = match steered.table.ranked() {
+            Some(ranked) => ranked.likeliest(client, asked),
+            None => steered.table.likeliest(class),
+        };
+        let answer = drawn?.answers.to(asked)?;
+        let (_, (rtype, ttl), rdatas) = steered.bodies.rrset(answer)?;
+        Some(
+            rdatas
+                .into_iter()
+                .map(|rdata| RecordRef { owner: name.wire(), rtype, ttl, rdata })
+                .collect(),
+        )
+    }
+}
+
+impl Answers {
+    fn to(self, asked: u16) -> Option<crate::compile::AnswerId> {
+        match self {
+            Self::Alias(alias) => Some(alias),
+            Self::Addresses { aaaa, .. } if asked == rtype::AAAA => aaaa,
+            Self::Addresses { a, .. } => a,
+            Self::Nodata { .. } | Self::Servfail => None,
+        }
+    }
+}

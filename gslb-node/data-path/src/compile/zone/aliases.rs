@@ -1,0 +1,154 @@
+//! How the aliases (CNAME) of a zone are answered: followed as far as the zone reaches, for each type that their end
+//! has.
+
+use super::build::ZoneFault;
+use super::cname_chain::{self, Chain, End, Link};
+use super::tree::Node;
+use super::zone_answer::{Set, ZoneAnswer};
+use super::zone_compiler::{ZoneCompiler, asked, base, linked};
+use crate::compile::dnssec::denials::{ADDRESSES, address_types};
+use crate::compile::names::{NameDraft, NamesBuilder, Redirect, Slot, SteeredAlias};
+use crate::wire::code::{rcode, rtype};
+
+struct Alias<'t, 'a> {
+    owner: &'a [u8],
+    ttl: u32,
+    target: &'a [u8],
+    chain: Chain<'t, 'a>,
+}
+
+impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
+    pub(in crate::compile) fn alias(
+        &self,
+        owner: &'a [u8],
+        (ttl, target): (u32, &'a [u8]),
+        builder: &mut NamesBuilder,
+    ) -> Result<NameDraft<'a>, ZoneFault> {
+        let alias = Alias { owner, ttl, target, chain: cname_chain::follow(self.tree, target) };
+        let chain = &alias.chain;
+        let mut draft = self.draft(owner);
+        let only =
+            Slot::Body(self.links(&alias, &[])?.store_own(builder, owner, rcode::NOERROR)?);
+        draft.types.extend([(rtype::CNAME, only), (rtype::ANY, only)]);
+        let mut rest = self.links(&alias, &chain.links)?;
+        // RFC 6604 3: the response code is that of the last name.
+        let code = match chain.end {
+            End::AskAgain => {
+                chain.prove(&mut rest);
+                rcode::NOERROR
+            }
+            End::Missing => {
+                self.deny(&mut rest)?;
+                chain.prove(&mut rest);
+                rest.prove(&chain.last);
+                rest.prove(&[b"\x01*", self.tree.closest(&chain.last)].concat());
+                rcode::NXDOMAIN
+            }
+            // Its proofs would have to stand behind what is known only when a query comes.
+            End::Steered(node)
+                if self.signing.is_some()
+                    && (owner.starts_with(b"\x01*") || chain.has_wildcard(node)) =>
+            {
+                chain.prove(&mut rest);
+                rcode::NOERROR
+            }
+            End::Steered(node) | End::Node(node) => {
+                self.records(&alias, node, (&mut draft, builder))?;
+                if self.steered(&alias, node, (&mut draft, builder))? {
+                    return Ok(draft);
+                }
+                self.deny(&mut rest)?;
+                chain.prove(&mut rest);
+                rest.prove(&chain.last);
+                rest.prove(node.owner);
+                rcode::NOERROR
+            }
+        };
+        draft.default = Slot::Body(rest.store_own(builder, owner, code)?);
+        Ok(draft)
+    }
+
+    /// The alias itself and those that follow it.
+    fn links<'b>(
+        &self,
+        Alias { owner, ttl, target, .. }: &Alias<'_, 'b>,
+        links: &[Link<'_>],
+    ) -> Result<ZoneAnswer<'b>, ZoneFault>
+    where
+        't: 'b,
+    {
+        let mut answer = self.answer(base(owner));
+        answer.add(asked((owner, rtype::CNAME), *ttl), &[target])?;
+        for Link { owner, declared, ttl, target } in links {
+            let set = Set { rtype: rtype::CNAME, ttl: *ttl, ..linked(owner, declared) };
+            answer.add(set, &[target])?;
+        }
+        Ok(answer)
+    }
+
+    /// Adds the answer to each type of which the name at the end has static records.
+    fn records(
+        &self,
+        alias: &Alias<'t, 'a>,
+        node: &Node<'a>,
+        (draft, builder): (&mut NameDraft<'a>, &mut NamesBuilder),
+    ) -> Result<(), ZoneFault> {
+        let chain = &alias.chain;
+        let is_steered = self.tree.steered(node).is_some();
+        let depends = |rtype| is_steered && ADDRESSES.contains(&rtype);
+        for rrset in self.tree.rrsets(node).filter(|rrset| !depends(rrset.rtype())) {
+            let mut answer = self.links(alias, &chain.links)?;
+            let (rtype, ttl) = (rrset.rtype(), rrset.ttl());
+            let set = Set { rtype, ttl, ..linked(&chain.last, node.owner) };
+            answer.add(set, &rrset.rdatas())?;
+            chain.prove(&mut answer);
+            if node.owner != chain.last.as_slice() {
+                answer.prove(&chain.last);
+            }
+            let body = answer.store_own(builder, alias.owner, rcode::NOERROR)?;
+            draft.types.push((rtype, Slot::Body(body)));
+        }
+        Ok(())
+    }
+
+    /// Adds what depends on the client, if the name at the end is steered; true if that is all of it.
+    fn steered(
+        &self,
+        alias: &Alias<'t, 'a>,
+        node: &Node<'a>,
+        (draft, builder): (&mut NameDraft<'a>, &mut NamesBuilder),
+    ) -> Result<bool, ZoneFault> {
+        let Some(steered) = self.tree.steered(node) else { return Ok(false) };
+        let aliases = self.links(alias, &alias.chain.links)?;
+        let aliases = aliases.store_own(builder, alias.owner, rcode::NOERROR)?;
+        let mut nodata = self.links(alias, &alias.chain.links)?;
+        self.deny_steered(&mut nodata, node)?;
+        let nodata = nodata.store_own(builder, alias.owner, rcode::NOERROR)?;
+        let to = SteeredAlias { aliases, nodata, to: steered.id };
+        let slot = builder.add_redirect(Redirect::Alias(to));
+        if steered.kind.alias {
+            draft.default = slot;
+        } else {
+            draft.types.extend(address_types(steered.kind).map(|rtype| (rtype, slot)));
+            for (rtype, id) in steered.records {
+                let to = SteeredAlias { aliases, nodata, to: *id };
+                draft.types.push((*rtype, builder.add_redirect(Redirect::Alias(to))));
+            }
+        }
+        Ok(steered.kind.alias)
+    }
+}
+
+impl Chain<'_, '_> {
+    /// Adds what proves that wildcards stood for names: behind all answers.
+    fn prove(&self, answer: &mut ZoneAnswer<'_>) {
+        let wild = self.links.iter().filter(|link| link.declared != link.owner.as_slice());
+        wild.for_each(|link| answer.prove(&link.owner));
+    }
+
+    /// Whether a wildcard stood for a name on the way, or does for the last one.
+    fn has_wildcard(&self, end: &Node<'_>) -> bool {
+        let is_wild = |link: &Link<'_>| link.declared != link.owner.as_slice();
+        self.links.iter().any(is_wild) || end.owner != self.last.as_slice()
+    }
+}

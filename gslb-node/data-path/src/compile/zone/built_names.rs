@@ -1,0 +1,78 @@
+//! The names of a state: all compiled together, or those of an earlier state with what changed since.
+
+use super::build::{SteeredSource, ZoneFault};
+use super::changes;
+use super::inputs::Inputs;
+use super::steered_ids::SteeredIds;
+use crate::compile::dnssec::signing::key_tag;
+use crate::compile::names::Names;
+use gslb_model::digest::sha256;
+use gslb_model::{DnsName, RecordRef};
+use gslb_state::records::{Beside, ServedZone};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Clone, Debug)]
+pub(in crate::compile) struct BuiltNames {
+    pub(in crate::compile) inputs: Inputs,
+    pub(in crate::compile) ids: SteeredIds,
+    pub(in crate::compile) names: Arc<Names>,
+}
+
+impl BuiltNames {
+    /// Compiles all names.
+    pub(in crate::compile) fn new(seed: u64, inputs: Inputs) -> Result<Self, ZoneFault> {
+        let config = &inputs.config;
+        let zones: Vec<_> = config.zones.keys().filter_map(|apex| inputs.zone(apex)).collect();
+        let beside: Vec<_> = zones.iter().map(|zone| zone.served.beside()).collect();
+        let mut ids = SteeredIds::new(config, &inputs.resolved);
+        for (name, wildcard) in beside.iter().flat_map(|beside| &beside.between) {
+            ids.set_copy(name, Some(&wildcard.name));
+        }
+        let mut of_zone: BTreeMap<&DnsName, Vec<SteeredSource<'_>>> = BTreeMap::new();
+        for (name, source) in ids.all() {
+            if let Some(zone) = config.zone_of(name) {
+                of_zone.entry(&zone.name).or_default().push(source);
+            }
+        }
+        let sources = zones.iter().zip(&beside).map(|(zone, beside)| {
+            let declared = zone.served.zone;
+            let copied = copied_records(zone.served, beside);
+            let records = declared.records.iter().chain(beside.records.iter().copied());
+            zone.source(records.chain(copied), of_zone.remove(&declared.name).unwrap_or_default())
+        });
+        let names = Arc::new(Names::build(seed, &sources.collect::<Vec<_>>())?);
+        Ok(Self { inputs, ids, names })
+    }
+
+    /// These with what differs in other inputs; none: that is too much, or not only records.
+    pub(in crate::compile) fn changed(&self, inputs: &Inputs) -> Option<Self> {
+        if !self.inputs.are_like(inputs) {
+            return None;
+        }
+        let mut ids = self.ids.clone();
+        let names = changes::compile(self, inputs, &mut ids)?;
+        Some(Self { inputs: inputs.clone(), ids, names })
+    }
+}
+
+/// Returns the static records of the copies of wildcards. Each wildcard is looked up once.
+fn copied_records<'b>(zone: ServedZone<'b>, beside: &'b Beside<'b>) -> Vec<RecordRef<'b>> {
+    let (mut of_wildcard, mut copied) = (BTreeMap::new(), Vec::new());
+    for (name, wildcard) in &beside.between {
+        let records =
+            of_wildcard.entry(&wildcard.name).or_insert_with(|| zone.records_of(&wildcard.name));
+        copied.extend(records.iter().map(|record| RecordRef { owner: name.wire(), ..*record }));
+    }
+    copied
+}
+
+/// The DS record of a key, as the parent should have it: with SHA-256 (RFC 4034 5, RFC 4509).
+pub fn ds_rdata(apex: &[u8], dnskey: &[u8]) -> Vec<u8> {
+    const SHA256: u8 = 2;
+    let algorithm = dnskey.get(3).copied().unwrap_or_default();
+    let mut rdata = key_tag(dnskey).to_be_bytes().to_vec();
+    rdata.extend([algorithm, SHA256]);
+    rdata.extend(sha256(&[apex, dnskey].concat()));
+    rdata
+}

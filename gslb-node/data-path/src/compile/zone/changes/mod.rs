@@ -1,0 +1,205 @@
+//! Compiles the names again that changed records touch, and no others.
+//!
+//! ```text
+//! two states --> owners whose records differ --> touched: these, what comes or goes with them, the NSEC before
+//!            --> due: these, and the names whose answers follow from one of them (aliases, referrals)
+//!            --> the part of each zone that it takes to compile them --> the compiler of whole zones --> overlay
+//! ```
+//!
+//! What an answer follows from is not worked out here: the compiler notes each name that it looks up, found or not. A new
+//! serial compiles nothing, see `answer::serial`. A zone that gets or loses its records is replaced as a whole.
+
+mod touched;
+mod whole_zones;
+mod zone_part;
+
+use super::build;
+use super::built_names::BuiltNames;
+use super::inputs::{Inputs, ZoneInputs};
+use super::steered_ids::SteeredIds;
+use crate::compile::dnssec::signing::{Signer, Signing};
+use crate::compile::names::{Names, NamesBuilder, Soa};
+use crate::wire::code::rtype;
+use gslb_model::{DnsName, Zone};
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
+use std::sync::Arc;
+use touched::touched;
+use zone_part::ZonePart;
+
+/// Names, by the apex of their zone.
+type ByZone<'i> = BTreeMap<&'i DnsName, BTreeSet<DnsName>>;
+
+/// The differences between two inputs.
+#[derive(Default)]
+struct Changes<'i> {
+    /// The owners whose records may differ. A zone with a new serial only has an empty entry.
+    owners: ByZone<'i>,
+    /// The zones whose SOA record came, went, or differs in more than its serial.
+    whole_zones: Vec<&'i DnsName>,
+}
+
+/// An overlay grows to so many times its limit at most, while all names are compiled beside it.
+const OVER_LIMIT: usize = 2;
+
+/// The names of inputs that [are like](Inputs::are_like) the earlier ones; none: all are to be compiled. That is faster if
+/// much changed, and it tells what cannot be compiled.
+pub(in crate::compile) fn compile(
+    earlier: &BuiltNames,
+    inputs: &Inputs,
+    ids: &mut SteeredIds,
+) -> Option<Arc<Names>> {
+    let (old, names) = (&earlier.inputs, &earlier.names);
+    // A name by itself takes many times as long as one among all.
+    let most = names.overlay_limit() / 4;
+    let Changes { owners, whole_zones } = changes(old, inputs, most)?;
+    if owners.is_empty() && whole_zones.is_empty() {
+        return Some(Arc::clone(names));
+    }
+    if names.overlay_size() > OVER_LIMIT * names.overlay_limit() {
+        return None;
+    }
+    let (mut names, mut due) = (Arc::clone(names), ByZone::new());
+    if !whole_zones.is_empty() {
+        names = Arc::new(whole_zones::replace(&names, &whole_zones, old, inputs, ids)?);
+        for apex in whole_zones.iter().flat_map(|apex| whole_zones::linked_apexes(inputs, apex)) {
+            add_due(&mut due, inputs, apex.clone());
+        }
+        if owners.is_empty() && due.is_empty() {
+            return Some(names);
+        }
+    }
+    let mut builder = NamesBuilder::over(&names);
+    for (apex, changed) in owners {
+        let (was, is) = (old.zone(apex)?, inputs.zone(apex)?);
+        if is.signing.failure().is_some() {
+            continue;
+        }
+        if was.soa != is.soa {
+            builder.set_soa(apex.wire(), soa(&is)?);
+        }
+        let denials = names.denials_of(apex.wire())?;
+        for name in touched(was.served, is.served, changed, &denials, most)? {
+            ids.set_copy(&name, is.served.answered_as(&name).map(|wildcard| &wildcard.name));
+            for reader in names.readers(name.wire()) {
+                add_due(&mut due, inputs, DnsName::from_wire(reader).ok()?);
+            }
+            // The apex of a zone below has a denial in this one, and its record in that.
+            due.entry(apex).or_default().insert(name.clone());
+            add_due(&mut due, inputs, name);
+            if due.values().map(BTreeSet::len).sum::<usize>() > most {
+                return None;
+            }
+        }
+    }
+    compile_due(due, inputs, ids, &names, &mut builder)?;
+    builder.finish_over(&names).ok().map(Arc::new)
+}
+
+/// Returns the differences between two inputs, or `None` if more than `most` owners differ or dynamic records are affected
+/// throughout a zone.
+fn changes<'i>(old: &'i Inputs, new: &'i Inputs, most: usize) -> Option<Changes<'i>> {
+    let (mut changed, mut whole_zones, mut room) = (ByZone::new(), Vec::new(), most);
+    let mut add = |apex: &'i DnsName, name: DnsName| {
+        room = room.checked_sub(changed.entry(apex).or_default().insert(name).into())?;
+        Some(())
+    };
+    for of in old.single.differing(&new.single) {
+        let (apex, name) = of.key;
+        if new.config.zones.contains_key(apex)
+            && !(old.is_secondary(apex) && new.is_secondary(apex))
+        {
+            add(apex, name.clone())?;
+        }
+    }
+    let zones = old.changed_zones(new);
+    for apex in zones.iter().copied() {
+        let (was, is) = (old.zone(apex)?.served, new.zone(apex)?.served);
+        let has_dynamic_records =
+            [was, is].iter().any(|zone| zone.single.at_and_below(apex, apex).next().is_some());
+        let (single, was, is) = (is.single, was.zone, is.zone);
+        let rest_of_soa =
+            |zone: &Zone| (zone.soa().map(|of| of.ttl), zone.soa_rdata_with_serial(0));
+        let is_whole = rest_of_soa(was) != rest_of_soa(is);
+        if has_dynamic_records && (is_whole || old.is_secondary(apex) != new.is_secondary(apex)) {
+            return None;
+        }
+        if is_whole {
+            whole_zones.push(apex);
+            continue;
+        }
+        let records =
+            was.records.missing_in(&is.records).chain(is.records.missing_in(&was.records));
+        let mut records = records.filter(|record| record.rtype != rtype::SOA).peekable();
+        // What is declared decides which single records are served, also at other names.
+        let single = records.peek().map(|_| single.at_and_below(apex, apex));
+        let single = single.into_iter().flatten().map(|(name, _)| name.clone());
+        records.map(|of| of.owner_name()).chain(single).try_for_each(|name| add(apex, name))?;
+    }
+    let serials = old.serials.differing(&new.serials).map(|serial| serial.key);
+    for apex in serials.filter(|apex| new.config.zones.contains_key(*apex)).chain(zones) {
+        changed.entry(apex).or_default();
+    }
+    for apex in &whole_zones {
+        changed.remove(apex);
+    }
+    Some(Changes { owners: changed, whole_zones })
+}
+
+/// The serial of a zone, with the signatures of its SOA record.
+fn soa(zone: &ZoneInputs<'_>) -> Option<Soa> {
+    let (rdata, declared) = (zone.soa.as_ref()?, zone.served.zone);
+    let serial = u32::from_be_bytes(*rdata.last_chunk::<20>()?.first_chunk()?);
+    let mut signatures = Vec::new();
+    if let Signing::Signed(key) = zone.signing {
+        let (apex, soa) = (declared.name.wire(), declared.soa()?);
+        for ttl in BTreeSet::from([soa.ttl, soa.negative_ttl()]) {
+            signatures.extend(Signer { apex, key }.sign(apex, (rtype::SOA, ttl), &[rdata]).ok()?);
+        }
+    }
+    Some(Soa { serial, signatures })
+}
+
+/// Has a name be compiled again in the zone that answers for it. The name above a wildcard tells where that stands.
+fn add_due<'i>(due: &mut ByZone<'i>, inputs: &'i Inputs, name: DnsName) {
+    for name in successors(Some(name), |name| name.parent().filter(|_| name.is_wildcard())) {
+        if let Some(zone) =
+            inputs.config.zone_of(&name).filter(|zone| inputs.is_answered(&zone.name))
+        {
+            due.entry(&zone.name).or_default().insert(name);
+        }
+    }
+}
+
+fn compile_due(
+    due: ByZone<'_>,
+    inputs: &Inputs,
+    ids: &SteeredIds,
+    earlier: &Names,
+    builder: &mut NamesBuilder,
+) -> Option<()> {
+    let (zones, mut parts) = (&inputs.config.zones, BTreeMap::new());
+    let part = |apex: &DnsName| ZonePart::new(inputs.zone(apex)?, ids, earlier);
+    // In canonical order: a zone comes before those below it.
+    for (apex, due) in due {
+        let mut above = successors(apex.parent(), DnsName::parent).filter_map(|of| zones.get(&of));
+        // DS at the apex is answered by the zone above.
+        if let Some(above) =
+            above.find(|zone| inputs.is_answered(&zone.name)).filter(|_| due.contains(apex))
+        {
+            let mut known = parts.remove(&above.name).or_else(|| part(&above.name))?;
+            known.ask(apex);
+            parts.insert(&above.name, known);
+        }
+        let is_own =
+            |name: &&DnsName| inputs.config.zone_of(name).is_some_and(|of| of.name == *apex);
+        due.iter().filter(is_own).for_each(|name| builder.remove(name.wire()));
+        let mut own = part(apex)?;
+        own.set_due(due).ok()?;
+        parts.insert(apex, own);
+    }
+    parts.values_mut().for_each(ZonePart::load_neighbours);
+    let sources: Vec<_> = parts.values().map(ZonePart::source).collect();
+    let jobs = parts.values().zip(&sources).map(|(part, source)| part.job(source));
+    build::compile(&jobs.collect::<Vec<_>>(), builder).ok()
+}

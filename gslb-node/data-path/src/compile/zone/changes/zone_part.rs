@@ -1,0 +1,120 @@
+//! As much of a zone as it takes to compile some of its names as they are within the whole.
+
+use crate::compile::names::{DenialOrder, Names, NamesBuilder, Negative};
+use crate::compile::zone::build::{Job, Part, ZoneFault, ZoneSource};
+use crate::compile::zone::inputs::ZoneInputs;
+use crate::compile::zone::steered_ids::SteeredIds;
+use crate::compile::zone::tree::Tree;
+use crate::compile::zone::zone_compiler::ZoneCompiler;
+use gslb_model::DnsName;
+use std::collections::BTreeSet;
+use std::iter::successors;
+
+pub(super) struct ZonePart<'i> {
+    zone: ZoneInputs<'i>,
+    ids: &'i SteeredIds,
+    number: u32,
+    negative: Negative,
+    /// As they were before the change.
+    denials: DenialOrder,
+    due: BTreeSet<DnsName>,
+    /// These, all that their compilation looks up, and the names above.
+    asked: BTreeSet<DnsName>,
+    /// These, and what tells whether they exist and which names stand beside them; with each the names above.
+    loaded: BTreeSet<DnsName>,
+}
+
+impl<'i> ZonePart<'i> {
+    /// With its apex only.
+    pub(super) fn new(zone: ZoneInputs<'i>, ids: &'i SteeredIds, earlier: &Names) -> Option<Self> {
+        let apex = &zone.served.zone.name;
+        let (number, negative) = earlier.zone_at(apex.wire())?;
+        let (denials, loaded) = (earlier.denials_of(apex.wire())?, BTreeSet::from([apex.clone()]));
+        let (due, asked) = (BTreeSet::new(), BTreeSet::new());
+        Some(Self { zone, ids, number, negative, denials, due, asked, loaded })
+    }
+
+    /// Loads these names and all that they lead to: they are compiled on trial until that looks up nothing new.
+    pub(super) fn set_due(&mut self, due: BTreeSet<DnsName>) -> Result<(), ZoneFault> {
+        due.iter().for_each(|name| self.ask(name));
+        self.due = due;
+        loop {
+            let known = self.asked.len();
+            for name in self.looked_up()? {
+                // One that is too long does not exist.
+                if let Ok(name) = DnsName::from_wire(&name) {
+                    self.ask(&name);
+                }
+            }
+            if self.asked.len() == known {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Without signatures: an observer would wait for those of what is not whole yet.
+    fn looked_up(&self) -> Result<Vec<Box<[u8]>>, ZoneFault> {
+        let (source, mut scrap) = (self.source(), NamesBuilder::default());
+        let Job { children, part, .. } = self.job(&source);
+        let tree = Tree::new(&source, &children)?;
+        ZoneCompiler::new(&tree, None, part.as_ref(), &mut scrap)?.try_names(&mut scrap)?;
+        Ok(tree.take_looked_up())
+    }
+
+    pub(super) fn ask(&mut self, name: &DnsName) {
+        for name in self.upwards(name) {
+            if !self.asked.insert(name.clone()) {
+                return;
+            }
+            self.load(&name);
+        }
+    }
+
+    /// Loads the names whose denials stand beside those of the asked ones. Those that came or went are asked themselves.
+    pub(super) fn load_neighbours(&mut self) {
+        let denials = self.denials.clone();
+        for name in self.asked.clone() {
+            let beside = denials.following(name.wire()).into_iter();
+            for other in beside.chain([denials.previous(name.wire())]).flatten() {
+                if let Ok(other) = DnsName::from_wire(other) {
+                    self.load(&other);
+                }
+            }
+        }
+    }
+
+    fn load(&mut self, name: &DnsName) {
+        // An empty non-terminal exists by a name below it.
+        let below = self.zone.served.one_at_or_below(name);
+        self.loaded.extend(self.upwards(below.as_ref().unwrap_or(name)));
+    }
+
+    /// A name and those above it, as far as they are in the zone.
+    fn upwards(&self, name: &DnsName) -> impl Iterator<Item = DnsName> + use<'i> {
+        let apex = &self.zone.served.zone.name;
+        successors(Some(name.clone()), DnsName::parent).take_while(|name| name.is_in(apex))
+    }
+
+    fn is_own(&self, name: &DnsName) -> bool {
+        let served = self.zone.served;
+        served.config.zone_of(name).is_some_and(|zone| zone.name == served.zone.name)
+    }
+
+    pub(super) fn source(&self) -> ZoneSource<'_> {
+        let records = self.loaded.iter().flat_map(|name| self.zone.served.records_of(name));
+        let own = self.loaded.iter().filter(|name| self.is_own(name));
+        self.zone.source(records, own.filter_map(|name| self.ids.of(name)).collect())
+    }
+
+    pub(super) fn job<'a>(&'a self, source: &'a ZoneSource<'a>) -> Job<'a> {
+        let is_child = |name: &&DnsName| {
+            self.zone.served.config.zones.contains_key(*name)
+                && name.parent().is_some_and(|above| self.is_own(&above))
+        };
+        let children = self.loaded.iter().filter(is_child).map(DnsName::wire).collect();
+        let [due, asked] =
+            [&self.due, &self.asked].map(|of| of.iter().map(DnsName::wire).collect());
+        let part = Part { number: self.number, nodata: self.negative.nodata, due, asked };
+        Job { source, children, part: Some(part) }
+    }
+}

@@ -1,0 +1,267 @@
+//! All that the names of the zones are compiled from.
+
+use super::build::{SteeredSource, ZoneSource};
+use super::built_names::ds_rdata;
+use super::steered_ids::kinds;
+use crate::compile::dnssec::name_hash;
+use crate::compile::dnssec::signing::{Cds, KEYS, Signing, ZoneKey, ZoneKeys};
+use crate::wire::code::rtype;
+use gslb_model::pool::Families;
+use gslb_model::signing::KEY_TTL;
+use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone, differing};
+use gslb_state::records::{ServedZone, SingleRecords};
+use gslb_state::secondary_zones::SecondaryZones;
+use gslb_state::{Differing, SharedMap, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, LazyLock};
+
+/// Dynamic records that were set before a zone became a secondary zone are not served.
+static NO_DYNAMIC_RECORDS: LazyLock<SingleRecords> = LazyLock::new(SingleRecords::default);
+
+#[derive(Clone, Debug)]
+pub(in crate::compile) struct Inputs {
+    /// Has an entry for each served zone, but not the records of secondary zones: use [`Self::records`].
+    pub(in crate::compile) config: Arc<Config>,
+    /// The secondary zones as they are served. They are kept apart so that a transfer does not copy `config`.
+    secondary: SharedMap<DnsName, Arc<Zone>>,
+    /// The sources of both.
+    declared: Arc<Config>,
+    transferred: Arc<SecondaryZones>,
+    pub(super) single: Arc<SingleRecords>,
+    pub(in crate::compile) serials: Arc<SharedMap<DnsName, u32>>,
+    keys: Arc<ZoneKeys>,
+    /// The types of the names that are answered with the addresses behind aliases.
+    pub(in crate::compile) resolved: BTreeMap<DnsName, Families>,
+}
+
+/// One zone of them.
+pub(in crate::compile) struct ZoneInputs<'i> {
+    pub(in crate::compile) served: ServedZone<'i>,
+    pub(in crate::compile) signing: Signing<'i>,
+    /// The RDATA of its SOA record with the serial that is served: the agreed one, not the file's.
+    pub(in crate::compile) soa: Option<Vec<u8>>,
+    /// The keys of a signed zone are the cluster's.
+    keys: Records,
+}
+
+impl Inputs {
+    pub(in crate::compile) fn of(
+        state: &State,
+        keys: &Arc<ZoneKeys>,
+        earlier: Option<&Self>,
+    ) -> Self {
+        let updated = earlier.and_then(|earlier| {
+            Some((Arc::clone(&earlier.config), earlier.updated_secondary_zones(state)?))
+        });
+        let (config, secondary) = updated.unwrap_or_else(|| served_zones(state));
+        Self {
+            config,
+            secondary,
+            declared: Arc::clone(&state.config),
+            transferred: Arc::clone(&state.secondary_zones),
+            single: Arc::clone(&state.single_records),
+            serials: Arc::clone(&state.serials),
+            keys: Arc::clone(keys),
+            resolved: resolved(state),
+        }
+    }
+
+    /// Returns the secondary zones with the transfers since these inputs, or `None` if the configuration or the set of
+    /// zones has changed.
+    fn updated_secondary_zones(&self, state: &State) -> Option<SharedMap<DnsName, Arc<Zone>>> {
+        let mut secondary =
+            Arc::ptr_eq(&self.declared, &state.config).then(|| self.secondary.clone())?;
+        for Differing { key, old, new } in self.transferred.differing(&state.secondary_zones) {
+            if old?.zone != new?.zone
+                && let Some(zone) = state.served_secondary_zone(key)
+            {
+                secondary.insert(key.clone(), zone);
+            }
+        }
+        Some(secondary)
+    }
+
+    /// Returns whether `state` has the same configuration and the same transferred records.
+    pub(in crate::compile) fn have_zones_of(&self, state: &State) -> bool {
+        let mut changed = self.transferred.differing(&state.secondary_zones);
+        Arc::ptr_eq(&self.declared, &state.config)
+            && changed
+                .all(|zone| zone.old.zip(zone.new).is_some_and(|(old, new)| old.zone == new.zone))
+    }
+
+    /// Returns the apexes of the zones whose records may differ in `new`.
+    pub(super) fn changed_zones<'i>(&'i self, new: &'i Self) -> BTreeSet<&'i DnsName> {
+        let mut changed: BTreeSet<_> =
+            self.secondary.differing(&new.secondary).map(|zone| zone.key).collect();
+        if !Arc::ptr_eq(&self.config, &new.config) {
+            let declared = differing(&self.config.zones, &new.config.zones).into_iter();
+            changed.extend(declared.filter(|apex| !new.is_secondary(apex)));
+        }
+        changed
+    }
+
+    /// Whether nothing differs but records and serials. By which pool and policy names are answered plays no part.
+    pub(in crate::compile) fn are_like(&self, other: &Self) -> bool {
+        let (old, new) = (&self.config, &other.config);
+        let is_like_config = Arc::ptr_eq(old, new) || {
+            let (old_kinds, new_kinds) = (kinds(old), kinds(new));
+            let are_kinds_same = old_kinds == new_kinds;
+            old.zones.keys().eq(new.zones.keys())
+                && old.names.len() == new.names.len()
+                && old.names.values().zip(new.names.values()).all(|(a, b)| {
+                    (are_kinds_same && Arc::ptr_eq(a, b))
+                        || (a.name == b.name
+                            && old_kinds.get(&a.pool) == new_kinds.get(&b.pool)
+                            && a.records.keys().eq(b.records.keys()))
+                })
+        };
+        is_like_config
+            && self.resolved == other.resolved
+            && (Arc::ptr_eq(&self.keys, &other.keys) || self.keys == other.keys)
+    }
+
+    /// Returns the declared or transferred records of a served zone.
+    pub(in crate::compile) fn records(&self, apex: &DnsName) -> Option<&Zone> {
+        self.secondary.get(apex).or_else(|| self.config.zones.get(apex)).map(Arc::as_ref)
+    }
+
+    pub(in crate::compile) fn zone(&self, apex: &DnsName) -> Option<ZoneInputs<'_>> {
+        let zone = self.records(apex)?;
+        let single = if self.is_secondary(apex) { &*NO_DYNAMIC_RECORDS } else { &*self.single };
+        let served = ServedZone { config: &self.config, zone, single };
+        Some(ZoneInputs::new(served, self.serials.get(apex).copied(), self.signing(zone)))
+    }
+
+    pub(super) fn is_secondary(&self, apex: &DnsName) -> bool {
+        self.secondary.contains_key(apex)
+    }
+
+    /// Returns whether `apex` is a zone that has its records and, if it is signed, its key.
+    pub(super) fn is_answered(&self, apex: &DnsName) -> bool {
+        self.records(apex).is_some_and(|zone| self.signing(zone).failure().is_none())
+    }
+
+    /// Returns the apexes of all zones below `apex`.
+    pub(super) fn zones_below<'i>(
+        &'i self,
+        apex: &'i DnsName,
+    ) -> impl Iterator<Item = &'i DnsName> {
+        let following = self.config.zones.range(apex..).map(|(name, _)| name);
+        following.take_while(|name| name.is_in(apex)).filter(move |name| *name != apex)
+    }
+
+    pub(in crate::compile) fn signing(&self, zone: &Zone) -> Signing<'_> {
+        match self.keys.get(&zone.name) {
+            _ if zone.records.is_empty() => Signing::NoRecords,
+            None => Signing::Unsigned,
+            Some(Some(key)) => Signing::Signed(key),
+            Some(None) => Signing::NoKey,
+        }
+    }
+}
+
+impl<'i> ZoneInputs<'i> {
+    pub(in crate::compile) fn new(
+        served: ServedZone<'i>,
+        serial: Option<u32>,
+        signing: Signing<'i>,
+    ) -> Self {
+        let zone = served.zone;
+        let keys = signing.key().map(|key| records_of(&zone.name, key)).unwrap_or_default();
+        let soa = match serial {
+            Some(serial) => zone.soa_rdata_with_serial(serial),
+            None => zone.soa_record().map(|soa| soa.rdata.to_vec()),
+        };
+        Self { served, signing, soa, keys }
+    }
+
+    /// The zone with these of its records and steered names; those of the apex must be among them.
+    pub(in crate::compile) fn source<'a>(
+        &'a self,
+        records: impl Iterator<Item = RecordRef<'a>>,
+        steered: Vec<SteeredSource<'a>>,
+    ) -> ZoneSource<'a> {
+        let (zone, signing) = (self.served.zone, self.signing);
+        let (apex, is_signed) = (zone.name.wire(), !matches!(signing, Signing::Unsigned));
+        // What the file has of keys does not count, but for the zone-signing keys of other signers (RFC 8901 2.1.2); DS
+        // at the apex is the parent's.
+        let is_served = |r: &RecordRef<'_>| {
+            let is_replaced =
+                r.rtype == rtype::DS || (KEYS.contains(&r.rtype) && !signs_elsewhere(r));
+            !(is_signed && is_replaced && r.owner == apex)
+        };
+        let key_ttl = zone.soa().map_or(0, |soa| soa.ttl).min(KEY_TTL);
+        let records = records.filter(is_served).map(|r| match &self.soa {
+            Some(soa) if r.rtype == rtype::SOA => RecordRef { rdata: soa, ..r },
+            _ if is_signed && signs_elsewhere(&r) && r.owner == apex => {
+                RecordRef { ttl: key_ttl, ..r }
+            }
+            _ => r,
+        });
+        let keys = self.keys.iter().map(|(rtype, rdata)| RecordRef {
+            owner: apex,
+            rtype: *rtype,
+            ttl: key_ttl,
+            rdata,
+        });
+        ZoneSource { apex, records: records.chain(keys).collect(), steered, signing }
+    }
+}
+
+/// Returns the configuration with the members of catalogs instead of the catalogs, and the served secondary zones.
+fn served_zones(state: &State) -> (Arc<Config>, SharedMap<DnsName, Arc<Zone>>) {
+    let (mut config, mut secondary) = (Arc::clone(&state.config), SharedMap::default());
+    for apex in state.secondary_zones.keys() {
+        let Some(zone) = state.served_secondary_zone(apex) else {
+            Arc::make_mut(&mut config).zones.remove(apex);
+            continue;
+        };
+        secondary.insert(apex.clone(), zone);
+        if !config.zones.contains_key(apex) {
+            let member = Zone { name: apex.clone(), records: Default::default() };
+            Arc::make_mut(&mut config).zones.insert(apex.clone(), Arc::new(member));
+        }
+    }
+    (config, secondary)
+}
+
+/// Types and RDATAs.
+type Records = Vec<(u16, Vec<u8>)>;
+
+/// The records at the apex that tell of the keys.
+fn records_of(zone: &DnsName, key: &ZoneKey) -> Records {
+    let dnskey = key.dnskey.to_vec();
+    let mut records: Records = key.dnskeys().map(|of| (rtype::DNSKEY, of.to_vec())).collect();
+    match key.cds {
+        Cds::None => {}
+        Cds::Key => {
+            records.push((rtype::CDS, ds_rdata(zone.wire(), &dnskey)));
+            records.push((rtype::CDNSKEY, dnskey));
+        }
+        Cds::Delete => {
+            records.push((rtype::CDS, vec![0, 0, 0, 0, 0]));
+            records.push((rtype::CDNSKEY, vec![0, 0, 3, 0, 0]));
+        }
+    }
+    if key.hashes_names {
+        records.push((rtype::NSEC3PARAM, name_hash::PARAMETERS.to_vec()));
+    }
+    records
+}
+
+/// Whether a record is the zone-signing key of another signer: its flags have no secure entry point.
+fn signs_elsewhere(record: &RecordRef<'_>) -> bool {
+    record.rtype == rtype::DNSKEY && record.rdata.get(1).is_some_and(|flags| flags & 1 == 0)
+}
+
+/// The types that the addresses behind aliases give names; both, while none is known.
+fn resolved(state: &State) -> BTreeMap<DnsName, Families> {
+    let of = |name: &SteeredName| {
+        let Families { v4, v6, .. } =
+            state.with_addresses(state.config.pools.get(&name.pool)?).families(None);
+        let is_unknown = !(v4 || v6);
+        let families = Families { v4: v4 || is_unknown, v6: v6 || is_unknown, alias: false };
+        Some((name.name.clone(), families))
+    };
+    state.config.resolved_names().into_iter().filter_map(of).collect()
+}

@@ -1,0 +1,124 @@
+//! Which entry of [`Published::steered`](crate::compile::Published::steered) answers for a name.
+//!
+//! ```text
+//! | declared names | their records by region | copies of wildcards, each with its records by region |
+//! ```
+//!
+//! Copies come and go with single records. They stand last, and one that goes leaves a gap: no other number changes.
+
+use super::build::SteeredSource;
+use crate::compile::names::SteeredId;
+use gslb_model::pool::Families;
+use gslb_model::{Config, DnsName, PoolId};
+use gslb_state::SharedMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+#[derive(Clone, Debug)]
+pub(in crate::compile) struct SteeredIds {
+    /// By name, and by number.
+    declared: Arc<[Entry]>,
+    /// Each with the number of its wildcard.
+    copies: SharedMap<DnsName, (Entry, SteeredId)>,
+    /// How many numbers were given.
+    pub(in crate::compile) count: u32,
+}
+
+#[derive(Clone, Debug)]
+struct Entry {
+    name: DnsName,
+    kind: Families,
+    id: SteeredId,
+    records: Box<[(u16, SteeredId)]>,
+}
+
+/// What a name between a steered wildcard and a single record answers to addresses, or to another type.
+pub(in crate::compile) struct WildcardCopy<'i> {
+    pub(in crate::compile) name: &'i DnsName,
+    /// None: addresses.
+    pub(in crate::compile) rtype: Option<u16>,
+    pub(in crate::compile) id: SteeredId,
+    pub(in crate::compile) of: SteeredId,
+}
+
+/// The types of the names of each pool.
+pub(in crate::compile) fn kinds(config: &Config) -> HashMap<&PoolId, Families> {
+    config.pools.iter().map(|(id, pool)| (id, pool.families(None))).collect()
+}
+
+impl Entry {
+    fn source(&self) -> SteeredSource<'_> {
+        let Self { name, kind, id, records } = self;
+        SteeredSource { owner: name.wire(), kind: *kind, id: *id, records }
+    }
+}
+
+impl SteeredIds {
+    /// Those of the declared names; `resolved` has the types of those that are answered with the addresses behind aliases.
+    pub(in crate::compile) fn new(config: &Config, resolved: &BTreeMap<DnsName, Families>) -> Self {
+        let mut count = config.names.len() as u32;
+        let mut records: HashMap<&DnsName, Vec<(u16, SteeredId)>> = HashMap::new();
+        for (name, rtype, _) in config.region_records() {
+            records.entry(&name.name).or_default().push((rtype, SteeredId(count)));
+            count += 1;
+        }
+        let kinds = kinds(config);
+        let declared = config.names.values().zip(0..).map(|(of, id)| {
+            let kind = resolved.get(&of.name).or_else(|| kinds.get(&of.pool)).copied();
+            // A name without a pool is refused when its table is built.
+            let kind = kind.unwrap_or(Families { v4: false, v6: false, alias: false });
+            let records = records.remove(&of.name).unwrap_or_default().into();
+            Entry { name: of.name.clone(), kind, id: SteeredId(id), records }
+        });
+        let declared = declared.collect();
+        Self { declared, copies: SharedMap::default(), count }
+    }
+
+    pub(in crate::compile) fn all(&self) -> impl Iterator<Item = (&DnsName, SteeredSource<'_>)> {
+        let copies = self.copies.iter().map(|(_, (entry, _))| entry);
+        self.declared.iter().chain(copies).map(|entry| (&entry.name, entry.source()))
+    }
+
+    pub(in crate::compile) fn of(&self, name: &DnsName) -> Option<SteeredSource<'_>> {
+        let copy = || self.copies.get(name).map(|(entry, _)| entry);
+        self.declared(name).or_else(copy).map(Entry::source)
+    }
+
+    pub(in crate::compile) fn declared_name(&self, id: SteeredId) -> Option<&DnsName> {
+        self.declared.get(id.0 as usize).map(|entry| &entry.name)
+    }
+
+    fn declared(&self, name: &DnsName) -> Option<&Entry> {
+        self.declared.get(self.declared.binary_search_by(|of| of.name.cmp(name)).ok()?)
+    }
+
+    /// Has a name be a copy of a declared wildcard, or of none.
+    pub(super) fn set_copy(&mut self, name: &DnsName, wildcard: Option<&DnsName>) {
+        let Some(of) = wildcard.and_then(|wildcard| self.declared(wildcard)).cloned() else {
+            self.copies.remove(name);
+            return;
+        };
+        if self.copies.get(name).is_some_and(|(_, known)| *known == of.id) {
+            return;
+        }
+        let mut next = || {
+            self.count += 1;
+            SteeredId(self.count - 1)
+        };
+        let id = next();
+        let records = of.records.iter().map(|(rtype, _)| (*rtype, next())).collect();
+        let entry = Entry { name: name.clone(), kind: of.kind, id, records };
+        self.copies.insert(name.clone(), (entry, of.id));
+    }
+
+    pub(in crate::compile) fn copies(&self) -> impl Iterator<Item = WildcardCopy<'_>> {
+        self.copies.iter().flat_map(|(name, (entry, of))| {
+            let original = self.declared.get(of.0 as usize).into_iter().flat_map(|of| &of.records);
+            let records = entry.records.iter().zip(original).map(move |((rtype, id), (_, of))| {
+                WildcardCopy { name, rtype: Some(*rtype), id: *id, of: *of }
+            });
+            std::iter::once(WildcardCopy { name, rtype: None, id: entry.id, of: *of })
+                .chain(records)
+        })
+    }
+}

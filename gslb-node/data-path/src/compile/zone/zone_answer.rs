@@ -1,0 +1,145 @@
+//! An answer of a zone while it is written: as it is, and with signatures for who asks for them.
+
+use super::build::{ZoneFault, text};
+use crate::compile::bodies::{BodyId, Proof};
+use crate::compile::dnssec::denials::Denials;
+use crate::compile::dnssec::signing::Signer;
+use crate::compile::names::NamesBuilder;
+use crate::wire::body::{BodyEncoder, Owner, Section};
+use crate::wire::code::rtype;
+use crate::wire::header;
+use std::collections::BTreeSet;
+
+/// What an answer says, and of whom.
+#[derive(Clone, Copy)]
+pub(in crate::compile) struct Set<'r> {
+    pub(super) section: Section,
+    /// The owner as it is written.
+    pub(in crate::compile) owner: Owner<'r>,
+    /// The owner as it is declared: a wildcard where one stands for the name.
+    pub(in crate::compile) declared: &'r [u8],
+    pub(in crate::compile) rtype: u16,
+    pub(in crate::compile) ttl: u32,
+}
+
+pub(in crate::compile) struct ZoneAnswer<'z> {
+    plain: BodyEncoder<'z>,
+    signed: Option<Signed<'z>>,
+}
+
+struct Signed<'z> {
+    encoder: BodyEncoder<'z>,
+    signer: Signer<'z>,
+    denials: &'z Denials<'z>,
+    /// Which of these are in it.
+    proofs: BTreeSet<usize>,
+}
+
+impl<'z> ZoneAnswer<'z> {
+    /// One to questions that are `base` or end in it.
+    pub(in crate::compile) fn new(
+        base: &'z [u8],
+        signing: Option<(Signer<'z>, &'z Denials<'z>)>,
+    ) -> Self {
+        let signed = signing.map(|(signer, denials)| Signed {
+            encoder: BodyEncoder::new(base),
+            signer,
+            denials,
+            proofs: BTreeSet::new(),
+        });
+        Self { plain: BodyEncoder::new(base), signed }
+    }
+
+    /// Adds an RRset that the zone answers for.
+    pub(in crate::compile) fn add(
+        &mut self,
+        set: Set<'_>,
+        rdatas: &[&[u8]],
+    ) -> Result<(), ZoneFault> {
+        self.plain.rrset(set.section, set.owner, set.rtype, set.ttl, rdatas);
+        self.add_to_signed(set, rdatas)
+    }
+
+    /// Adds an RRset that only who asks for signatures gets.
+    pub(super) fn add_to_signed(
+        &mut self,
+        set: Set<'_>,
+        rdatas: &[&[u8]],
+    ) -> Result<(), ZoneFault> {
+        let Some(Signed { encoder, signer, .. }) = &mut self.signed else { return Ok(()) };
+        let Set { section, owner, declared, rtype, ttl } = set;
+        let signatures = signer.sign(declared, (rtype, ttl), rdatas)?;
+        encoder.rrset(section, owner, rtype, ttl, rdatas);
+        for signature in signatures {
+            encoder.record(section, owner, rtype::RRSIG, ttl, &signature);
+        }
+        Ok(())
+    }
+
+    /// Adds a denial, for who asks for signatures.
+    pub(super) fn add_denial(
+        &mut self,
+        owner: &[u8],
+        (rtype, ttl): (u16, u32),
+        rdata: &[u8],
+        signatures: &[Vec<u8>],
+    ) {
+        if let Some(Signed { encoder, .. }) = &mut self.signed {
+            let (section, owner) = (Section::Authority, Owner::Name(owner));
+            encoder.record(section, owner, rtype, ttl, rdata);
+            for signature in signatures {
+                encoder.record(section, owner, rtype::RRSIG, ttl, signature);
+            }
+        }
+    }
+
+    /// Adds an RRset that has no signatures: a delegation, and glue (RFC 4035 2.2).
+    pub(super) fn add_unsigned(&mut self, set: Set<'_>, rdatas: &[&[u8]]) {
+        let Set { section, owner, rtype, ttl, .. } = set;
+        self.plain.rrset(section, owner, rtype, ttl, rdatas);
+        if let Some(signed) = &mut self.signed {
+            signed.encoder.rrset(section, owner, rtype, ttl, rdatas);
+        }
+    }
+
+    /// Adds the proof that `asked` does not exist, or has no other types.
+    pub(super) fn prove(&mut self, asked: &[u8]) {
+        let Some(Signed { denials, proofs, .. }) = &mut self.signed else { return };
+        let denials = *denials;
+        let mut lacking = denials.proving(asked);
+        lacking.retain(|at| proofs.insert(*at));
+        for of in lacking.into_iter().filter_map(|at| denials.get(at)) {
+            self.add_denial(&of.owner, (denials.rtype(), denials.ttl), &of.rdata, &of.signatures);
+        }
+    }
+
+    /// Stores an answer to a name that exists, or that a wildcard stands for: then that there is no such name has to be
+    /// proved.
+    pub(super) fn store_own(
+        self,
+        builder: &mut NamesBuilder,
+        owner: &[u8],
+        code: u16,
+    ) -> Result<BodyId, ZoneFault> {
+        let proof = if owner.starts_with(b"\x01*") { Proof::Wildcard } else { Proof::Whole };
+        self.store(builder, (header::AA, code), (owner, proof))
+    }
+
+    /// Stores the answer; `proof` is what the signed one lacks.
+    pub(super) fn store(
+        self,
+        builder: &mut NamesBuilder,
+        (flags, code): (u8, u16),
+        (owner, proof): (&[u8], Proof),
+    ) -> Result<BodyId, ZoneFault> {
+        let too_large = || ZoneFault::TooLarge(text(owner));
+        let plain = self.plain.finish(flags, code as u8).ok_or_else(too_large)?;
+        Ok(match self.signed {
+            None => builder.bodies.add(&plain)?,
+            Some(signed) => {
+                let signed = signed.encoder.finish(flags, code as u8).ok_or_else(too_large)?;
+                builder.bodies.add_signed(&plain, (&signed, proof))?
+            }
+        })
+    }
+}

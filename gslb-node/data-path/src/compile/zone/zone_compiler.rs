@@ -1,0 +1,408 @@
+//! Encodes every answer of a zone that does not depend on the client.
+
+use super::build::{Part, ZoneFault};
+use super::tree::{Node, Rrset, Tree};
+use super::zone_answer::{Set, ZoneAnswer};
+use crate::compile::bodies::{BodyId, Proof};
+use crate::compile::dnssec::denials::{ADDRESSES, Denials, address_types};
+use crate::compile::dnssec::signing::Signer;
+use crate::compile::names::{
+    DenialOrder, Dname, Kind, NameDraft, NamesBuilder, Negative, Redirect, Slot,
+};
+use crate::wire::body::{Owner, Section};
+use crate::wire::code::{rcode, rtype};
+use crate::wire::{header, name};
+use std::iter::Peekable;
+use std::slice;
+
+/// What signs a zone, and what proves that names do not exist in it.
+type Signed<'t> = (Signer<'t>, &'t Denials<'t>);
+
+/// Most addresses in a referral. DNS updates limit each set of them, and not how many servers there are: more could
+/// overflow a message, and then the zone could not be served at all.
+const GLUE_MAX: usize = 500;
+
+/// One zone, with the answers that all its names share.
+pub(in crate::compile) struct ZoneCompiler<'t, 'a> {
+    pub(in crate::compile) tree: &'t Tree<'a>,
+    pub(in crate::compile) signing: Option<Signed<'t>>,
+    /// None: all names are compiled.
+    part: Option<&'t Part<'t>>,
+    number: u32,
+    soa: &'a [u8],
+    negative_ttl: u32,
+    nodata: BodyId,
+    /// The answers to NSEC, each with its owner.
+    denials: Vec<(&'t [u8], BodyId)>,
+}
+
+impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
+    pub(in crate::compile) fn new(
+        tree: &'t Tree<'a>,
+        signing: Option<Signed<'t>>,
+        part: Option<&'t Part<'t>>,
+        builder: &mut NamesBuilder,
+    ) -> Result<Self, ZoneFault> {
+        let (soa, negative_ttl) = tree.soa()?;
+        let (number, nodata) = part.map_or((0, BodyId(0)), |part| (part.number, part.nodata));
+        let denials = Vec::new();
+        let mut zone = Self { tree, signing, part, number, soa, negative_ttl, nodata, denials };
+        let lay_out =
+            |(_, all): Signed<'t>| all.lay_out(tree.apex, |name| zone.is_due(name), builder);
+        let laid = signing.map(lay_out).transpose()?.unwrap_or_default();
+        let hashes = signing.map_or(&[][..], |(_, all)| all.hashes());
+        match part {
+            None => {
+                let nodata = zone.negative(rcode::NOERROR, builder)?;
+                let negative =
+                    Negative { nodata, nxdomain: zone.negative(rcode::NXDOMAIN, builder)? };
+                zone.number = builder.add_zone(negative, DenialOrder::new(&laid, hashes));
+                zone.nodata = nodata;
+            }
+            Some(part) if signing.is_some() => {
+                let order = builder.denials(number).ok_or(ZoneFault::Full)?;
+                part.due.iter().for_each(|name| order.remove(name));
+                laid.iter().for_each(|(name, id)| order.insert(name, *id));
+            }
+            Some(_) => {}
+        }
+        if hashes.is_empty() {
+            zone.denials = laid;
+        }
+        Ok(zone)
+    }
+
+    fn negative(&self, code: u16, builder: &mut NamesBuilder) -> Result<BodyId, ZoneFault> {
+        let mut answer = self.answer(self.tree.apex);
+        self.deny(&mut answer)?;
+        answer.store(builder, (header::AA, code), (self.tree.apex, Proof::Negative))
+    }
+
+    fn is_due(&self, name: &[u8]) -> bool {
+        self.part.is_none_or(|part| part.due.contains(name))
+    }
+
+    /// The names that are to be compiled: not those that are hidden below a cut.
+    fn due(&self) -> impl Iterator<Item = &'t Node<'a>> {
+        self.tree.nodes.iter().filter(|node| !node.occluded && self.is_due(node.owner))
+    }
+
+    /// The names that were looked up or whose denials were used since the last call.
+    fn take_read(&self) -> Vec<Box<[u8]>> {
+        let mut read = self.tree.take_looked_up();
+        let used = self.signing.into_iter().flat_map(|(_, denials)| denials.take_used());
+        read.extend(used.map(Box::from));
+        read
+    }
+
+    pub(in crate::compile) fn answer<'b>(&self, base: &'b [u8]) -> ZoneAnswer<'b>
+    where
+        't: 'b,
+    {
+        ZoneAnswer::new(base, self.signing)
+    }
+
+    /// Adds the SOA that a negative answer carries (RFC 2308 2).
+    pub(super) fn deny(&self, answer: &mut ZoneAnswer<'_>) -> Result<(), ZoneFault> {
+        let (section, declared) = (Section::Authority, self.tree.apex);
+        let (owner, ttl) = (Owner::Name(declared), self.negative_ttl);
+        answer.add(Set { section, owner, declared, rtype: rtype::SOA, ttl }, &[self.soa])
+    }
+
+    /// The answer to DS at `owner`, given by this zone as the parent.
+    fn ds(&self, owner: &[u8], builder: &mut NamesBuilder) -> Result<Slot, ZoneFault> {
+        let node = self.tree.node(owner);
+        if let Some(rrset) = node.and_then(|node| self.tree.rrset(node, rtype::DS)) {
+            return Ok(Slot::Body(self.plain(owner, rrset, builder)?));
+        }
+        if self.signing.is_none() {
+            return Ok(Slot::Body(self.nodata));
+        }
+        // The name may be the apex of another zone, by which a query would look for the proof.
+        let mut answer = self.answer(owner);
+        self.deny(&mut answer)?;
+        answer.prove(owner);
+        let code = (header::AA, rcode::NOERROR);
+        Ok(Slot::Body(answer.store(builder, code, (owner, Proof::Whole))?))
+    }
+
+    /// Looks up what compiling its names does.
+    pub(super) fn try_names(&self, scrap: &mut NamesBuilder) -> Result<(), ZoneFault> {
+        self.due().try_for_each(|node| self.answers(node, scrap).map(drop))
+    }
+
+    fn answers(
+        &self,
+        node: &Node<'a>,
+        builder: &mut NamesBuilder,
+    ) -> Result<NameDraft<'a>, ZoneFault> {
+        if node.is_cut {
+            self.cut(node, builder)
+        } else if let Some(cname) = self.tree.cname(node) {
+            self.alias(node.owner, cname, builder)
+        } else {
+            self.data(node, builder)
+        }
+    }
+
+    /// Adds its names; `above` is the next zone above that is answered here.
+    pub(in crate::compile) fn compile(
+        &self,
+        above: Option<&Self>,
+        builder: &mut NamesBuilder,
+    ) -> Result<(), ZoneFault> {
+        let mut denials = self.denials.iter().peekable();
+        for node in self.due() {
+            geo::checkpoint::step();
+            self.take_read();
+            let mut draft = self.answers(node, builder)?;
+            let mut read = self.take_read();
+            // RFC 4035 3.1.4.1: DS at a cut is the parent's, also if both zones are served here.
+            if let Some(above) = above.filter(|_| node.owner == self.tree.apex) {
+                above.take_read();
+                draft.types.retain(|(rtype, _)| *rtype != rtype::DS);
+                draft.types.push((rtype::DS, above.ds(node.owner, builder)?));
+                read.extend(above.take_read());
+            }
+            if let Some(nsec) = own(&mut denials, node.owner) {
+                draft.types.extend(self.denial_types(node.owner, nsec, builder)?);
+            } else if !node.is_cut
+                && let Some(signature) = self.one_signature(node, builder)?
+            {
+                draft.types.push((rtype::RRSIG, signature));
+            }
+            draft.types.sort_unstable_by_key(|(rtype, _)| *rtype);
+            builder.add(&draft)?;
+            read.sort_unstable();
+            read.dedup();
+            read.iter().filter(|name| ***name != *node.owner).for_each(|of| builder.has_read(of));
+            self.redirect(node, builder)?;
+        }
+        Ok(())
+    }
+
+    /// The answers to NSEC, and to RRSIG: one signature is enough, as one RRset is to ANY.
+    fn denial_types(
+        &self,
+        owner: &'a [u8],
+        nsec: BodyId,
+        builder: &mut NamesBuilder,
+    ) -> Result<Vec<(u16, Slot)>, ZoneFault> {
+        let own = self.signing.and_then(|(_, all)| all.own(owner).zip(Some(all.ttl)));
+        let Some((denial, ttl)) = own else { return Ok(Vec::new()) };
+        // The names that a wildcard stands for have its record under their own name.
+        let nsec = if owner.starts_with(b"\x01*") {
+            let mut answer = self.answer(base(owner));
+            answer.add(asked((owner, rtype::NSEC), ttl), &[&denial.rdata])?;
+            answer.store_own(builder, owner, rcode::NOERROR)?
+        } else {
+            nsec
+        };
+        let signature = self.signatures(owner, (ttl, &denial.signatures), builder)?;
+        Ok(vec![(rtype::NSEC, Slot::Body(nsec)), (rtype::RRSIG, signature)])
+    }
+
+    /// The answer to RRSIG of a name whose own denial stands elsewhere; none: it has no static records.
+    fn one_signature(
+        &self,
+        node: &Node<'a>,
+        builder: &mut NamesBuilder,
+    ) -> Result<Option<Slot>, ZoneFault> {
+        // That of the SOA record changes with each serial.
+        let first = self.tree.rrsets(node).find(|rrset| rrset.rtype() != rtype::SOA);
+        let (Some((signer, _)), Some(rrset)) = (self.signing, first) else { return Ok(None) };
+        let set = (rrset.rtype(), rrset.ttl());
+        let signatures = signer.sign(node.owner, set, &rrset.rdatas())?;
+        self.signatures(node.owner, (rrset.ttl(), &signatures), builder).map(Some)
+    }
+
+    fn signatures(
+        &self,
+        owner: &[u8],
+        (ttl, signatures): (u32, &[Vec<u8>]),
+        builder: &mut NamesBuilder,
+    ) -> Result<Slot, ZoneFault> {
+        let mut answer = self.answer(base(owner));
+        let rdatas: Vec<&[u8]> = signatures.iter().map(|of| &**of).collect();
+        answer.add_unsigned(asked((owner, rtype::RRSIG), ttl), &rdatas);
+        Ok(Slot::Body(answer.store_own(builder, owner, rcode::NOERROR)?))
+    }
+
+    /// Adds what answers for all below a DNAME record, as a wildcard would. Names that are declared there all the same
+    /// keep their own answers.
+    fn redirect(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<(), ZoneFault> {
+        let Some((ttl, target)) = self.tree.dname(node) else { return Ok(()) };
+        let below = [b"\x01*", node.owner].concat();
+        if self.tree.node(&below).is_some() || below.len() > name::MAX_LENGTH {
+            return Ok(());
+        }
+        let owner_length = u8::try_from(node.owner.len()).map_err(|_| ZoneFault::Full)?;
+        let sign =
+            |(signer, _): Signed<'_>| signer.sign(node.owner, (rtype::DNAME, ttl), &[target]);
+        let signatures = self.signing.map(sign).transpose()?.unwrap_or_default();
+        let signatures = signatures.into_iter().map(Vec::into_boxed_slice).collect();
+        let dname = Dname { owner_length, ttl, target: target.into(), signatures };
+        let default = builder.add_redirect(Redirect::Below(dname));
+        // As a cut it answers for the names below the star itself, too.
+        let (kind, zone, types) = (Kind::Cut, self.number, Vec::new());
+        Ok(builder.add(&NameDraft { owner: &below, kind, zone, types, default })?)
+    }
+
+    pub(in crate::compile) fn draft(&self, owner: &'a [u8]) -> NameDraft<'a> {
+        let default = Slot::Body(self.nodata);
+        NameDraft { owner, kind: Kind::Name, zone: self.number, types: Vec::new(), default }
+    }
+
+    /// A name with its own records, an empty non-terminal, or a steered name.
+    fn data(
+        &self,
+        node: &Node<'a>,
+        builder: &mut NamesBuilder,
+    ) -> Result<NameDraft<'a>, ZoneFault> {
+        let mut draft = self.draft(node.owner);
+        for rrset in self.tree.rrsets(node) {
+            let body = self.plain(node.owner, rrset, builder)?;
+            draft.types.push((rrset.rtype(), Slot::Body(body)));
+        }
+        if let Some(steered) = self.tree.steered(node) {
+            let slot = Slot::Steered(steered.id);
+            let nodata = self.steered_nodata(node, builder)?;
+            builder.set_nodata(steered.id, nodata);
+            if steered.kind.alias {
+                (draft.types, draft.default) = (Vec::new(), slot);
+            } else {
+                draft.types.retain(|(rtype, _)| !ADDRESSES.contains(rtype));
+                draft.types.splice(..0, address_types(steered.kind).map(|rtype| (rtype, slot)));
+                for (rtype, id) in steered.records {
+                    builder.set_nodata(*id, nodata);
+                    draft.types.push((*rtype, Slot::Steered(*id)));
+                }
+            }
+        }
+        // RFC 8482 4.1: one RRset is answer enough to ANY.
+        if let Some((_, first)) = draft.types.first().copied() {
+            draft.types.push((rtype::ANY, first));
+        }
+        Ok(draft)
+    }
+
+    /// What a steered name answers while it has nothing to give. Its own denial names the types that it has at other
+    /// times, so a signed one has a second.
+    fn steered_nodata(
+        &self,
+        node: &Node<'a>,
+        builder: &mut NamesBuilder,
+    ) -> Result<BodyId, ZoneFault> {
+        if self.signing.and_then(|(_, denials)| denials.own(node.owner)).is_none() {
+            return Ok(self.nodata);
+        }
+        let mut answer = self.answer(base(node.owner));
+        self.deny_steered(&mut answer, node)?;
+        let is_wildcard = node.owner.starts_with(b"\x01*");
+        let proof = if is_wildcard { Proof::OtherThanWildcard } else { Proof::Whole };
+        answer.store(builder, (header::AA, rcode::NOERROR), (node.owner, proof))
+    }
+
+    /// Adds that a steered name has no addresses to give.
+    pub(super) fn deny_steered(
+        &self,
+        answer: &mut ZoneAnswer<'_>,
+        node: &Node<'a>,
+    ) -> Result<(), ZoneFault> {
+        self.deny(answer)?;
+        let own = self.signing.and_then(|(_, denials)| denials.own(node.owner));
+        let (Some((signer, denials)), Some(own)) = (self.signing, own) else { return Ok(()) };
+        let rdata = denials.without_addresses(self.tree, node);
+        let set = (denials.rtype(), denials.ttl);
+        let signatures = signer.sign(&own.owner, set, &[&rdata])?;
+        answer.add_denial(&own.owner, set, &rdata, &signatures);
+        Ok(())
+    }
+
+    fn plain(
+        &self,
+        owner: &[u8],
+        rrset: Rrset<'_, '_>,
+        builder: &mut NamesBuilder,
+    ) -> Result<BodyId, ZoneFault> {
+        let mut answer = self.answer(base(owner));
+        answer.add(asked((owner, rrset.rtype()), rrset.ttl()), &rrset.rdatas())?;
+        answer.store_own(builder, owner, rcode::NOERROR)
+    }
+
+    /// A cut: a referral to all but DS (RFC 1034 4.3.2 step 3b), with all glue (RFC 9471).
+    fn cut(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<NameDraft<'a>, ZoneFault> {
+        let owner = node.owner;
+        let mut draft = self.draft(owner);
+        draft.kind = Kind::Cut;
+        draft.types.push((rtype::DS, self.ds(owner, builder)?));
+        let mut answer = self.answer(owner);
+        if let Some(servers) = self.tree.rrset(node, rtype::NS) {
+            let section = Section::Authority;
+            let set = Set { section, rtype: rtype::NS, ttl: servers.ttl(), ..linked(owner, owner) };
+            let names = servers.rdatas();
+            answer.add_unsigned(set, &names);
+            // RFC 4035 3.1.4: the DS records, or the proof that there are none.
+            match self.tree.rrset(node, rtype::DS) {
+                Some(ds) => {
+                    let set = Set { rtype: rtype::DS, ttl: ds.ttl(), ..set };
+                    answer.add_to_signed(set, &ds.rdatas())?;
+                }
+                None => answer.prove(owner),
+            }
+            let mut room = GLUE_MAX;
+            for server in names {
+                let server = server.to_ascii_lowercase();
+                let Some(glue) = self.tree.node(&server) else { continue };
+                for family in [rtype::A, rtype::AAAA] {
+                    let Some(rrset) = self.tree.rrset(glue, family) else { continue };
+                    let Some(left) = room.checked_sub(rrset.rdatas().len()) else { continue };
+                    room = left;
+                    let (section, ttl) = (Section::Additional, rrset.ttl());
+                    let set = Set { section, rtype: family, ttl, ..linked(&server, &server) };
+                    answer.add_unsigned(set, &rrset.rdatas());
+                }
+            }
+        }
+        let body = answer.store(builder, (0, rcode::NOERROR), (owner, Proof::Whole))?;
+        draft.default = Slot::Body(body);
+        Ok(draft)
+    }
+}
+
+/// Adds a zone that cannot be served: whatever is asked at or below its apex gets SERVFAIL.
+pub(super) fn add_failing(
+    apex: &[u8],
+    failure: Slot,
+    builder: &mut NamesBuilder,
+) -> Result<(), ZoneFault> {
+    // Nobody gets this answer.
+    let body =
+        ZoneAnswer::new(apex, None).store(builder, (0, rcode::SERVFAIL), (apex, Proof::Whole))?;
+    let zone = builder.add_zone(Negative { nodata: body, nxdomain: body }, DenialOrder::default());
+    let (kind, types, default) = (Kind::Cut, Vec::new(), failure);
+    Ok(builder.add(&NameDraft { owner: apex, kind, zone, types, default })?)
+}
+
+/// The denial of that name, as the next of those that are left.
+fn own(denials: &mut Peekable<slice::Iter<'_, (&[u8], BodyId)>>, owner: &[u8]) -> Option<BodyId> {
+    // Those of other zones below are passed over.
+    while denials.next_if(|(of, _)| name::canonical_cmp(of, owner).is_lt()).is_some() {}
+    denials.next_if(|(of, _)| *of == owner).map(|(_, id)| *id)
+}
+
+/// An RRset of the asked name.
+pub(in crate::compile) fn asked((declared, rtype): (&[u8], u16), ttl: u32) -> Set<'_> {
+    Set { section: Section::Answer, owner: Owner::Question, declared, rtype, ttl }
+}
+
+/// An RRset of another name, without its type.
+pub(super) fn linked<'r>(owner: &'r [u8], declared: &'r [u8]) -> Set<'r> {
+    let (section, owner) = (Section::Answer, Owner::Name(owner));
+    Set { section, owner, declared, rtype: 0, ttl: 0 }
+}
+
+/// The end of the question that is known: the name itself, or what a wildcard stands below.
+pub(in crate::compile) fn base(owner: &[u8]) -> &[u8] {
+    owner.strip_prefix(b"\x01*").unwrap_or(owner)
+}

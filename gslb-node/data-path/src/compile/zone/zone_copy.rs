@@ -1,0 +1,123 @@
+//! A zone as a secondary server gets it: steered names as plain records, and signatures if it is signed.
+
+use super::build::{ZoneFault, text};
+use super::inputs::ZoneInputs;
+use super::tree::Tree;
+use crate::compile::dnssec::denials::{ADDRESSES, Denials};
+use crate::compile::dnssec::signing::{Signer, Signing, ZoneKey};
+use crate::wire::code::rtype;
+use gslb_model::zone::{Records, RecordsBuilder};
+use gslb_model::{Record, RecordRef, Zone};
+use gslb_state::records::ServedZone;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Where the records stand that are no signatures.
+const DATA: u16 = 0;
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct ZoneCopy {
+    pub soa: Record,
+    pub serial: u32,
+    /// All other records. Signatures stand by the type that they cover, since each has the TTL of that (RFC 4034 3).
+    parts: BTreeMap<u16, Records>,
+}
+
+impl ZoneCopy {
+    /// `steered` has the records of its steered names.
+    pub fn new(
+        zone: &Zone,
+        serial: u32,
+        steered: &Records,
+        key: Option<&ZoneKey>,
+    ) -> Result<Self, ZoneFault> {
+        let apex = zone.name.wire();
+        // It has its single records in it.
+        let (config, single) = Default::default();
+        let served = ServedZone { config: &config, zone, single: &single };
+        let inputs =
+            ZoneInputs::new(served, Some(serial), key.map_or(Signing::Unsigned, Signing::Signed));
+        let (Some(soa), Some(rdata)) = (zone.soa(), inputs.soa.clone()) else {
+            return Err(ZoneFault::NoSoa(text(apex)));
+        };
+        let soa = Record { owner: zone.name.clone(), rtype: rtype::SOA, ttl: soa.ttl, rdata };
+        let owners: BTreeSet<&[u8]> = steered.iter().map(|record| record.owner).collect();
+        let is_replaced =
+            |of: &RecordRef<'_>| ADDRESSES.contains(&of.rtype) && owners.contains(of.owner);
+        let own = zone.records.iter().filter(|of| !is_replaced(of));
+        let source = inputs.source(own.chain(steered.iter()), Vec::new());
+        let mut parts = Parts::default();
+        for record in source.records.iter().filter(|of| of.rtype != rtype::SOA) {
+            parts.add(DATA, *record)?;
+        }
+        if let Some(key) = key {
+            parts.sign(&Tree::new(&source, &[])?, Signer { apex, key })?;
+        }
+        let parts = parts.0.into_iter().map(|(of, records)| (of, records.finish())).collect();
+        Ok(Self { soa, serial, parts })
+    }
+
+    /// All but the SOA record.
+    pub fn records(&self) -> impl Iterator<Item = RecordRef<'_>> {
+        self.parts.values().flat_map(Records::iter)
+    }
+
+    /// Those of them that another copy has not.
+    pub fn missing_in<'c>(&'c self, other: &'c Self) -> Vec<RecordRef<'c>> {
+        let mut missing = Vec::new();
+        for (part, records) in &self.parts {
+            match other.parts.get(part) {
+                Some(others) => missing.extend(records.missing_in(others)),
+                None => missing.extend(records.iter()),
+            }
+        }
+        missing
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.parts.values().map(|records| records.packed().len()).sum()
+    }
+}
+
+#[derive(Default)]
+struct Parts(BTreeMap<u16, RecordsBuilder>);
+
+impl Parts {
+    fn add(&mut self, part: u16, record: RecordRef<'_>) -> Result<(), ZoneFault> {
+        self.0.entry(part).or_default().push(record).map_err(|_| ZoneFault::Full)
+    }
+
+    /// Adds what RFC 4035 2 asks of a signed zone.
+    fn sign(&mut self, tree: &Tree<'_>, signer: Signer<'_>) -> Result<(), ZoneFault> {
+        for node in tree.nodes.iter().filter(|node| !node.occluded) {
+            for set in tree.rrsets(node).filter(|set| !node.is_cut || set.rtype() == rtype::DS) {
+                let covered =
+                    RecordRef { owner: node.owner, rtype: set.rtype(), ttl: set.ttl(), rdata: &[] };
+                let signatures =
+                    signer.sign(node.owner, (set.rtype(), set.ttl()), &set.rdatas())?;
+                self.add_signatures(covered, &signatures)?;
+            }
+        }
+        let (_, ttl) = tree.soa()?;
+        let denials = Denials::new(tree, &signer, ttl, None)?;
+        for denial in (0..).map_while(|at| denials.get(at)) {
+            let record = RecordRef {
+                owner: &denial.owner,
+                rtype: denials.rtype(),
+                ttl,
+                rdata: &denial.rdata,
+            };
+            self.add(DATA, record)?;
+            self.add_signatures(record, &denial.signatures)?;
+        }
+        Ok(())
+    }
+
+    fn add_signatures(
+        &mut self,
+        covered: RecordRef<'_>,
+        rdatas: &[Vec<u8>],
+    ) -> Result<(), ZoneFault> {
+        let signature = |rdata| RecordRef { rtype: rtype::RRSIG, rdata, ..covered };
+        rdatas.iter().try_for_each(|rdata| self.add(covered.rtype, signature(rdata)))
+    }
+}
