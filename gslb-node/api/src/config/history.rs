@@ -1,6 +1,6 @@
 //! The recently applied configurations, and undoing them.
 
-use super::{ObjectChange, ReadLabel, revision};
+use crate::{ObjectChange, ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

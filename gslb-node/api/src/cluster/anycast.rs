@@ -1,6 +1,6 @@
 //! Which sites announce the anycast addresses.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use gslb_state::anycast::Route;
 use serde::{Deserialize, Serialize};

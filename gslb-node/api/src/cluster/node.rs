@@ -1,6 +1,6 @@
 //! The report of a node, and the list of nodes.
 
-use super::{
+use crate::{
     AnycastReport, CertificateReport, DiskPace, FeedLine, PendingChange, ReadLabel, Space, revision,
 };
 use gslb_model::DnsName;

@@ -1,6 +1,6 @@
 //! What regions answered over the last days.
 
-use super::BalancerLoad;
+use crate::BalancerLoad;
 use serde::{Deserialize, Serialize};
 
 /// The parameters of `GET /v1/load`.

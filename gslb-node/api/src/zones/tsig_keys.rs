@@ -1,6 +1,6 @@
 //! The keys by which clients sign DNS updates.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Why a client gets the answer that it gets.
 
-use super::{Explanation, PlaceEdition, StepFilter, revision};
+use crate::{Explanation, PlaceEdition, StepFilter, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Users, tokens and roles.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::{Grant, Revision, Role};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Endpoints by probing node.
 
-use super::{FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, revision};
+use crate::{FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, revision};
 use gslb_state::{Revision, Why};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The status of a node's feed.
 
-use super::NodeReport;
+use crate::NodeReport;
 use serde::{Deserialize, Serialize};
 
 /// What an observer says of the feed that it follows.

@@ -1,6 +1,6 @@
 //! The records that were set one by one.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

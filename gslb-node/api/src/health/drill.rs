@@ -1,6 +1,6 @@
 //! The status and reports of drills.
 
-use super::{ReadLabel, StayingNames, revision};
+use crate::{ReadLabel, StayingNames, revision};
 use gslb_state::Revision;
 use gslb_state::drill::End;
 use serde::{Deserialize, Serialize};

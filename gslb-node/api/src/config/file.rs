@@ -1,6 +1,6 @@
 //! Sending and reading the declared configuration.
 
-use super::{PlanReply, Removal, StayingNames, revision};
+use crate::{PlanReply, Removal, StayingNames, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

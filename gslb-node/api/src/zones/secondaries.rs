@@ -1,6 +1,6 @@
 //! Secondary servers that take zones from the nodes.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Invites, and the reply to a node that joins.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::KnownNode;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! What a change would do, before it is made.
 
-use super::StayingNames;
 use crate::Forecast;
+use crate::StayingNames;
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub struct PlanReply {
     /// The change in words.
     pub change: String,
     /// The agreed state that the change was tried on.
-    #[serde(with = "super::revision")]
+    #[serde(with = "crate::revision")]
     pub revision: Revision,
     /// By the queries that the nodes have seen; counts answers, not clients.
     pub forecast: Forecast,

@@ -1,6 +1,6 @@
 //! Round trips that load balancers measured.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use geo::Prefix;
 use gslb_model::RegionId;
 use gslb_state::Revision;

@@ -1,6 +1,6 @@
 //! Who changed what.
 
-use super::{Consistency, ReadLabel, Verdict, revision};
+use crate::{Consistency, ReadLabel, Verdict, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

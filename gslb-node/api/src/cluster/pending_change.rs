@@ -1,6 +1,6 @@
 //! The state of a node that does not serve the latest revision in full.
 
-use super::revision;
+use crate::revision;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

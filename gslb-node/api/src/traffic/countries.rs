@@ -1,6 +1,6 @@
 //! Where clients go: queries by country and region.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! The whole cluster at a glance.
 
-use super::{
+use crate::{
     BalancerLoad, ClientsNow, DownEndpoint, DrillReport, HealthState, MeasuredLatency, NodeLine,
     NodeReport, OverrideLine, ReadLabel, StayingNames, revision,
 };

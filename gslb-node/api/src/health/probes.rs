@@ -1,6 +1,6 @@
 //! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
-use super::{Consistency, ReadLabel, revision};
+use crate::{Consistency, ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

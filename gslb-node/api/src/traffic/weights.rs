@@ -1,6 +1,6 @@
 //! Weights that are set at run time.
 
-use super::{ReadLabel, RuntimeWeightLine, revision};
+use crate::{ReadLabel, RuntimeWeightLine, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

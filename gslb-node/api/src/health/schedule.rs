@@ -1,6 +1,6 @@
 //! Drills that are due each week.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Place data that is rolled out to all nodes.
 
-use super::{Forecast, PlaceEdition, ReadLabel, revision};
+use crate::{Forecast, PlaceEdition, ReadLabel, revision};
 use geo::{Place, Prefix};
 use gslb_model::RegionId;
 use gslb_state::Revision;

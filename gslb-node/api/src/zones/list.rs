@@ -1,6 +1,6 @@
 //! The zones that the nodes have.
 
-use super::{ReadLabel, revision};
+use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

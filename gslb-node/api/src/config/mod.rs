@@ -1,0 +1,18 @@
+//! JSON types for applying, previewing and undoing configuration changes.
+//!
+//! A client sends a traffic `file`. A `plan` previews the effect of a change, including the names that it removes
+//! (`removal`). Applied changes appear in the `history`.
+
+mod file;
+mod forecast;
+mod history;
+mod plan;
+mod removal;
+mod rule;
+
+pub use file::*;
+pub use forecast::*;
+pub use history::*;
+pub use plan::*;
+pub use removal::*;
+pub use rule::*;

@@ -1,0 +1,26 @@
+//! JSON types that show where clients are routed, and why.
+//!
+//! The inputs of routing are `weights`, `geoip` and `latency`. `explanation` and `decision` trace the answer for one
+//! client. `clients`, `countries`, `load` and `queries` report the resulting traffic.
+
+mod clients;
+mod countries;
+mod decision;
+mod explanation;
+mod geoip;
+mod latency;
+mod load;
+mod queries;
+mod stuck_names;
+mod weights;
+
+pub use clients::*;
+pub use countries::*;
+pub use decision::*;
+pub use explanation::*;
+pub use geoip::*;
+pub use latency::*;
+pub use load::*;
+pub use queries::*;
+pub use stuck_names::*;
+pub use weights::*;
