@@ -1,0 +1,28 @@
+//! Sets how many anycast sites stay announced.
+
+use crate::changes::{Asked, RequestError, Result};
+use gslb_state::Command;
+use gslb_state::anycast::SetMinSites;
+use serde::{Deserialize, Serialize};
+
+/// How many sites are to stay announced.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MinSitesRequest {
+    /// How many sites stay announced, whatever checks and people say; none: half of them, rounded up.
+    pub min_sites: Option<u16>,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl MinSitesRequest {
+    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+        let sites = on.state.anycast.sites.len();
+        if self.min_sites.is_some_and(|least| usize::from(least) > sites) {
+            return Err(RequestError::bad(format!("`min_sites`: there are only {sites} sites")));
+        }
+        let Self { min_sites: least, reason } = self;
+        Ok(Command::SetMinSites(SetMinSites { least, reason }))
+    }
+}

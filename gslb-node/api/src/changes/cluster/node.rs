@@ -1,0 +1,67 @@
+//! Adds or removes a node.
+
+use crate::changes::{Asked, RequestError, Result};
+use gslb_state::command::RemoveNode;
+use gslb_state::{Command, NodeRecord, ObserverRecord, State};
+use serde::{Deserialize, Serialize};
+
+/// A new node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewNode {
+    /// Its name, unique.
+    pub name: String,
+    /// Where the other nodes will reach it, `host:port`.
+    pub raft: String,
+    /// Where operators will reach its API, `host:port`.
+    pub api: String,
+    /// Whether it is an observer: it follows the feed and has no part in Raft.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub observer: bool,
+}
+
+impl NewNode {
+    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+        check_addresses(&self.raft, &self.api)?;
+        let Self { name, raft, api, observer } = self;
+        Ok(if observer {
+            Command::AddObserver(ObserverRecord { name, feed: raft, api })
+        } else {
+            Command::AddNode(NodeRecord { name, raft, api })
+        })
+    }
+}
+
+/// The node that is to go for good.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoveNodeRequest {
+    /// Its name or number.
+    pub node: String,
+}
+
+impl RemoveNodeRequest {
+    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+        Ok(Command::RemoveNode(RemoveNode { id: find_node(on.state, &self.node)? }))
+    }
+}
+
+pub(super) fn find_node(state: &State, node: &str) -> Result<u64> {
+    state.node_named(node).ok_or_else(|| {
+        RequestError::not_found(format!("there is no node {node}: see gslbctl node list"))
+    })
+}
+
+/// Refuses addresses that nobody can dial.
+pub(super) fn check_addresses(raft: &str, api: &str) -> Result<()> {
+    for (field, address) in [("raft", raft), ("api", api)] {
+        let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty());
+        if port.and_then(|(_, port)| port.parse::<u16>().ok()).is_none() {
+            let what = format!(
+                "`{field}` is {address:?}; expected HOST:PORT that the other nodes can reach"
+            );
+            return Err(RequestError::bad(what));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,41 @@
+//! Promotes, demotes, drains or replaces a node.
+
+use super::node::find_node;
+use crate::changes::{Asked, RequestError, Result};
+use gslb_state::Command;
+use gslb_state::command::SetDesiredRole;
+use serde::{Deserialize, Serialize};
+
+/// What a node is to do; what is not given stays as it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SeatRequest {
+    /// Its name or number.
+    pub node: String,
+    /// Whether it stands by as a learner; false: it votes once it has caught up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby: Option<bool>,
+    /// Whether it is drained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drained: Option<bool>,
+    /// The node that takes its place, by name or number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced_by: Option<String>,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl SeatRequest {
+    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+        if self.standby.is_none() && self.drained.is_none() && self.replaced_by.is_none() {
+            let what = "the request changes nothing: set `standby`, `drained` or `replaced_by`";
+            return Err(RequestError::bad(what));
+        }
+        let id = find_node(on.state, &self.node)?;
+        let by = self.replaced_by.as_deref().map(|by| find_node(on.state, by));
+        let (learner, drained, reason) = (self.standby, self.drained, self.reason);
+        let replaced_by = by.transpose()?;
+        Ok(Command::SetDesiredRole(SetDesiredRole { id, learner, drained, replaced_by, reason }))
+    }
+}

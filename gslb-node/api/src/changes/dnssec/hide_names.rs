@@ -1,0 +1,29 @@
+//! Switches a signed zone between NSEC and NSEC3.
+
+use crate::changes::{Asked, Result, zone_name};
+use gslb_state::Command;
+use gslb_state::dnssec::HideNames;
+use serde::{Deserialize, Serialize};
+
+/// Whether anybody can list the names of a signed zone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HideNamesRequest {
+    /// The zone.
+    pub zone: String,
+    /// Whether nobody can list the names of the zone (NSEC3), or anybody (NSEC).
+    pub hide: bool,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_safety: bool,
+}
+
+impl HideNamesRequest {
+    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+        let (zone, hide, reason) = (zone_name(&self.zone)?, self.hide, self.reason);
+        Ok(Command::HideNames(HideNames { zone, hide, reason }))
+    }
+}

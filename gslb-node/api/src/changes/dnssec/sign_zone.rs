@@ -1,0 +1,82 @@
+//! Starts signing a zone.
+
+use crate::changes::{Asked, Result, ds_seen_absent, optional, zone_name};
+use gslb_model::DnsName;
+use gslb_state::Command;
+use gslb_state::dnssec::{DisableStep, DisableZone, RecordKey, SignZone, UnsignZone};
+use serde::{Deserialize, Serialize};
+
+/// The zone that is to be signed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SignZoneRequest {
+    /// The zone.
+    pub zone: String,
+    /// `ecdsap256sha256`, the default, or `ed25519`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub algorithm: Option<String>,
+    /// The key of another signer; none: the cluster makes one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<ImportedKey>,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_safety: bool,
+}
+
+/// A key that another signer made.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImportedKey {
+    /// The private key: the P-256 scalar or the Ed25519 seed, hexadecimal.
+    pub private: String,
+    /// The public key as the DNSKEY record has it, hexadecimal.
+    pub public: String,
+}
+
+impl std::fmt::Debug for ImportedKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ImportedKey").field("public", &self.public).finish_non_exhaustive()
+    }
+}
+
+impl SignZoneRequest {
+    /// Builds the command. A zone that is being disabled keeps its key while the parent may have a DS record for it.
+    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+        let (zone, reason) = (zone_name(&self.zone)?, self.reason);
+        let wanted = optional("algorithm", self.algorithm.as_ref())?;
+        let signed = on.state.dnssec.get(&zone).filter(|signed| signed.disabling.is_some());
+        if let Some(signed) = signed
+            && !on.can_discard_key(&zone)
+            && self.key.is_none()
+            && wanted.is_none_or(|wanted| wanted == signed.algorithm)
+        {
+            let step = DisableStep::Cancel;
+            return Ok(Command::DisableZone(DisableZone { zone, step, reason }));
+        }
+        let algorithm = wanted.unwrap_or_default();
+        let RecordKey { public, sealed } = on.keys.first(algorithm, self.key.as_ref())?;
+        Ok(Command::SignZone(SignZone { zone, algorithm, public, sealed, reason }))
+    }
+}
+
+impl Asked<'_> {
+    /// Returns the command to commit before `command`, if any: the removal of the old key of a zone that is signed anew.
+    ///
+    /// The replacement takes two commands, because every released version applies these two alike.
+    pub fn prerequisite(&self, command: &Command) -> Option<Command> {
+        let Command::SignZone(SignZone { zone, reason, .. }) = command else { return None };
+        let unsign = UnsignZone { zone: zone.clone(), reason: reason.clone() };
+        self.can_discard_key(zone).then_some(Command::UnsignZone(unsign))
+    }
+
+    /// Returns whether a zone is being disabled and its parent was seen without a DS record.
+    fn can_discard_key(&self, zone: &DnsName) -> bool {
+        let disabling = self.state.dnssec.get(zone).and_then(|signed| signed.disabling);
+        disabling.is_some_and(|disabling| {
+            disabling.until_ms.is_some() || ds_seen_absent(disabling, self.parents.get(zone))
+        })
+    }
+}

@@ -1,0 +1,38 @@
+//! Rolls place data out to all nodes.
+
+use crate::PlaceFileLine;
+use crate::changes::{Asked, RequestError, Result, sha256};
+use gslb_state::Command;
+use gslb_state::feed::PlaceFile;
+use gslb_state::places::RollOutPlaces;
+use serde::{Deserialize, Serialize};
+
+/// Most files that a node answers by.
+const FILES_MAX: usize = 16;
+
+/// The place files that all nodes are to answer by. They must have been sent to a node before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PlaceDataRequest {
+    /// The one that counts most first; none: each node uses the files of its own configuration again.
+    pub files: Vec<PlaceFileLine>,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_safety: bool,
+}
+
+impl PlaceDataRequest {
+    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+        if self.files.len() > FILES_MAX {
+            return Err(RequestError::bad(format!("`files`: at most {FILES_MAX} are possible")));
+        }
+        let file = |PlaceFileLine { name, sha256: hash, bytes }| {
+            Ok(PlaceFile { sha256: sha256(&hash)?, bytes, name })
+        };
+        let files = self.files.into_iter().map(file).collect::<Result<_>>()?;
+        Ok(Command::RollOutPlaces(RollOutPlaces { files, reason: self.reason }))
+    }
+}

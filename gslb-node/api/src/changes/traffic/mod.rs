@@ -1,0 +1,12 @@
+//! Requests that move traffic: weights, overrides, failback, GeoIP data and latency tables.
+//!
+//! Each file validates the fields of a request and converts them into a command for the replicated state.
+
+pub(super) mod accept;
+pub(super) mod clear;
+pub(super) mod geoip;
+pub(super) mod hold_latency;
+pub(super) mod override_request;
+pub(super) mod pause_probes;
+pub(super) mod resume;
+pub(super) mod weight;

@@ -1,0 +1,185 @@
+//! Sets or removes the records that a name has of one type, beside the traffic file.
+
+use crate::changes::{Asked, RequestError, Result, zone_name};
+use gslb_model::DnsName;
+use gslb_model::record::rtype;
+use gslb_model::zone::{data_of, type_number};
+use gslb_state::records::{Condition, Edit, UpdateRecords};
+use gslb_state::{Command, State};
+use serde::{Deserialize, Serialize};
+
+/// Records that take the place of those that the name has of this type.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordRequest {
+    /// The name, whole or within the zone; `@` is the zone itself.
+    pub name: String,
+    /// The type, as `TXT`.
+    #[serde(rename = "type")]
+    pub rtype: String,
+    /// The data of each record, as in a zone file with full names; a text needs no quotes.
+    pub data: Vec<String>,
+    /// TTL, seconds.
+    #[serde(default = "default_ttl")]
+    pub ttl: u32,
+    /// The zone; by default the one that the name is in, or the only one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+}
+
+fn default_ttl() -> u32 {
+    300
+}
+
+/// The records that are to be removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoveRecordRequest {
+    /// The name, whole or within the zone; `@` is the zone itself.
+    pub name: String,
+    /// The type, as `TXT`; none: all types.
+    #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
+    pub rtype: Option<String>,
+    /// The zone; by default the one that the name is in, or the only one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl RecordRequest {
+    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+        let Self { data, ttl, reason, .. } = self;
+        let (zone, name) = place(on.state, &self.name, self.zone.as_ref())?;
+        let rtype = number(&self.rtype)?;
+        if data.is_empty() {
+            return Err(RequestError::bad("`data`: expected at least one record"));
+        }
+        let remove = Edit::Remove { name: name.clone(), rtype: Some(rtype), data: None };
+        let mut edits = vec![remove];
+        for text in &data {
+            let data = read(rtype, text.trim())?;
+            edits.push(Edit::Add { name: name.clone(), rtype, ttl, data });
+        }
+        let conditions = Vec::new();
+        let update = UpdateRecords { zone, conditions, edits, is_dynamic: false, reason };
+        Ok(Command::UpdateRecords(update))
+    }
+}
+
+impl RemoveRecordRequest {
+    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+        let (zone, name) = place(on.state, &self.name, self.zone.as_ref())?;
+        let rtype = self.rtype.as_deref().map(number).transpose()?;
+        let condition = Condition { name: name.clone(), rtype, data: None, exist: true };
+        let (conditions, edits) = (vec![condition], vec![Edit::Remove { name, rtype, data: None }]);
+        let reason = self.reason;
+        let update = UpdateRecords { zone, conditions, edits, is_dynamic: false, reason };
+        Ok(Command::UpdateRecords(update))
+    }
+}
+
+fn number(word: &str) -> Result<u16> {
+    let what = || format!("`type`: {word:?} is no type of records, such as A or TXT");
+    type_number(word.trim()).ok_or_else(|| RequestError::bad(what()))
+}
+
+fn read(rtype: u16, text: &str) -> Result<Vec<u8>> {
+    // Shells take the quotes away, and the whole is meant.
+    if rtype == rtype::TXT && !text.starts_with('"') && !text.is_empty() {
+        let string = |part: &[u8]| [&[part.len() as u8], part].concat();
+        return Ok(text.as_bytes().chunks(u8::MAX.into()).flat_map(string).collect());
+    }
+    data_of(rtype, text).map_err(|why| RequestError::bad(format!("`data`: {text:?}: {why}")))
+}
+
+/// The zone and the whole name that are meant.
+fn place(state: &State, name: &str, zone: Option<&String>) -> Result<(DnsName, DnsName)> {
+    let (name, zones) = (name.trim(), &state.config.zones);
+    let parse = |text: &str| {
+        let why = |error| RequestError::bad(format!("`name`: {text}: {error}"));
+        text.parse::<DnsName>().map_err(why)
+    };
+    let apex = match zone {
+        Some(zone) => zone_name(zone)?,
+        None => {
+            let whole = if name == "@" { None } else { Some(parse(name)?) };
+            let found = whole.and_then(|whole| Some((state.config.zone_of(&whole)?, whole)));
+            if let Some((zone, whole)) = found {
+                return Ok((zone.name.clone(), whole));
+            }
+            match (zones.len(), zones.keys().next()) {
+                (1, Some(only)) => only.clone(),
+                (_, None) => return Err(RequestError::not_found("there is no zone yet")),
+                (_, Some(first)) => {
+                    let what =
+                        format!("{name} is in none of the zones: name the zone, such as {first}");
+                    return Err(RequestError::bad(what));
+                }
+            }
+        }
+    };
+    if !zones.contains_key(&apex) {
+        return Err(RequestError::not_found(format!("there is no zone {apex}")));
+    }
+    let whole = match name {
+        "@" => apex.clone(),
+        name if name.ends_with('.') || parse(name)?.is_in(&apex) => parse(name)?,
+        name => parse(&format!("{name}.{apex}"))?,
+    };
+    if !whole.is_in(&apex) {
+        return Err(RequestError::bad(format!("{whole} is not in the zone {apex}")));
+    }
+    Ok((apex, whole))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_model::{Config, Zone};
+    use std::sync::Arc;
+
+    #[test]
+    fn names_are_found_whole_or_within_their_zone() {
+        let mut config = Config::default();
+        let mut add = |apex: &str| {
+            let name: DnsName = apex.parse().unwrap();
+            let zone = Zone { name: name.clone(), records: Default::default() };
+            config.zones.insert(name, Arc::new(zone));
+            State { config: Arc::new(config.clone()), ..State::default() }
+        };
+        let (one, two) = (add("a.example."), add("b.example."));
+        let found = |state: &State, name: &str, zone: Option<&str>| {
+            place(state, name, zone.map(str::to_owned).as_ref())
+                .map(|(_, name)| name.to_string())
+                .unwrap_or_else(|error| error.body.message)
+        };
+        for (name, zone, expected) in [
+            ("www", None, "www.a.example."),
+            ("WWW.a.example", None, "www.a.example."),
+            ("@", None, "a.example."),
+            ("www", Some("a.example"), "www.a.example."),
+            ("www.b.example.", Some("a.example"), "www.b.example. is not in the zone a.example."),
+            ("www", Some("c.example"), "there is no zone c.example."),
+        ] {
+            assert_eq!(found(&one, name, zone), expected, "{name}");
+        }
+        assert_eq!(found(&two, "www.b.example", None), "www.b.example.");
+        assert!(found(&two, "www", None).contains("name the zone, such as a.example."));
+        assert!(found(&State::default(), "www", None).contains("no zone yet"));
+    }
+
+    #[test]
+    fn a_text_without_quotes_is_one_text() {
+        let text = |text: &str| read(rtype::TXT, text).unwrap();
+        assert_eq!(text("v=spf1 -all"), b"\x0bv=spf1 -all");
+        assert_eq!(text("\"a\" \"b c\""), b"\x01a\x03b c");
+        let long = text(&"x".repeat(300));
+        assert_eq!((long[0], long[256], long.len()), (255, 45, 302));
+        assert!(read(rtype::A, "192.0.2").is_err());
+    }
+}

@@ -1,0 +1,24 @@
+//! Forces a full transfer of a secondary zone.
+
+use crate::changes::{Asked, Result, zone_name};
+use gslb_state::Command;
+use gslb_state::secondary_zones::Retransfer;
+use serde::{Deserialize, Serialize};
+
+/// The zone that is to be transferred, whatever serial its primary has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RetransferRequest {
+    pub zone: String,
+    #[serde(default)]
+    pub reason: String,
+    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub override_safety: bool,
+}
+
+impl RetransferRequest {
+    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+        Ok(Command::Retransfer(Retransfer { zone: zone_name(&self.zone)?, reason: self.reason }))
+    }
+}

@@ -1,0 +1,95 @@
+//! Adds or removes a secondary server.
+
+use crate::changes::{Asked, RequestError, Result, optional, parsed, zone_name};
+use geo::{Country, Prefix};
+use gslb_model::document::input::Address;
+use gslb_model::server_address::{DNS_PORT, ServerAddress};
+use gslb_state::Command;
+use gslb_state::secondaries::{Client, Secondary, SetSecondary};
+use serde::{Deserialize, Serialize};
+
+/// A server that may transfer zones. It needs `key`, `from` or both.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SecondaryRequest {
+    pub name: String,
+    /// None: all zones.
+    #[serde(default)]
+    pub zones: Vec<String>,
+    /// The TSIG key that it must sign with.
+    #[serde(default)]
+    pub key: Option<String>,
+    /// Addresses or prefixes that it must ask from.
+    #[serde(default)]
+    pub from: Vec<String>,
+    /// Where NOTIFY is sent: addresses, perhaps with a port.
+    #[serde(default)]
+    pub notify: Vec<String>,
+    /// A country or an address: steered names are sent as a client there gets them.
+    #[serde(default)]
+    pub place: Option<String>,
+    /// Whether steered names are left out.
+    #[serde(default)]
+    pub without_steered: bool,
+    /// Whether it must use TLS (RFC 9103).
+    #[serde(default)]
+    pub tls_only: bool,
+    #[serde(default)]
+    pub reason: String,
+}
+
+/// The secondary that is to go.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoveSecondaryRequest {
+    pub name: String,
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl SecondaryRequest {
+    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+        let zone = |text: &String| match zone_name(text)? {
+            zone if on.state.has_zone(&zone) => Ok(zone),
+            zone => Err(RequestError::not_found(format!("there is no zone {zone}"))),
+        };
+        let notify =
+            |text: &String| parsed("notify", text).map(|at: ServerAddress| at.or_port(DNS_PORT));
+        let secondary = Some(Secondary {
+            zones: self.zones.iter().map(zone).collect::<Result<_>>()?,
+            key: optional("key", self.key.as_ref())?,
+            from: self.from.iter().map(|text| prefix(text.trim())).collect::<Result<_>>()?,
+            notify: self.notify.iter().map(notify).collect::<Result<_>>()?,
+            steered: match (self.place, self.without_steered) {
+                (Some(_), true) => {
+                    return Err(RequestError::bad("`place` has no effect without steered names"));
+                }
+                (Some(place), false) => Some(client(place.trim())?),
+                (None, without) => (!without).then_some(Client::Unknown),
+            },
+            needs_tls: self.tls_only,
+        });
+        Ok(Command::SetSecondary(SetSecondary { name: self.name, secondary, reason: self.reason }))
+    }
+}
+
+fn prefix(text: &str) -> Result<Prefix> {
+    text.parse().map(|Address(ip)| Prefix::host(ip)).or_else(|_| parsed("from", text))
+}
+
+fn client(text: &str) -> Result<Client> {
+    let address = text.split_once('/').map_or(text, |(address, _)| address);
+    let at = address.parse().ok().map(|Address(ip)| Client::At(ip));
+    at.or_else(|| Country::named(text).map(Client::In)).ok_or_else(|| {
+        RequestError::bad(format!(
+            "`place` is {text:?}: expected a country, such as DE, or an address"
+        ))
+    })
+}
+
+impl RemoveSecondaryRequest {
+    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+        let Self { name, reason } = self;
+        Ok(Command::SetSecondary(SetSecondary { name, secondary: None, reason }))
+    }
+}
