@@ -1,8 +1,8 @@
 //! Tells open pages whether the cluster is reachable, and when something has changed.
 
-use super::figures::clock;
 use super::frame::Failure;
 use super::serve::Console;
+use super::widgets::figures::clock;
 use crate::{CtlError, Result};
 use axum::extract::State;
 use axum::http::HeaderName;

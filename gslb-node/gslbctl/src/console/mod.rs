@@ -7,31 +7,18 @@
 //! ```
 //!
 //! With `--listen`, `team` takes the place of `guard`: each person signs in and has pages of their own.
-//! A page is one file here and one in `templates/`. It uses the public API alone. Templates escape every value;
-//! what is marked `safe` is a shape of [`mark`]. Without the script all pages, links and forms work.
+//! A page is one file in `pages/` and one in `templates/`. It uses the public API alone. Templates escape every value;
+//! what is marked `safe` is a shape of [`widgets::mark`]. Without the script all pages, links and forms work.
 
-mod audit;
-mod bar;
-mod change;
-mod clients;
-mod drills;
-mod events;
-mod explain;
-mod figures;
 mod frame;
 mod guard;
 mod live;
-mod load;
-mod map;
-mod mark;
-mod nodes;
 mod open;
-mod overview;
-mod region;
+mod pages;
 mod serve;
 mod sessions;
 mod team;
-mod undo;
+mod widgets;
 
 pub(crate) use open::OpenConsole;
 pub use serve::ConsoleSite;

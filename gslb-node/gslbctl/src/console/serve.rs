@@ -2,8 +2,9 @@
 
 use super::frame::Failure;
 use super::guard::{Guard, enter, guard as check};
-use super::load::LastLoads;
-use super::{audit, change, drills, explain, live, nodes, overview, region, undo};
+use super::live;
+use super::pages::{audit, change, drills, explain, nodes, overview, region, undo};
+use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::{CtlError, Result};
 use axum::Router;

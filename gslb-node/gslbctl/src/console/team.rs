@@ -2,10 +2,10 @@
 
 use super::frame::{Failure, Page, filled};
 use super::guard::{close_up, cookie, secret, session_of};
-use super::load::LastLoads;
 use super::open::Opened;
 use super::serve::{Console, assets, pages};
 use super::sessions::{LASTS, Session, Sessions};
+use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::context::Context;
 use crate::print::Output;

@@ -1,8 +1,8 @@
 //! Why a client gets its answer, step by step.
 
-use super::frame::{Failure, Frame, Page, filled, status};
-use super::serve::Console;
 use crate::change::quoted;
+use crate::console::frame::{Failure, Frame, Page, filled, status};
+use crate::console::serve::Console;
 use askama::Template;
 use axum::extract::{Query, State};
 use gslb_api::{ErrorCode, ExplainParams, ExplainReply};
@@ -19,7 +19,7 @@ struct ExplainPage<'s> {
 }
 
 #[derive(Clone, Deserialize)]
-pub(super) struct Asked {
+pub(in crate::console) struct Asked {
     #[serde(default)]
     name: String,
     #[serde(default)]
@@ -33,7 +33,7 @@ struct Answer {
     command: String,
 }
 
-pub(super) async fn explain(
+pub(in crate::console) async fn explain(
     State(console): State<Arc<Console>>,
     Query(asked): Query<Asked>,
 ) -> Page {

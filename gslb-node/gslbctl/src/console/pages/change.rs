@@ -1,12 +1,12 @@
 //! What a change would do, and the button that makes it.
 
 use super::clients;
-use super::frame::{Failure, Frame, Page, filled, status};
-use super::load::Loads;
-use super::mark::Mark;
-use super::serve::Console;
 use crate::CtlError;
 use crate::change::{ACTIONS, ChangeForm, RAMPS, TIMES};
+use crate::console::frame::{Failure, Frame, Page, filled, status};
+use crate::console::serve::Console;
+use crate::console::widgets::load::Loads;
+use crate::console::widgets::mark::Mark;
 use askama::Template;
 use axum::Form;
 use axum::extract::{Query, State};
@@ -36,7 +36,7 @@ struct ChangePage<'s> {
 }
 
 /// `GET /change`: changes nothing.
-pub(super) async fn plan(
+pub(in crate::console) async fn plan(
     State(console): State<Arc<Console>>,
     Query(form): Query<ChangeForm>,
 ) -> Page {
@@ -131,7 +131,7 @@ fn basis(plan: Option<&PlanReply>) -> String {
 }
 
 /// `POST /change`: makes it.
-pub(super) async fn make(
+pub(in crate::console) async fn make(
     State(console): State<Arc<Console>>,
     Form(form): Form<ChangeForm>,
 ) -> Page {

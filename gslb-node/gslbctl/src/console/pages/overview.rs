@@ -1,13 +1,13 @@
 //! The first page: what clients get, where they go, and what needs attention.
 
-use super::bar;
 use super::events::{EventLine, latest};
-use super::figures::rate;
-use super::frame::{Frame, Page, filled, status};
-use super::load::{Loads, Peak, Strip};
-use super::map::Map;
-use super::mark::Mark;
-use super::serve::Console;
+use crate::console::frame::{Frame, Page, filled, status};
+use crate::console::serve::Console;
+use crate::console::widgets::bar;
+use crate::console::widgets::figures::rate;
+use crate::console::widgets::load::{Loads, Peak, Strip};
+use crate::console::widgets::map::Map;
+use crate::console::widgets::mark::Mark;
 use crate::show::events::gist;
 use askama::Template;
 use axum::extract::{Query, State};
@@ -71,12 +71,12 @@ struct Warning {
 }
 
 #[derive(Deserialize)]
-pub(super) struct Params {
+pub(in crate::console) struct Params {
     /// The revision that was just made.
     done: Option<String>,
 }
 
-pub(super) async fn overview(
+pub(in crate::console) async fn overview(
     State(console): State<Arc<Console>>,
     Query(params): Query<Params>,
 ) -> Page {
@@ -112,7 +112,7 @@ pub(super) async fn overview(
 }
 
 /// What is true now, in a sentence that could be read out on a call.
-pub(super) fn headline(status: &StatusReply) -> String {
+pub(in crate::console) fn headline(status: &StatusReply) -> String {
     match status.summary.as_str() {
         "" => format!("{} warnings", status.warnings.len()),
         summary => summary.to_owned(),

@@ -4,7 +4,7 @@
 const BEYOND: f64 = 1.2;
 
 /// Percent of the bar's width.
-pub(super) fn width(used_percent: f64) -> String {
+pub(in crate::console) fn width(used_percent: f64) -> String {
     format!("{:.1}", (used_percent / BEYOND).clamp(0.0, 100.0))
 }
 
@@ -14,7 +14,7 @@ pub(super) fn is_filling(used_percent: f64) -> bool {
 }
 
 /// The colour of a region that is so full; none: it declares no capacity.
-pub(super) fn tone(used_percent: Option<f64>) -> &'static str {
+pub(in crate::console) fn tone(used_percent: Option<f64>) -> &'static str {
     match used_percent {
         Some(used) if used > 100.0 => "down",
         Some(used) if is_filling(used) => "warn",

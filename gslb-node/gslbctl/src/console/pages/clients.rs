@@ -1,7 +1,7 @@
 //! Clients by country, with names instead of codes.
 
-use super::bar;
-use super::figures::{difference, rate};
+use crate::console::widgets::bar;
+use crate::console::widgets::figures::{difference, rate};
 use geo::Country;
 use gslb_api::{PlanReply, RegionLoad};
 use gslb_model::RegionId;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 const MOST: usize = 8;
 
 /// What people call a country; `--` stands for clients whose country is not known.
-pub(super) fn country_name(code: &str) -> String {
+pub(in crate::console) fn country_name(code: &str) -> String {
     let country: Option<Country> = code.parse().ok();
     match (code, country.and_then(Country::name)) {
         ("--", _) => "country not known".to_owned(),
@@ -20,14 +20,14 @@ pub(super) fn country_name(code: &str) -> String {
     }
 }
 
-pub(super) struct Moving {
-    pub(super) country: String,
-    pub(super) queries: String,
-    pub(super) width: String,
+pub(in crate::console) struct Moving {
+    pub(in crate::console) country: String,
+    pub(in crate::console) queries: String,
+    pub(in crate::console) width: String,
 }
 
 /// The countries from which the most clients would move.
-pub(super) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
+pub(in crate::console) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
     let mut moved: Vec<(&String, f64)> = moved.iter().map(|(code, of)| (code, *of)).collect();
     moved.sort_by(|a, b| b.1.total_cmp(&a.1));
     let largest = moved.first().map_or(1.0, |(_, queries)| queries.max(f64::MIN_POSITIVE));
@@ -39,19 +39,19 @@ pub(super) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
     moved.into_iter().take(MOST).map(row).collect()
 }
 
-pub(super) struct BeforeAndAfter {
-    pub(super) region: String,
-    pub(super) now: String,
-    pub(super) after: String,
-    pub(super) was_width: String,
-    pub(super) width: String,
-    pub(super) tone: &'static str,
-    pub(super) change: String,
+pub(in crate::console) struct BeforeAndAfter {
+    pub(in crate::console) region: String,
+    pub(in crate::console) now: String,
+    pub(in crate::console) after: String,
+    pub(in crate::console) was_width: String,
+    pub(in crate::console) width: String,
+    pub(in crate::console) tone: &'static str,
+    pub(in crate::console) change: String,
     /// Whether the bar has a line for the capacity.
-    pub(super) has_capacity: bool,
+    pub(in crate::console) has_capacity: bool,
 }
 
-pub(super) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAfter> {
+pub(in crate::console) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAfter> {
     let row = |(region, load): (&RegionId, &RegionLoad)| {
         let capacity = plan.capacities.get(region).copied();
         // Without a capacity the bar is its share of all.

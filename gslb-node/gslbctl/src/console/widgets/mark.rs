@@ -4,7 +4,7 @@ use gslb_api::HealthState;
 
 /// What a state means to the reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Mark {
+pub(in crate::console) enum Mark {
     Up,
     /// Worth a look.
     Warn,
@@ -22,7 +22,7 @@ pub(super) enum Mark {
 
 impl Mark {
     /// That of a region or an endpoint.
-    pub(super) fn of(state: HealthState) -> Self {
+    pub(in crate::console) fn of(state: HealthState) -> Self {
         match state {
             HealthState::Up => Self::Up,
             HealthState::Partial => Self::Warn,
@@ -35,7 +35,7 @@ impl Mark {
     }
 
     /// Its colour, as the style sheet names it.
-    pub(super) fn name(self) -> &'static str {
+    pub(in crate::console) fn name(self) -> &'static str {
         match self {
             Self::Up => "up",
             Self::Warn => "warn",
@@ -46,7 +46,7 @@ impl Mark {
     }
 
     /// Its shape in `base.html`.
-    pub(super) fn symbol(self) -> &'static str {
+    pub(in crate::console) fn symbol(self) -> &'static str {
         match self {
             Self::Failing => "kept",
             Self::Unknown => "lost",
@@ -55,7 +55,7 @@ impl Mark {
     }
 
     /// The shape. Nothing of it comes from outside, so that templates may take it as it is.
-    pub(super) fn shape(self) -> String {
+    pub(in crate::console) fn shape(self) -> String {
         let (name, symbol) = (self.name(), self.symbol());
         format!(
             "<svg class=\"mark m-{name}\" aria-hidden=\"true\"><use href=\"#s-{symbol}\"/></svg>"

@@ -1,10 +1,10 @@
 //! The nodes: what each does, and whether it is well.
 
-use super::figures::rate;
-use super::frame::{Frame, Page, filled, status};
-use super::mark::Mark;
-use super::serve::Console;
 use crate::anycast::routes_now;
+use crate::console::frame::{Frame, Page, filled, status};
+use crate::console::serve::Console;
+use crate::console::widgets::figures::rate;
+use crate::console::widgets::mark::Mark;
 use crate::print::{self, span, utc};
 use askama::Template;
 use axum::extract::State;
@@ -41,7 +41,7 @@ struct Row {
     uptime: String,
 }
 
-pub(super) async fn nodes(State(console): State<Arc<Console>>) -> Page {
+pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Page {
     let read = ReadParams::default();
     let (status, anycast) =
         tokio::join!(status(&console), console.client.get::<AnycastReply>("/v1/anycast", &read));

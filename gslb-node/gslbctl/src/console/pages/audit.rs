@@ -1,7 +1,7 @@
 //! Who changed what, with search.
 
-use super::frame::{Frame, Page, filled, status};
-use super::serve::Console;
+use crate::console::frame::{Frame, Page, filled, status};
+use crate::console::serve::Console;
 use crate::print;
 use askama::Template;
 use axum::extract::{Query, State};
@@ -23,12 +23,15 @@ struct AuditPage<'s> {
 }
 
 #[derive(Deserialize)]
-pub(super) struct Asked {
+pub(in crate::console) struct Asked {
     #[serde(default)]
     search: String,
 }
 
-pub(super) async fn audit(State(console): State<Arc<Console>>, Query(asked): Query<Asked>) -> Page {
+pub(in crate::console) async fn audit(
+    State(console): State<Arc<Console>>,
+    Query(asked): Query<Asked>,
+) -> Page {
     let all = AuditParams { limit: Some(LOOKED_AT), ..AuditParams::default() };
     let (status, audit) =
         tokio::join!(status(&console), console.client.get::<AuditReply>("/v1/audit", &all),);

@@ -1,8 +1,8 @@
 //! Taking one change back.
 
 use super::clients;
-use super::frame::{Frame, Page, Why, filled, status};
-use super::serve::Console;
+use crate::console::frame::{Frame, Page, Why, filled, status};
+use crate::console::serve::Console;
 use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
@@ -20,7 +20,7 @@ struct UndoPage<'s> {
 }
 
 /// `GET /undo/{revision}`: what would come of it.
-pub(super) async fn preview(
+pub(in crate::console) async fn preview(
     State(console): State<Arc<Console>>,
     Path(revision): Path<String>,
 ) -> Page {
@@ -36,7 +36,7 @@ pub(super) async fn preview(
     })
 }
 
-pub(super) async fn undo(
+pub(in crate::console) async fn undo(
     State(console): State<Arc<Console>>,
     Path(revision): Path<String>,
     Form(why): Form<Why>,

@@ -1,10 +1,10 @@
 //! One region: its endpoints as each node sees them, what operators set over it, its transitions.
 
 use super::events::{EventLine, transitions};
-use super::frame::{Failure, Frame, Page, filled, status};
-use super::load::{Peak, Strip};
-use super::mark::Mark;
-use super::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, filled, status};
+use crate::console::serve::Console;
+use crate::console::widgets::load::{Peak, Strip};
+use crate::console::widgets::mark::Mark;
 use crate::print;
 use crate::traffic;
 use askama::Template;
@@ -45,7 +45,7 @@ struct Cell {
 }
 
 /// `GET /regions`: the first one.
-pub(super) async fn first(State(console): State<Arc<Console>>) -> Page {
+pub(in crate::console) async fn first(State(console): State<Arc<Console>>) -> Page {
     let status = status(&console).await?;
     match status.regions.first() {
         Some(region) => Ok(Redirect::to(&format!("/regions/{}", region.id)).into_response()),
@@ -56,7 +56,10 @@ pub(super) async fn first(State(console): State<Arc<Console>>) -> Page {
     }
 }
 
-pub(super) async fn region(State(console): State<Arc<Console>>, Path(id): Path<String>) -> Page {
+pub(in crate::console) async fn region(
+    State(console): State<Arc<Console>>,
+    Path(id): Path<String>,
+) -> Page {
     let ask = HealthParams { region: id.clone(), probes: true, ..HealthParams::default() };
     let (status, read) = (status(&console).await?, ReadParams::default());
     let Some(region) = status.regions.iter().find(|region| region.id == id) else {

@@ -2,7 +2,7 @@
 
 use super::bar;
 use super::figures::rate;
-use super::serve::Console;
+use crate::console::serve::Console;
 use crate::print::minute;
 use gslb_api::{LoadParams, LoadReply, PoolHistory, RegionHistory};
 use std::sync::Arc;
@@ -26,11 +26,11 @@ const HEIGHT: f64 = 40.0;
 const BEYOND: f64 = 1.2;
 
 #[derive(Default)]
-pub(super) struct LastLoads(Mutex<Option<(Instant, Arc<LoadReply>)>>);
+pub(in crate::console) struct LastLoads(Mutex<Option<(Instant, Arc<LoadReply>)>>);
 
 impl Console {
     /// What the regions answered over the last week; nothing from a node whose version does not write it down.
-    pub(super) async fn loads(&self) -> Loads {
+    pub(in crate::console) async fn loads(&self) -> Loads {
         let mut last = self.last_loads.0.lock().await;
         if let Some((at, reply)) = last.as_ref()
             && at.elapsed() < FRESH
@@ -44,7 +44,7 @@ impl Console {
     }
 
     /// The last day of each pool in a region, those with most answers first.
-    pub(super) async fn pool_strips(&self, region: &str) -> Vec<(String, Strip)> {
+    pub(in crate::console) async fn pool_strips(&self, region: &str) -> Vec<(String, Strip)> {
         let ask = LoadParams { hours: 24, region: Some(region.to_owned()), ..ASK };
         let reply = self.client.get::<LoadReply>("/v1/load", &ask).await.unwrap_or_default();
         let strip = |of: PoolHistory| {
@@ -75,23 +75,23 @@ fn past_strip(day: &[Option<f64>], top: f64, label: String) -> Option<Strip> {
     })
 }
 
-pub(super) struct Loads(Arc<LoadReply>);
+pub(in crate::console) struct Loads(Arc<LoadReply>);
 
 /// The last day of a region and the next eight hours, as curves.
-pub(super) struct Strip {
-    pub(super) area: String,
-    pub(super) past: String,
-    pub(super) ahead: String,
-    pub(super) has_capacity: bool,
-    pub(super) tone: &'static str,
-    pub(super) label: String,
+pub(in crate::console) struct Strip {
+    pub(in crate::console) area: String,
+    pub(in crate::console) past: String,
+    pub(in crate::console) ahead: String,
+    pub(in crate::console) has_capacity: bool,
+    pub(in crate::console) tone: &'static str,
+    pub(in crate::console) label: String,
 }
 
 /// The fullest hour that is to be expected.
 #[derive(Debug, PartialEq)]
-pub(super) struct Peak {
-    pub(super) text: String,
-    pub(super) tone: &'static str,
+pub(in crate::console) struct Peak {
+    pub(in crate::console) text: String,
+    pub(in crate::console) tone: &'static str,
 }
 
 impl Loads {
@@ -100,7 +100,7 @@ impl Loads {
     }
 
     /// The last day of a region that answers so many queries a second now; none: too little is known yet.
-    pub(super) fn strip(&self, region: &str, now: f64) -> Option<Strip> {
+    pub(in crate::console) fn strip(&self, region: &str, now: f64) -> Option<Strip> {
         let history = self.of(region)?;
         let day = last_day(&history.answers);
         let ahead = scaled(day, now);
@@ -118,14 +118,14 @@ impl Loads {
     }
 
     /// How fast the endpoints of a region answered over the last day; none: too little is known yet.
-    pub(super) fn response_times(&self, region: &str) -> Option<Strip> {
+    pub(in crate::console) fn response_times(&self, region: &str) -> Option<Strip> {
         let times = last_day(&self.of(region)?.rtt_ms);
         let most = most(times);
         past_strip(times, most, format!("Response times over the last day: at most {most:.1} ms"))
     }
 
     /// The connections at the load balancers of a region over the last day; none: they are not asked.
-    pub(super) fn connections(&self, region: &str) -> Option<Strip> {
+    pub(in crate::console) fn connections(&self, region: &str) -> Option<Strip> {
         let loads = self.of(region)?.balancers.iter();
         let counts: Vec<_> = loads.map(|of| Some((*of)?.connections? as f64)).collect();
         let day = last_day(&counts);
@@ -135,7 +135,7 @@ impl Loads {
 
     /// How full a region gets within a day, if it answers so many queries a second now and the next hours are like
     /// those of yesterday or of the same day last week, whichever fills it more; none: that is not known.
-    pub(super) fn peak(&self, region: &str, now: f64, now_ms: u64) -> Option<Peak> {
+    pub(in crate::console) fn peak(&self, region: &str, now: f64, now_ms: u64) -> Option<Peak> {
         let history = self.of(region)?;
         let max = history.answers_max.filter(|max| *max > 0.0)?;
         let week = history.answers.get(..DAY).filter(|_| history.answers.len() > DAY);

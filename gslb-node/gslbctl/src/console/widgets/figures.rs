@@ -3,7 +3,7 @@
 use crate::print::utc;
 
 /// Queries a second, in at most three digits.
-pub(super) fn rate(queries: f64) -> String {
+pub(in crate::console) fn rate(queries: f64) -> String {
     match queries {
         q if q >= 999_500.0 => format!("{:.1} M", q / 1e6),
         q if q >= 99_950.0 => format!("{:.0} k", q / 1e3),
@@ -15,7 +15,7 @@ pub(super) fn rate(queries: f64) -> String {
 }
 
 /// The same with its sign, for what changes.
-pub(super) fn difference(queries: f64) -> String {
+pub(in crate::console) fn difference(queries: f64) -> String {
     match rate(queries.abs()).as_str() {
         "0" => "0".to_owned(),
         size if queries < 0.0 => format!("\u{2212}{size}"),
@@ -24,7 +24,7 @@ pub(super) fn difference(queries: f64) -> String {
 }
 
 /// Hours, minutes and seconds of a moment, UTC.
-pub(super) fn clock(ms: u64) -> String {
+pub(in crate::console) fn clock(ms: u64) -> String {
     utc(ms).get(11..19).unwrap_or("-").to_owned()
 }
 

@@ -1,8 +1,8 @@
 //! The latest events: what people changed and what health checks found, in one line of time.
 
-use super::frame::Failure;
-use super::mark::Mark;
-use super::serve::Console;
+use crate::console::frame::Failure;
+use crate::console::serve::Console;
+use crate::console::widgets::mark::Mark;
 use crate::print::{dated, minute};
 use crate::show::events;
 use gslb_api::{
@@ -16,18 +16,18 @@ const TOGETHER_MS: u64 = 3_000;
 /// Most endpoints that one event names.
 const NAMED: usize = 3;
 
-pub(super) struct EventLine {
-    pub(super) at_ms: u64,
-    pub(super) mark: Mark,
-    pub(super) what: String,
-    pub(super) detail: String,
+pub(in crate::console) struct EventLine {
+    pub(in crate::console) at_ms: u64,
+    pub(in crate::console) mark: Mark,
+    pub(in crate::console) what: String,
+    pub(in crate::console) detail: String,
     /// The revision that undoes it, if it can be undone.
-    pub(super) undo: Option<String>,
+    pub(in crate::console) undo: Option<String>,
 }
 
 /// What the pages show of the past.
-pub(super) struct Past {
-    pub(super) events: Vec<EventLine>,
+pub(in crate::console) struct Past {
+    pub(in crate::console) events: Vec<EventLine>,
     /// When a person last changed something, who and what.
     pub(super) last_change: Option<(String, String)>,
 }

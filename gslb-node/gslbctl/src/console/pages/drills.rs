@@ -1,8 +1,8 @@
 //! Drills: what runs, what is next, and what came of the last ones.
 
-use super::frame::{Failure, Frame, Page, Why, filled, status};
-use super::mark::Mark;
-use super::serve::Console;
+use crate::console::frame::{Failure, Frame, Page, Why, filled, status};
+use crate::console::serve::Console;
+use crate::console::widgets::mark::Mark;
 use crate::print::{self, span, utc};
 use askama::Template;
 use axum::Form;
@@ -36,7 +36,7 @@ struct DrillPage<'s> {
     curve: String,
 }
 
-pub(super) async fn drills(State(console): State<Arc<Console>>) -> Page {
+pub(in crate::console) async fn drills(State(console): State<Arc<Console>>) -> Page {
     let read = ReadParams::default();
     let (status, drills, schedules) = tokio::join!(
         status(&console),
@@ -63,7 +63,10 @@ pub(super) async fn drills(State(console): State<Arc<Console>>) -> Page {
 }
 
 /// `GET /drills/{id}`: the report, as it can be shown to an auditor.
-pub(super) async fn drill(State(console): State<Arc<Console>>, Path(id): Path<u64>) -> Page {
+pub(in crate::console) async fn drill(
+    State(console): State<Arc<Console>>,
+    Path(id): Path<u64>,
+) -> Page {
     let read = ReadParams::default();
     let (status, drills) =
         tokio::join!(status(&console), console.client.get::<DrillsReply>("/v1/drills", &read),);
@@ -80,7 +83,7 @@ pub(super) async fn drill(State(console): State<Arc<Console>>, Path(id): Path<u6
     })
 }
 
-pub(super) async fn stop(
+pub(in crate::console) async fn stop(
     State(console): State<Arc<Console>>,
     Path(id): Path<u64>,
     Form(why): Form<Why>,

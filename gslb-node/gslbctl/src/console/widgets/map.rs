@@ -2,9 +2,9 @@
 //!
 //! Land and arcs are stretched with the page; regions and their labels stand at per cents of it and keep their size.
 
-use super::clients::country_name;
 use super::figures::rate;
 use super::mark::Mark;
+use crate::console::pages::clients::country_name;
 use geo::Country;
 use gslb_api::{HealthState, RegionStatus, StatusReply, TrafficReply};
 use std::collections::BTreeMap;
@@ -17,34 +17,34 @@ const ARCS: usize = 40;
 const RIGHT: f64 = 86.0;
 
 /// The clients of a country that go to a region.
-pub(super) struct Flow {
-    pub(super) path: String,
-    pub(super) width: String,
+pub(in crate::console) struct Flow {
+    pub(in crate::console) path: String,
+    pub(in crate::console) width: String,
     /// How it is drawn: as usual, `moved` to another region than usual, or `dead`: to one that fails.
-    pub(super) class: &'static str,
-    pub(super) title: String,
+    pub(in crate::console) class: &'static str,
+    pub(in crate::console) title: String,
     /// Their country, as `DE`.
-    pub(super) country: String,
+    pub(in crate::console) country: String,
     /// Where they are, percent.
-    pub(super) from: [String; 2],
+    pub(in crate::console) from: [String; 2],
 }
 
-pub(super) struct Spot {
-    pub(super) id: String,
-    pub(super) at: [String; 2],
-    pub(super) radius: String,
+pub(in crate::console) struct Spot {
+    pub(in crate::console) id: String,
+    pub(in crate::console) at: [String; 2],
+    pub(in crate::console) radius: String,
     /// Where the label begins, rem; on the left it is negative.
-    pub(super) label: String,
-    pub(super) anchor: &'static str,
-    pub(super) mark: Mark,
-    pub(super) note: String,
+    pub(in crate::console) label: String,
+    pub(in crate::console) anchor: &'static str,
+    pub(in crate::console) mark: Mark,
+    pub(in crate::console) note: String,
 }
 
-pub(super) struct Map {
+pub(in crate::console) struct Map {
     /// The name that most of them ask for.
-    pub(super) name: String,
-    pub(super) flows: Vec<Flow>,
-    pub(super) spots: Vec<Spot>,
+    pub(in crate::console) name: String,
+    pub(in crate::console) flows: Vec<Flow>,
+    pub(in crate::console) spots: Vec<Spot>,
 }
 
 /// Where a place is on the whole map.
@@ -64,7 +64,7 @@ fn percents(at: [f64; 2]) -> [String; 2] {
 
 impl Map {
     /// None: no region says where it is.
-    pub(super) fn new(status: &StatusReply, traffic: &TrafficReply) -> Option<Self> {
+    pub(in crate::console) fn new(status: &StatusReply, traffic: &TrafficReply) -> Option<Self> {
         let placed = traffic
             .regions
             .iter()

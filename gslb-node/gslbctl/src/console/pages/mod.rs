@@ -1,0 +1,15 @@
+//! The pages of the console.
+//!
+//! `serve` routes a request to a handler here. The handler reads from the API and fills its template in `templates/`,
+//! and `frame` adds the common layout.
+
+pub(super) mod audit;
+pub(super) mod change;
+pub(super) mod clients;
+pub(super) mod drills;
+mod events;
+pub(super) mod explain;
+pub(super) mod nodes;
+pub(super) mod overview;
+pub(super) mod region;
+pub(super) mod undo;

@@ -1,0 +1,9 @@
+//! Charts, symbols and number formats that pages embed.
+//!
+//! A page passes in data from the API, and its template renders the returned shapes and text.
+
+pub(super) mod bar;
+pub(super) mod figures;
+pub(super) mod load;
+pub(super) mod map;
+pub(super) mod mark;
