@@ -1,6 +1,6 @@
 //! Transfers of differences (IXFR). How they are read is tested in `gslb-node/src/transfers/received.rs`.
 
-use crate::secondary_zones::{declared, wait_for_serial, with_key, zone};
+use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use crate::traffic;
 use gslb_tests::client::Query;
 use gslb_tests::load::random::Random;

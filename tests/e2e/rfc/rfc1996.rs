@@ -1,6 +1,6 @@
-//! NOTIFY. That real servers follow it is shown in `rfc5936.rs` and `secondary_zones.rs`.
+//! NOTIFY. That real servers follow it is shown in `rfc5936.rs` and `dns/secondary_zones.rs`.
 
-use crate::secondary_zones::with_key;
+use crate::dns::secondary_zones::with_key;
 use crate::traffic;
 use gslb_tests::name_server::dig;
 use gslb_tests::{loopback, programs, wait};

@@ -1,6 +1,6 @@
 //! Transfers of whole zones (AXFR).
 
-use crate::secondary_zones::{declared, wait_for_serial, with_key, zone};
+use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
 use gslb_tests::name_server::{MAKERS, Maker, NameServer, PROGRAMS, dig, records};

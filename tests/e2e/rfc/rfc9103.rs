@@ -1,6 +1,6 @@
 //! Zone transfers over TLS.
 
-use crate::secondary_zones::{wait_for_serial, with_key, zone};
+use crate::dns::secondary_zones::{wait_for_serial, with_key, zone};
 use gslb_tests::client::Query;
 use gslb_tests::name_server::{Maker, NameServer, dig};
 use gslb_tests::{loopback, programs};

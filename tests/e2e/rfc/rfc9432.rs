@@ -1,6 +1,6 @@
 //! Catalog zones, as Knot makes them. Broken ones and moves are tested in `gslb-consensus/state/src/secondary_zones`.
 
-use crate::secondary_zones::{declared, wait_for_serial, with_key, zone};
+use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use gslb_tests::client::Query;
 use gslb_tests::name_server::{Maker, NameServer};
 use gslb_tests::programs;

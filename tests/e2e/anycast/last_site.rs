@@ -1,0 +1,98 @@
+//! What an anycast site still announces when a part of it is gone: IPv6, an address, its TCP answers, all other sites.
+
+use crate::anycast::routers::{Client, WHO, lose, lose_nothing, run, three_sites, wait_for_routes};
+use gslb_tests::cluster::Cluster;
+use gslb_tests::hosts::Hosts;
+use gslb_tests::wait;
+use serde_json::Value;
+use std::net::UdpSocket;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+/// What a node announces of IPv4 and IPv6 by its own report.
+fn wait_for_families(cluster: &Cluster, place: usize, wanted: [&str; 2]) {
+    let what = format!("node {} to have its routes {wanted:?}", place + 1);
+    cluster.operator.until(&what, "anycast status", |said| {
+        let families = &said["sites"][place]["nodes"][0]["report"]["families"];
+        (0..2).all(|at| families[at]["route"] == wanted[at])
+    });
+}
+
+#[test]
+fn a_site_announces_what_it_still_answers() {
+    let Some(()) = Hosts::enter(&["bird", "sysctl"]) else { return };
+    let (mut cluster, hosts, _bird) = three_sites();
+    let client = Client::start();
+    client.wait_for("n1");
+    let first = hosts.name(0);
+
+    // Its IPv6 answers fail: another site says that it stays, and IPv4 is as before.
+    let since = Instant::now();
+    lose(&hosts, 0, &["ip6 daddr 2001:db8:53::53"]);
+    wait_for_families(&cluster, 0, ["announced", "withdrawn"]);
+    wait_for_routes(&cluster, &["n1 announced", "n2 announced", "n3 announced"]);
+    let status = cluster.operator.run("status", &[]).out.replace('\n', " ");
+    assert!(status.contains("n1 fails over IPv6"), "{status}");
+    lose_nothing(&hosts, 0);
+    wait_for_families(&cluster, 0, ["announced"; 2]);
+    assert_eq!(client.lost_since(since), 0, "queries were lost over IPv4");
+
+    // Its address moves away, and sockets may be bound to it all the same.
+    run(&format!("ip netns exec {first} sysctl -qw net.ipv4.ip_nonlocal_bind=1"));
+    run(&format!("ip -n {first} addr del 192.0.2.53/32 dev lo"));
+    wait_for_families(&cluster, 0, ["withdrawn", "announced"]);
+    run(&format!("ip -n {first} addr add 192.0.2.53/32 dev lo"));
+    wait_for_families(&cluster, 0, ["announced"; 2]);
+    client.wait_for("n1");
+
+    a_drain_ends_although_the_node_is_asked_at_its_own_address(&cluster, &hosts);
+    the_last_site_stays_while_it_answers_over_udp(&mut cluster, &hosts, &client);
+}
+
+fn a_drain_ends_although_the_node_is_asked_at_its_own_address(cluster: &Cluster, hosts: &Hosts) {
+    let (at, ends) = ((hosts.address(0), 53), Arc::new(AtomicBool::new(false)));
+    let resolver = std::thread::spawn({
+        let ends = Arc::clone(&ends);
+        move || {
+            let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
+            while !ends.load(Ordering::Relaxed) {
+                socket.send_to(WHO, at).unwrap();
+                std::thread::park_timeout(Duration::from_millis(5));
+            }
+        }
+    });
+    cluster.operator.run("anycast drain n1 --for 1h --reason", &["CHG-1"]);
+    wait_for_families(cluster, 0, ["withdrawn"; 2]);
+    ends.store(true, Ordering::Relaxed);
+    resolver.join().unwrap();
+}
+
+/// The first site is drained; the two others die or lose their TCP answers.
+fn the_last_site_stays_while_it_answers_over_udp(
+    cluster: &mut Cluster,
+    hosts: &Hosts,
+    client: &Client,
+) {
+    cluster.nodes[0].kill();
+    cluster.nodes[1].kill();
+    client.wait_for("n3");
+    let since = Instant::now();
+    lose(hosts, 2, &["tcp dport 53"]);
+    let report = |cluster: &Cluster| {
+        let said = cluster.operator.json("anycast status");
+        said["sites"][2]["nodes"][0]["report"].clone()
+    };
+    let is_failing = |report: &Value| report["condition"] == "failing";
+    wait::until_fits("the last site to find that it fails", || report(cluster), is_failing);
+    // It decides within half a second.
+    let failed = Instant::now();
+    wait::until_true("the last site to decide", || failed.elapsed() > Duration::from_secs(2));
+    client.wait_for("n3");
+    assert_eq!(report(cluster)["route"], "announced");
+    assert_eq!(client.lost_since(since), 0, "queries to the last site were lost");
+    let said = || cluster.operator.run("anycast status", &[]).out;
+    wait::until_fits("status to say what it does not know", said, |said| {
+        said.matches("unknown since").count() == 2
+    });
+}

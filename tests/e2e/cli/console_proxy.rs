@@ -1,0 +1,53 @@
+//! The console of a team behind nginx, with no more settings than people begin with.
+
+use crate::cli::console::{certificate, team_console, token};
+use crate::traffic;
+use gslb_tests::browser::Browser;
+use gslb_tests::cluster::Cluster;
+use gslb_tests::process::Process;
+use gslb_tests::{loopback, programs};
+use std::fs;
+use std::process::Command;
+
+/// nginx in front of `site`, as `https://ADDRESS:8443`.
+fn start_nginx(cluster: &Cluster, site: &str) -> (Process, String) {
+    let (folder, address) = (cluster.folder().join("nginx"), loopback::fresh());
+    fs::create_dir(&folder).unwrap();
+    let [certificate, key] = certificate(&folder);
+    let temporary: String = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+        .map(|kind| format!("  {kind}_temp_path {}/{kind};\n", folder.display()))
+        .concat();
+    let config = format!(
+        "daemon off;\nmaster_process off;\npid {0}/pid;\nerror_log stderr;\nevents {{}}\nhttp {{\n{temporary}  access_log off;\n  gzip on;\n\
+         \x20 server {{\n    listen {address}:8443 ssl;\n    ssl_certificate {1};\n    ssl_certificate_key {2};\n\
+         \x20   location / {{ proxy_pass {site}; }}\n  }}\n}}\n",
+        folder.display(),
+        certificate.display(),
+        key.display()
+    );
+    let file = folder.join("nginx.conf");
+    fs::write(&file, config).unwrap();
+    let mut command = Command::new(programs::find("nginx").unwrap());
+    command.arg("-e").arg("stderr").arg("-c").arg(&file);
+    (Process::start("nginx", &mut command, &folder.join("log")), format!("https://{address}:8443"))
+}
+
+#[test]
+fn behind_a_proxy_people_sign_in_change_traffic_and_see_it_live() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "nginx"]) else { return };
+    let (cluster, servers) = traffic::probed(1);
+    let secret = token(&cluster, "ann", "operator");
+    let (_console, inner) = team_console(&cluster);
+    let (_nginx, site) = start_nginx(&cluster, &inner);
+    let browser = Browser::start(cluster.folder());
+    // A link that a colleague sent leads there after the sign-in.
+    browser.open(&format!("{site}/regions/fra"));
+    browser.type_into("[name=token]", &format!("{}\u{e007}", secret.trim()));
+    browser.wait_for("#state", "fra is up");
+    servers[0].answer_with(503);
+    browser.wait_for("#state", "fra is down");
+    browser.open(&format!("{site}/change?region=iad&action=drain&for=1h"));
+    browser.type_into("#reason", "INC-1\u{e007}");
+    browser.wait_for(".notice.hand", "iad");
+    assert_eq!(cluster.operator.json("overrides")[0]["target"], "iad");
+}

@@ -1,0 +1,15 @@
+//! Tests of the command-line tools and the console.
+//!
+//! The tests run commands as a user types them, and check the output, the exit codes and the pages.
+
+mod compare;
+pub(crate) mod console;
+mod console_proxy;
+mod demo;
+mod doctor;
+mod first_hour;
+mod replay;
+pub(crate) mod startup_errors;
+pub(crate) mod top;
+mod user_input;
+mod watching;

@@ -1,0 +1,185 @@
+//! Who may do what, and the trail that tells of it: on two real nodes, by certificate and by token.
+
+use crate::cli::startup_errors::gslb_node;
+use crate::traffic;
+use gslb_tests::cluster::Cluster;
+use gslb_tests::operator::{Operator, Said};
+use gslb_tests::{programs, wait};
+use std::path::PathBuf;
+use std::process::Command;
+
+fn folder(cluster: &Cluster, name: &str) -> (PathBuf, String) {
+    let path = cluster.folder().join(name);
+    let shown = path.display().to_string();
+    (path, shown)
+}
+
+#[test]
+fn roles_tokens_and_the_audit_trail_hold_on_every_node() {
+    let mut cluster = traffic::cluster(2);
+    let bo = a_user_may_do_what_its_role_says(&cluster);
+    let ci = a_token_acts_until_it_is_removed(&cluster);
+    a_second_admin_is_told_how_to_let_colleagues_in(&cluster);
+    the_trail_tells_who_from_where_why_before_and_after(&cluster);
+    all_nodes_hold_the_same_trail_after_a_restart(&mut cluster);
+    a_record_that_was_altered_is_named(&cluster);
+    let removed = cluster.operator.run("user remove bo --reason left", &[]);
+    assert!(removed.out.contains("user remove bo"), "{removed:?}");
+    let unknown = cluster.operator.run("user remove amn --reason left", &[]);
+    assert!(
+        unknown.out.contains("amn was not listed") && unknown.out.contains("mean ann?"),
+        "{unknown:?}"
+    );
+    let again = cluster.operator.run("user add bo --role viewer", &[]);
+    assert!(again.out.contains("old certificates of that name are valid again"), "{again:?}");
+    cluster.operator.run("user remove bo --reason left", &[]);
+    for gone in [bo, ci] {
+        let said = gone.attempt("status", &[]);
+        assert_eq!(said.code, 1, "{said:?}");
+    }
+}
+
+fn a_user_may_do_what_its_role_says(cluster: &Cluster) -> Operator {
+    let (path, out) = folder(cluster, "bo");
+    cluster.operator.run("user add bo --role operator --region fra --reason team --out", &[&out]);
+    let bo = Operator::new(&path.join("ctl.toml"));
+    // The node that is asked may follow a moment behind the one that took the change.
+    bo.wait_for("whoami", "bo is operator of region fra");
+    bo.run("set-weight fra 33 --reason CHG-9", &[]);
+    let refused = bo.attempt("set-weight iad 33 --json", &[]);
+    assert_eq!(refused.code, 1, "{refused:?}");
+    let error: serde_json::Value = serde_json::from_str(&refused.err).unwrap();
+    assert_eq!(error["code"], "forbidden", "{error}");
+    let needed = "region iad is outside of that: it needs the role operator of region iad";
+    assert!(error["message"].as_str().unwrap().ends_with(needed), "{error}");
+    assert_eq!(bo.attempt("node remove n2", &[]).code, 1);
+    bo.run("status", &[]);
+    let twice = cluster.operator.attempt("user add bo --role admin", &[]);
+    assert_eq!(twice.code, 1, "{twice:?}");
+    assert!(cluster.operator.run("user list", &[]).out.contains("operator of region fra"));
+    a_user_gets_a_new_certificate_and_keeps_the_role(cluster);
+    bo
+}
+
+fn a_user_gets_a_new_certificate_and_keeps_the_role(cluster: &Cluster) {
+    let (path, out) = folder(cluster, "bo-new");
+    cluster.operator.run("user renew bo --out", &[&out]);
+    let who = Operator::new(&path.join("ctl.toml")).run("whoami", &[]);
+    assert!(who.out.contains("bo is operator of region fra, by certificate"), "{who:?}");
+    let (path, out) = folder(cluster, "nobody");
+    let refused = cluster.operator.attempt("user renew nobody --out", &[&out]);
+    assert!(refused.code == 1 && refused.err.contains("there is no user nobody"), "{refused:?}");
+    assert!(!path.exists(), "nothing is left of what was refused");
+}
+
+fn a_token_acts_until_it_is_removed(cluster: &Cluster) -> Operator {
+    let (path, out) = folder(cluster, "ci");
+    let made = cluster.operator.run("token add ci --role viewer --for 1h --out", &[&out]);
+    let secret = std::fs::read_to_string(path.join("token")).unwrap();
+    assert!(!made.out.contains(secret.trim()), "it lies in its folder only");
+    let ci = Operator::new(&path.join("ctl.toml"));
+    ci.wait_for("whoami", "ci is viewer, by token");
+    ci.run("audit", &[]);
+    assert_eq!(ci.attempt("set-weight fra 1", &[]).code, 1);
+    // A token works without gslbctl, over plain HTTPS.
+    if programs::missing(&["curl"]).is_none() {
+        let url = format!("https://{}/v1/whoami", cluster.nodes[1].api());
+        let ask = |bearer: &str| {
+            let header = format!("authorization: Bearer {bearer}");
+            let ca = path.join("ca.pem");
+            let mut curl = Command::new("curl");
+            curl.args(["-sS", "-H", &header, "--cacert"]).arg(ca).arg(&url);
+            String::from_utf8(curl.output().unwrap().stdout).unwrap()
+        };
+        assert!(ask(secret.trim()).contains("\"name\":\"ci\""), "{}", ask(secret.trim()));
+        assert!(ask("gslb_ci_00").contains("\"code\":\"unauthorized\""));
+    }
+    let shown = cluster.operator.run("token add once --role viewer", &[]);
+    assert!(shown.out.contains("gslb_once_"), "{shown:?}");
+    assert!(!cluster.operator.run("token list --json", &[]).out.contains("gslb_"));
+    for name in ["once", "ci"] {
+        cluster.operator.run(&format!("token remove {name}"), &[]);
+    }
+    let is_refused = |said: &Said| said.code == 1 && said.err.contains("token");
+    wait::until_fits("every node to refuse the token", || ci.attempt("status", &[]), is_refused);
+    ci
+}
+
+/// Its folder lacks the authority's key; what it is told instead works as it stands there.
+fn a_second_admin_is_told_how_to_let_colleagues_in(cluster: &Cluster) {
+    let (path, out) = folder(cluster, "ann");
+    cluster.operator.run("user add ann --role admin --out", &[&out]);
+    let ann = Operator::new(&path.join("ctl.toml"));
+    for (line, name, role) in [
+        ("user add cy --role operator --region fra --out", "cy", "cy is operator of region fra"),
+        ("cluster add-admin di --out", "di", "di is admin"),
+    ] {
+        let (path, out) = folder(cluster, name);
+        let told = ann.attempt(line, &[&out]);
+        assert_eq!(told.code, 1, "{told:?}");
+        let way = told.err.lines().find_map(|line| line.strip_prefix("  gslbctl "));
+        ann.run(way.unwrap_or_else(|| panic!("{told:?}")), &[]);
+        let who = Operator::new(&path.join("ctl.toml")).run("whoami", &[]);
+        assert!(who.out.contains(role), "{who:?}");
+    }
+    let (_, out) = folder(cluster, "n9");
+    let told = ann.attempt("node add n9 --raft 127.0.0.1:1 --api 127.0.0.1:2 --out", &[&out]);
+    assert!(told.code == 1 && told.err.contains("gslbctl node invite n9 "), "{told:?}");
+    let told = cluster.operator.attempt("node add n2 --raft h:1 --api h:2 --out", &[&out]);
+    assert!(told.code == 1 && told.err.contains("gslbctl node renew n2 "), "{told:?}");
+    assert!(!std::path::Path::new(&out).exists(), "nothing is left of what was refused");
+}
+
+fn the_trail_tells_who_from_where_why_before_and_after(cluster: &Cluster) {
+    let audit = cluster.operator.json("audit --since 1h --limit 100");
+    let entries = audit["entries"].as_array().unwrap();
+    let change = entries.iter().find(|e| e["change"] == "set-weight fra 33").unwrap();
+    assert_eq!((&change["actor"], &change["reason"]), (&"bo".into(), &"CHG-9".into()));
+    assert_eq!(change["role"], "operator of region fra");
+    assert!(change["proof"].as_str().unwrap().starts_with("certificate "), "{change}");
+    assert!(change["from"].as_str().unwrap().starts_with("127."), "{change}");
+    assert_eq!(change["before"], "weight 60 as declared");
+    assert_eq!(change["after"], "weight 33");
+    assert!(!audit.to_string().contains("set-weight iad 33"), "what was refused is no change");
+    let table = cluster.operator.run("audit", &[]).out;
+    for word in ["WHEN", "FROM", "BEFORE", "set-weight fra 33", "CHG-9"] {
+        assert!(table.contains(word), "{word} in {table}");
+    }
+}
+
+fn trails(cluster: &Cluster) -> Vec<String> {
+    let read = |node: &gslb_tests::node::Node| {
+        let path = node.folder.join("data/audit/00000001.jsonl");
+        std::fs::read_to_string(path).unwrap_or_default()
+    };
+    cluster.nodes.iter().map(read).collect()
+}
+
+fn all_nodes_hold_the_same_trail_after_a_restart(cluster: &mut Cluster) {
+    cluster.nodes[1].kill();
+    cluster.nodes[1].start();
+    cluster.operator.retry("audit verify", &[]);
+    let trails = trails(cluster);
+    assert!(trails[0].lines().count() > 8, "{trails:?}");
+    assert_eq!(trails[0], trails[1]);
+}
+
+fn a_record_that_was_altered_is_named(cluster: &Cluster) {
+    let path = cluster.nodes[1].folder.join("data/audit/00000001.jsonl");
+    let good = std::fs::read_to_string(&path).unwrap();
+    let line = good.lines().position(|line| line.contains("CHG-9")).unwrap() + 1;
+    std::fs::write(&path, good.replace("CHG-9", "CHG-0")).unwrap();
+    let said = cluster.operator.attempt("audit verify", &[]);
+    assert_eq!(said.code, 1, "{said:?}");
+    let named = format!("n2: record {} in ", line - 1);
+    assert!(said.out.contains(&named), "{named} in {said:?}");
+    assert!(said.out.contains(&format!("line {line}: its content does not fit its hash")));
+    let data = cluster.nodes[1].folder.join("data").display().to_string();
+    let said = gslb_node(&["data", "verify", &data]);
+    assert!(
+        said.code == 1 && said.out.contains(&format!("ALTERED    audit: record {}", line - 1)),
+        "{said:?}"
+    );
+    std::fs::write(&path, good).unwrap();
+    cluster.operator.run("audit verify", &[]);
+}

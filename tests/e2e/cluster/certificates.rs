@@ -1,0 +1,121 @@
+//! Certificates are replaced while the nodes run, and nobody notices.
+
+use crate::failures::crashes::Load;
+use crate::traffic;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::{Operator, list};
+use gslb_tests::wait;
+use serde_json::Value;
+use std::fs;
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+/// What each node says of its certificate, by the status of the cluster.
+fn reports(cluster: &Cluster) -> Vec<Value> {
+    let status = cluster.operator.json("status");
+    list(&status["nodes"]).iter().map(|node| node["report"]["certificate"].clone()).collect()
+}
+
+/// The same, once a new second has begun: certificates end at whole seconds, and new ones are to end later.
+fn reports_before(cluster: &Cluster) -> Vec<Value> {
+    let second = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let began = second();
+    wait::until_true("the next second", || second() > began);
+    reports(cluster)
+}
+
+fn renewed(cluster: &Cluster, node: usize) -> PathBuf {
+    let out = cluster.folder().join(format!("new-{node}"));
+    let name = &cluster.nodes[node].name;
+    cluster.operator.run(&format!("node renew {name} --out"), &[&out.display().to_string()]);
+    out
+}
+
+/// Brings files into the folder of a node, in this order.
+fn bring(cluster: &Cluster, node: usize, from: &std::path::Path, names: &[&str]) {
+    for name in names {
+        fs::copy(from.join(name), cluster.nodes[node].folder.join(name)).unwrap();
+    }
+}
+
+fn term(cluster: &Cluster) -> Value {
+    cluster.operator.json("status")["nodes"][0]["report"]["term"].clone()
+}
+
+/// Waits until every node uses a certificate that ends later by this field than it did before.
+fn wait_until_later(cluster: &Cluster, field: &str, before: &[Value]) {
+    let is_later = |(now, before): (&Value, &Value)| {
+        now["refused"].is_null() && now[field].as_i64() > before[field].as_i64()
+    };
+    let all = |now: &Vec<Value>| now.iter().zip(before).all(is_later);
+    wait::until_fits("every node to use what is new", || reports(cluster), all);
+}
+
+#[test]
+fn certificates_are_replaced_under_load_and_nobody_is_cut_off() {
+    let mut cluster = Cluster::form(&Setup { timers: "global", ..Setup::default() });
+    cluster.apply(&traffic::file(&[]));
+    let (term_before, before) = (term(&cluster), reports_before(&cluster));
+    let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
+
+    // Half of a pair is refused, with its reason, and changes nothing.
+    let new = renewed(&cluster, 1);
+    bring(&cluster, 1, &new, &["node.key"]);
+    let told = cluster.operator.wait_for("status", "rejected its new certificate files");
+    assert!(told.contains("node.pem"), "{told}");
+    assert!(cluster.nodes[1].get("/metrics").1.contains("gslb_certificate_stuck 1"));
+    cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
+
+    // The other half, and all of it on the others: one of them is told to look at once.
+    bring(&cluster, 1, &new, &["node.pem"]);
+    for node in [0, 2] {
+        let new = renewed(&cluster, node);
+        bring(&cluster, node, &new, &["node.key", "node.pem", "ca.pem"]);
+    }
+    cluster.nodes[2].process().signal("HUP");
+    wait_until_later(&cluster, "ends_s", &before);
+    for weight in [8, 9, 10] {
+        cluster.operator.run(&format!("set-weight iad {weight} --wait --timeout 30s"), &[]);
+    }
+    load.all_answered(100);
+    assert_eq!(term(&cluster), term_before, "nobody had to be elected");
+    let metrics = cluster.nodes[0].get("/metrics").1;
+    assert!(metrics.contains("gslb_certificate_left_seconds{of=\"node\"} 1"), "{metrics}");
+}
+
+#[test]
+fn a_new_authority_takes_over_and_what_the_old_one_signed_is_refused_afterwards() {
+    let cluster = Cluster::form(&Setup { nodes: 2, places: Vec::new(), ..Setup::default() });
+    cluster.apply(&traffic::file(&[]));
+    let folder = cluster.operator.context().parent().unwrap().to_owned();
+    let old = cluster.folder().join("old-admin");
+    cluster.operator.run("cluster add-admin ann --out", &[&old.display().to_string()]);
+    let old = Operator::new(&old.join("ctl.toml"));
+    let before = reports_before(&cluster);
+    cluster.operator.run("cluster rotate-ca", &[]);
+    let twice = cluster.operator.attempt("cluster rotate-ca", &[]);
+    assert!(twice.code != 0 && twice.err.contains("already in progress"), "{twice:?}");
+    fs::copy(folder.join("ca.pem"), old.context().with_file_name("ca.pem")).unwrap();
+    // Both are trusted everywhere before anybody shows a certificate of the new one.
+    for node in [0, 1] {
+        bring(&cluster, node, &folder, &["ca.pem"]);
+    }
+    wait_until_later(&cluster, "authority_ends_s", &before);
+    for node in [0, 1] {
+        let new = renewed(&cluster, node);
+        bring(&cluster, node, &new, &["node.key", "node.pem"]);
+        cluster.operator.run(&format!("set-weight iad {node} --wait --timeout 30s"), &[]);
+        old.run("set-weight fra 7 --wait --timeout 30s", &[]);
+    }
+    cluster.operator.run("cluster issuer", &[]);
+    cluster.operator.run("cluster rotate-ca --retire", &[]);
+    for node in [0, 1] {
+        bring(&cluster, node, &folder, &["ca.pem"]);
+    }
+    let status = || old.attempt("status", &[]);
+    wait::until_fits("the old certificates to be refused", status, |said| said.code != 0);
+    cluster.operator.run("set-weight iad 9 --wait --timeout 30s", &[]);
+    for node in reports(&cluster) {
+        assert!(node["refused"].is_null(), "{node}");
+    }
+}

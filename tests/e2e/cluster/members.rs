@@ -1,0 +1,163 @@
+//! Nodes that come and go.
+
+use crate::failures::crashes::wait_for_sync;
+use crate::traffic::{self, gives, www};
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::{Operator, find, list};
+use gslb_tests::registers::{first, only};
+use gslb_tests::wait;
+
+#[test]
+fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
+    let setup = Setup::default();
+    let mut cluster = Cluster::form(&setup);
+    cluster.apply(&traffic::file(&[]));
+    let gone = (0..3).find(|index| *index != cluster.leader()).unwrap();
+    let name = cluster.nodes[gone].name.clone();
+    cluster.operator.run(&format!("node remove {name}"), &[]);
+    // While it runs it says so itself, and the others tell of it.
+    let others = only(&cluster, (gone + 1) % 3);
+    for (asked, told) in
+        [(&only(&cluster, gone), "was removed from the cluster"), (&others, "still runs")]
+    {
+        asked.until("status to tell of the removed one", "status", |status| {
+            status["warnings"].to_string().contains(told)
+        });
+    }
+    // After a restart, too, and who asks it first hears another node.
+    cluster.nodes[gone].kill();
+    cluster.nodes[gone].start();
+    let asked = only(&cluster, gone);
+    asked.wait_for("status", "was removed from the cluster");
+    let refused = asked.attempt("set-weight iad 9", &[]);
+    assert!(refused.err.contains("this node was removed from the cluster"), "{refused:?}");
+    // Its old state answers nobody, and the log says why.
+    let www = www();
+    wait::until("a node that was removed to close its DNS port", || {
+        let (log, answer) = (cluster.nodes[gone].log(), www.send(cluster.nodes[gone].dns()));
+        let is_told = log.contains("outdated, so it does not answer DNS queries");
+        if is_told && answer.is_err() { Ok(()) } else { Err(format!("{answer:?}\n{log}")) }
+    });
+    let all = first(&cluster, gone);
+    all.run("set-weight iad 9 --wait", &[]);
+    assert!(!all.json("status")["warnings"].to_string().contains("use another node"));
+    cluster.nodes[gone].kill();
+    cluster.nodes.remove(gone);
+    let left: Vec<(&str, &str)> = cluster.nodes.iter().map(|node| (&*node.name, "voter")).collect();
+    wait_for(&cluster.operator, &left);
+    let again = cluster.operator.retry(&format!("node remove {name}"), &[]);
+    assert!(again.out.starts_with("no changes"), "{again:?}");
+
+    // The newcomer gets a number that was never given before, and all that was agreed so far.
+    cluster.add("n4", &setup);
+    cluster.wait_for_voters();
+    let listed = cluster.operator.json("node list");
+    assert_eq!(find(&listed["nodes"], "name", "n4")["id"], 4, "{listed}");
+    cluster.wait_for_answer(&[2], &www, gives(0));
+    cluster.operator.run("force fra down --for 5m --reason test --wait --timeout 30s", &[]);
+    // Of what comes to iad a part goes on, as its weight was lowered.
+    cluster.wait_for_answer(&[0, 1, 2], &www, |answer| gives(1)(answer) || gives(2)(answer));
+    let twice = cluster.operator.attempt(
+        "node add n4 --raft 127.0.0.1:1 --api 127.0.0.1:2 --out",
+        &[&cluster.folder().join("twice").display().to_string()],
+    );
+    assert_eq!(twice.code, 1, "{twice:?}");
+    the_leader_is_replaced_by_a_voter(&cluster);
+}
+
+/// And `gslbctl` asks that one from then on, though it did not know it before.
+fn the_leader_is_replaced_by_a_voter(cluster: &Cluster) {
+    let leader = cluster.leader();
+    let [old, by, other] = [0, 1, 2].map(|next| &cluster.nodes[(leader + next) % 3]);
+    let context = cluster.operator.context();
+    let text = std::fs::read_to_string(context).unwrap();
+    std::fs::write(context, text.replace(&by.api(), &old.api())).unwrap();
+    cluster.operator.run(&format!("node replace {} --by {}", old.name, by.name), &[]);
+    let text = std::fs::read_to_string(context).unwrap();
+    assert!(text.contains(&by.api()) && !text.contains(&old.api()), "{text}");
+    let mut wanted = [(&*by.name, "voter"), (&*other.name, "voter")];
+    wanted.sort_unstable();
+    wait_for(&cluster.operator, &wanted);
+}
+
+fn wait_for(operator: &Operator, wanted: &[(&str, &str)]) {
+    operator.until(&format!("the members to be {wanted:?}"), "node list", |listed| {
+        let members =
+            list(&listed["nodes"]).iter().map(|n| (n["name"].as_str(), n["member"].as_str()));
+        members.eq(wanted.iter().map(|(name, member)| (Some(*name), Some(*member))))
+    });
+}
+
+#[test]
+fn a_voter_is_replaced_stood_in_for_and_drained() {
+    let setup = Setup::default();
+    let mut cluster = Cluster::form(&setup);
+    let operator = cluster.operator.clone();
+    // The leader hands over when it is drained, and tells that it is not ready.
+    let leader = cluster.leader();
+    let name = cluster.nodes[leader].name.clone();
+    operator.run(&format!("node drain {name} --reason test"), &[]);
+    wait::until_true("another to lead", || cluster.leader() != leader);
+    assert!(cluster.nodes[leader].get("/readyz").0.contains("503"));
+    let told = operator.run("status", &[]).out;
+    assert!(told.contains(&format!("node {name} is drained")), "{told}");
+    operator.run(&format!("node drain {name} --clear"), &[]);
+
+    // A fourth takes the place of the one that leads.
+    cluster.add("n4", &setup);
+    cluster.wait_for_voters();
+    operator.run("node demote n4", &[]);
+    wait_for(&operator, &[("n1", "voter"), ("n2", "voter"), ("n3", "voter"), ("n4", "learner")]);
+    let leader = cluster.leader();
+    let old = cluster.nodes[leader].name.clone();
+    operator.run(&format!("node replace {old} --by n4 --reason test"), &[]);
+    let left: Vec<&str> = ["n1", "n2", "n3", "n4"].into_iter().filter(|n| *n != old).collect();
+    let wanted: Vec<(&str, &str)> = left.iter().map(|name| (*name, "voter")).collect();
+    // The one that is replaced may never hear of it.
+    wait_for(&only(&cluster, (leader + 1) % 3), &wanted);
+    let gone = cluster.nodes.iter().position(|node| node.name == old).unwrap();
+    cluster.nodes[gone].kill();
+    cluster.nodes.remove(gone);
+
+    // One stands by and takes the vote of one that dies.
+    cluster.add("n5", &setup);
+    cluster.wait_for_voters();
+    operator.run("node demote n5", &[]);
+    operator.run("node autopilot on --dead-after 6s", &[]);
+    let mut wanted = wanted;
+    wanted.push(("n5", "learner"));
+    wait_for(&operator, &wanted);
+    let leader = cluster.nodes[cluster.leader()].name.clone();
+    let dead = cluster.nodes.iter().position(|n| n.name != leader && n.name != "n5").unwrap();
+    let name = cluster.nodes[dead].name.clone();
+    cluster.nodes[dead].kill();
+    let stood_in: Vec<(&str, &str)> =
+        wanted.iter().map(|(n, _)| (*n, if *n == name { "learner" } else { "voter" })).collect();
+    wait_for(&operator, &stood_in);
+    let audit = operator.run("audit", &[]).out;
+    assert!(audit.contains("autopilot"), "{audit}");
+}
+
+#[test]
+fn a_vote_that_the_majority_needs_is_not_taken() {
+    let mut cluster = Cluster::form(&Setup::default());
+    let leader = cluster.leader();
+    let others: Vec<usize> = (0..3).filter(|index| *index != leader).collect();
+    // Only who was heard falls silent.
+    wait_for_sync(&cluster);
+    cluster.nodes[others[0]].kill();
+    let silent = cluster.nodes[others[0]].name.clone();
+    let needed = cluster.nodes[others[1]].name.clone();
+    // The leader counts it for some seconds after its last word, which a heartbeat may have missed.
+    cluster.operator.until("the silence to be noticed", "status", |status| {
+        find(&status["nodes"], "name", &silent)["heard_ms_ago"].as_u64() > Some(9_000)
+    });
+    let refused = cluster.operator.attempt(&format!("node demote {needed}"), &[]);
+    assert_eq!(refused.code, 1, "{refused:?}");
+    assert!(refused.err.contains(&format!("unreachable: {silent}")), "{refused:?}");
+    // The silent one can be spared.
+    cluster.operator.run(&format!("node remove {silent}"), &[]);
+    cluster
+        .operator
+        .until("the cluster to be of two", "node list", |listed| list(&listed["nodes"]).len() == 2);
+}

@@ -1,0 +1,14 @@
+//! Tests of cluster administration: membership, certificates, access, backups and upgrades.
+//!
+//! The tests change a running cluster with `gslbctl`, then check the state and the answers of its nodes.
+
+mod access;
+mod audit_trail;
+mod backups;
+mod backups_with_geoip;
+mod certificates;
+mod joining;
+mod members;
+mod moves;
+mod observers;
+mod rolling_upgrades;

@@ -1,0 +1,175 @@
+//! Observers: they answer as the members do, move on when one dies, and start with nobody there.
+
+use crate::steering::geoip;
+use crate::traffic::{self, REGIONS};
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::node::Node;
+use gslb_tests::operator::{find, list};
+use gslb_tests::registers::of_node;
+use gslb_tests::wait;
+use serde_json::Value;
+use std::net::SocketAddr;
+
+/// What a node answers to many clients and names.
+fn answers(server: SocketAddr) -> Vec<String> {
+    let mut told = Vec::new();
+    let mut ask = |query: Query| {
+        let mut answer = query.ask(server);
+        // Who was held up for some seconds marks what it says as old, and says the same.
+        (answer.extended_error, answer.length) = (None, 0);
+        answer.extended_text.clear();
+        told.push(format!("{answer:?}"));
+    };
+    for number in geoip::numbers_with_one_region().into_iter().step_by(2) {
+        for rtype in ["A", "AAAA", "TXT"] {
+            ask(Query::new("near.shop.example.", rtype).subnet(&format!("10.{number}.7.0/24")));
+        }
+    }
+    for name in ["shop.example.", "www-static.shop.example.", "none.shop.example.", "no.example."] {
+        for rtype in ["A", "SOA", "NS"] {
+            ask(Query::new(name, rtype));
+            ask(Query::new(name, rtype).tcp());
+        }
+    }
+    told
+}
+
+/// Waits until what `status` says of a node `fits`.
+fn wait_for(cluster: &Cluster, node: &Node, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
+    let of = |status: &Value| find(&status["nodes"], "name", &node.name).clone();
+    let what = format!("{} to {what}", node.name);
+    of(&cluster.operator.until(&what, "status", |status| fits(&of(status))))
+}
+
+/// Waits until an observer follows one of these nodes, and gives the way that what it hears comes.
+fn wait_until_fed_by(cluster: &Cluster, observer: &Node, by: &[&str]) -> Vec<String> {
+    let path = |node: &Value| -> Vec<String> {
+        let names = list(&node["report"]["feed"]["path"]).iter();
+        names.filter_map(|name| name.as_str().map(str::to_owned)).collect()
+    };
+    let what = format!("be fed by one of {by:?}");
+    path(&wait_for(cluster, observer, &what, |node| {
+        let is_fed = path(node).last().is_some_and(|last| by.contains(&&**last));
+        is_fed && node["heard"] == true
+    }))
+}
+
+fn same_answers(of: &Node, wanted: &[String]) {
+    let got = answers(of.dns());
+    for (got, wanted) in got.iter().zip(wanted) {
+        assert_eq!(got, wanted, "{}", of.name);
+    }
+}
+
+#[test]
+fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
+    let (setup, mut cluster) = (Setup::default(), Cluster::form(&Setup::default()));
+    cluster.apply(&traffic::file(&[]));
+    let members: Vec<String> = cluster.nodes.iter().map(Node::raft).collect();
+    // One by the members' place files, one behind it, one with files of its own.
+    let near = cluster.add_observer("near", &setup, &members, &[]);
+    let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
+    let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.places);
+    // Members have it; nobody waits for observers.
+    cluster.operator.run("audit verify", &[]);
+    // The first that it can reach, which is not always the first of its list.
+    let fed_by = wait_until_fed_by(&cluster, &near, &["n1", "n2", "n3"]);
+    let path = wait_until_fed_by(&cluster, &far, &["near"]);
+    assert_eq!(path, [&fed_by[..], &["near".to_owned()]].concat());
+    wait_until_fed_by(&cluster, &edge, &["n2", "n3"]);
+    let nodes = &cluster.operator.json("status")["nodes"];
+    let edition = &find(nodes, "name", "n1")["report"]["places"]["id"];
+    for observer in [&near, &far, &edge] {
+        wait_for(&cluster, observer, "have the place data by the feed", |node| {
+            node["report"]["places"]["id"] == *edition
+        });
+        assert!(observer.get("/readyz").1.contains("[+]feed ok"), "{:?}", observer.get("/readyz"));
+    }
+    let listed = cluster.operator.json("node list").to_string();
+    assert!(listed.contains("\"observer\""), "{listed}");
+
+    // A change with --wait is served by all of them when it returns, and the answers are the same.
+    let line_of = "force fra down --for 5m --reason test --wait --timeout 30s";
+    let said = cluster.operator.run(line_of, &[]).out;
+    for name in ["n1", "near", "far", "edge"] {
+        assert!(said.contains("served by") && said.contains(name), "{said}");
+    }
+    let wanted = answers(cluster.nodes[0].dns());
+    assert!(!wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is out");
+    for observer in [&near, &far, &edge] {
+        same_answers(observer, &wanted);
+    }
+
+    a_frozen_one_is_named_soon(&cluster, &mut edge);
+
+    // An observer leaves changes and users to the members.
+    let only = of_node(&cluster, &near);
+    let refused = only.attempt("set-weight fra 3", &[]);
+    assert!(refused.code == 1 && refused.err.contains("observer"), "{refused:?}");
+    let status = only.json("status");
+    assert_eq!(status["asked"], find(&status["nodes"], "name", "near")["id"]);
+
+    // The member that feeds it dies: it moves on.
+    let dead = cluster.nodes.iter().position(|node| node.name == fed_by[0]).unwrap();
+    cluster.nodes[dead].kill();
+    let others = cluster.nodes.iter().map(|node| &*node.name).filter(|name| *name != fed_by[0]);
+    wait_until_fed_by(&cluster, &near, &others.collect::<Vec<_>>());
+    // The others are asked from here on.
+    cluster.nodes.swap(0, dead);
+    cluster.operator.run("clear fra --wait --timeout 30s", &[]);
+    let wanted = answers(cluster.nodes[1].dns());
+    assert!(wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is back");
+    for observer in [&near, &far, &edge] {
+        wait::until("the same answers", || {
+            let got = answers(observer.dns());
+            let other = got.into_iter().zip(&wanted).find(|(got, wanted)| got != *wanted);
+            other.map_or(Ok(()), |other| Err(format!("{}: {other:?}", observer.name)))
+        });
+    }
+
+    // One that refuses queries once it is cut off answers from its first moment on.
+    edge.restart_with_dns("when_stale = \"servfail\"");
+    let first = Query::new("near.shop.example.", "A").until(edge.dns(), |_| true);
+    assert_eq!((&*first.rcode, first.extended_error), ("NOERROR", None), "{first:?}");
+
+    // A removed one is refused from then on, and goes on answering.
+    cluster.operator.run("node remove edge", &[]);
+    let is_refused = |log: &String| log.contains("was removed");
+    wait::until_fits("the removed one to be refused", || edge.log(), is_refused);
+    same_answers(&edge, &wanted);
+    edge.kill();
+
+    they_go_on_alone(&mut cluster, [near, far]);
+}
+
+/// Nobody takes its last report for one of now.
+fn a_frozen_one_is_named_soon(cluster: &Cluster, observer: &mut Node) {
+    observer.process().signal("STOP");
+    cluster.operator.until("status to name the frozen observer", "status", |status| {
+        status["warnings"].to_string().contains(&observer.name)
+    });
+    observer.process().signal("CONT");
+}
+
+/// Nobody is left: they go on, say that it is stale, and start again with what they have stored.
+fn they_go_on_alone(cluster: &mut Cluster, mut observers: [Node; 2]) {
+    let query = Query::new("near.shop.example.", "A").subnet("10.3.7.0/24");
+    let before = query.ask(cluster.nodes[1].dns());
+    for node in &mut cluster.nodes[1..] {
+        node.kill();
+    }
+    for observer in &mut observers {
+        let (answer, code) = (query.ask(observer.dns()), observer.stop());
+        assert_eq!((answer.answers, code), (before.answers.clone(), Some(0)), "{}", observer.log());
+        observer.start();
+    }
+    for observer in &observers {
+        // By the stored state, and marked.
+        let answer = query.until(observer.dns(), |answer| answer.extended_error == Some(3));
+        assert_eq!(
+            (answer.answers, answer.subnet),
+            (before.answers.clone(), before.subnet.clone())
+        );
+    }
+}

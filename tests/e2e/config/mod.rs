@@ -1,0 +1,8 @@
+//! Tests of configuration changes.
+//!
+//! The tests preview, apply and undo changes, and check that all nodes serve them or that the cluster refuses them.
+
+mod budgets;
+mod changes;
+mod mistaken_apply;
+mod plans;

@@ -1,0 +1,115 @@
+//! What a change would do is told before it is made, and comes true.
+
+use crate::steering::geoip::numbers_with_one_region;
+use crate::traffic::{self, REGIONS};
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// How far a forecast may be from what then happens, in points.
+const POINTS: f64 = 5.0;
+
+/// Clients of many places ask for two names, some more often than others; gives the share of each region
+/// in the answers, percent, and how many there were.
+fn ask(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
+    let mut counts: BTreeMap<String, f64> = BTreeMap::new();
+    let mut all = 0.0;
+    for (nth, number) in numbers_with_one_region().into_iter().enumerate() {
+        for n in 0..12 + 12 * (nth % 3) {
+            let name = if n % 3 == 0 { "shares.shop.example." } else { "near.shop.example." };
+            let query = Query::new(name, "A").subnet(&format!("10.{number}.{n}.0/24"));
+            // Both names at each node: what one tells is by the second, and some have run for a few only.
+            let answer = query.ask(cluster.nodes[n / 3 % cluster.nodes.len()].dns());
+            let region = REGIONS.iter().find(|r| answer.data() == [r.v4()]).unwrap();
+            *counts.entry(region.id.to_owned()).or_default() += 1.0;
+            all += 1.0;
+        }
+    }
+    let shares = counts.into_iter().map(|(region, count)| (region, 100.0 * count / all));
+    (shares.collect(), all)
+}
+
+fn told(plan: &Value, when: &str) -> BTreeMap<String, f64> {
+    let all = plan["forecast"]["queries"].as_f64().unwrap();
+    let regions = plan["forecast"]["regions"].as_object().unwrap();
+    let share = |load: &Value| 100.0 * load[when].as_f64().unwrap() / all;
+    regions.iter().map(|(region, load)| (region.clone(), share(load))).collect()
+}
+
+fn assert_near(told: &BTreeMap<String, f64>, measured: &BTreeMap<String, f64>) {
+    for region in REGIONS.iter().map(|r| r.id) {
+        let of = |shares: &BTreeMap<String, f64>| shares.get(region).copied().unwrap_or(0.0);
+        let off = (of(told) - of(measured)).abs();
+        assert!(off < POINTS, "{region}: told {told:?}, measured {measured:?}");
+    }
+}
+
+#[test]
+fn a_plan_tells_within_five_points_what_the_change_then_does() {
+    let cluster = traffic::cluster(3);
+    let operator = &cluster.operator;
+    let quiet = operator.run("drain fra --for 10m --reason test --plan", &[]).out;
+    assert!(quiet.contains("there were no recent queries for steered names"), "{quiet}");
+
+    let (before, asked) = ask(&cluster);
+    let drain = "drain fra --for 10m --reason test --plan";
+    let plan = operator.until("the nodes have counted what was asked", drain, |plan| {
+        plan["forecast"]["seen"].as_f64() > Some(0.98 * asked)
+    });
+    assert_eq!(plan["nodes"].as_array().map(Vec::len), Some(3), "{plan}");
+    assert_near(&told(&plan, "now"), &before);
+    let said = operator.run(drain, &[]).out;
+    assert!(
+        said.contains("nothing was changed") && said.contains("of the queries would move"),
+        "{said}"
+    );
+    assert_eq!(operator.json("overrides"), Value::Array(Vec::new()), "a plan changes nothing");
+    // Those who are led to Frankfurt are those who would move.
+    let moved: f64 =
+        plan["forecast"]["moved"].as_object().unwrap().values().filter_map(Value::as_f64).sum();
+    let share = 100.0 * moved / plan["forecast"]["queries"].as_f64().unwrap();
+    assert!((share - told(&plan, "now")["fra"]).abs() < 0.01, "{plan}");
+
+    operator.run("drain fra --for 10m --reason test --wait --timeout 30s", &[]);
+    assert_near(&told(&plan, "after"), &ask(&cluster).0);
+
+    let wrong = operator.attempt("drain nowhere --for 10m --reason test --plan", &[]);
+    assert!(wrong.err.contains("there is no region or endpoint nowhere"), "{wrong:?}");
+    let clear = operator.json("clear fra --plan");
+    assert!(told(&clear, "after")["fra"] > 10.0, "{clear}");
+}
+
+#[test]
+fn a_plan_of_a_file_tells_what_would_change_and_who_would_move() {
+    let cluster = Cluster::form(&Setup::default());
+    let file = traffic::file(&[]);
+    let now = cluster.apply(&file)["revision"].clone();
+    let (before, asked) = ask(&cluster);
+    // The name by distance then leads to Ashburn first, which can take all of it.
+    let other = file
+        .replace("policy = \"nearest\"", "policy = \"first-iad\"")
+        .replace("id = \"iad\"\n", "id = \"iad\"\ncapacity = 9000\n")
+        + "[[policies]]\nid = \"first-iad\"\nfilters = [{ kind = \"failover\", order = [\"iad\"] }]\n";
+    let line = format!("apply --plan -f {}", cluster.write("other.toml", &other));
+    let planned =
+        cluster.operator.until("the nodes have counted what was asked", &line, |planned| {
+            planned["plan"]["forecast"]["seen"].as_f64() > Some(0.98 * asked)
+        });
+    let plan = &planned["plan"];
+    assert_eq!(planned["changes"], cluster.apply_dry(&other)["changes"]);
+    assert_eq!((&planned["dry_run"], &plan["capacities"]["iad"]), (&true.into(), &9_000.0.into()));
+    assert_near(&told(plan, "now"), &before);
+    let said = cluster.operator.run(&line, &[]).out;
+    for part in
+        ["~ names[near.shop.example.]", "OF CAPACITY", "of the queries would move", "n1, n2, n3"]
+    {
+        assert!(said.contains(part), "{part}: {said}");
+    }
+    assert_eq!(cluster.operator.json("status")["config"], now, "a plan changes nothing");
+
+    cluster.apply(&other);
+    assert_near(&told(plan, "after"), &ask(&cluster).0);
+    let both = cluster.operator.attempt(&line, &["--wait"]);
+    assert_eq!(both.code, 2, "{both:?}");
+}

@@ -1,0 +1,310 @@
+//! The files in deploy/containers. No container engine is needed: namespaces give each node what they declare, which is a
+//! read-only root with nothing but the programs, a user without rights, a network, volumes and arguments.
+
+use crate::deploy::pipelines::assert_valid;
+use crate::traffic::{self, gives, www};
+use gslb_tests::hosts::Hosts;
+use gslb_tests::operator::{Operator, Said, find, list};
+use gslb_tests::process::Process;
+use gslb_tests::{programs, tree, wait};
+use serde_json::Value;
+use std::fs;
+use std::net::SocketAddr;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+fn sample(name: &str) -> PathBuf {
+    tree::root().join("deploy/containers").join(name)
+}
+
+fn objects(name: &str) -> Value {
+    let text = fs::read_to_string(sample(name)).unwrap();
+    text.split("\n---\n").map(|text| serde_saphyr::from_str::<Value>(text).unwrap()).collect()
+}
+
+fn texts(value: &Value) -> Vec<String> {
+    list(value).iter().map(|text| text.as_str().unwrap().to_owned()).collect()
+}
+
+/// The arguments of an instruction of the Dockerfile, in its JSON form.
+fn instruction(word: &str) -> Vec<String> {
+    let text = fs::read_to_string(sample("Dockerfile")).unwrap();
+    let line = text.lines().find(|line| line.starts_with(word)).unwrap();
+    serde_json::from_str(&line[line.find('[').unwrap()..]).unwrap()
+}
+
+/// What follows `gslbctl` in the line of the manual that has this text.
+fn of_the_manual(text: &str) -> String {
+    let page = fs::read_to_string(tree::root().join("docs/containers.md")).unwrap();
+    let line = page.lines().find(|line| line.contains(text)).unwrap();
+    line.split_once("ctl ").unwrap().1.to_owned()
+}
+
+fn sh(script: &str) {
+    let said = Said::of(&Command::new("sh").args(["-ec", script]).output().unwrap());
+    assert_eq!(said.code, 0, "{script}\n{said:?}");
+}
+
+#[test]
+fn the_files_follow_the_published_schemas() {
+    let Some(()) = programs::need(&["check-jsonschema", "kubernetes-validate"]) else { return };
+    assert_valid("vendor.compose-spec", &[sample("compose.yaml")]);
+    let mut check = Command::new(programs::find("kubernetes-validate").unwrap());
+    check
+        .arg("--strict")
+        .args(["kubernetes-members.yaml", "kubernetes-observers.yaml"].map(sample));
+    let said = Said::of(&check.output().unwrap());
+    assert!(said.code == 0 && said.out.matches(" passed ").count() == 5, "{said:?}");
+    let read = |path: PathBuf| fs::read_to_string(path).unwrap();
+    let manifest: toml::Table = read(tree::root().join("Cargo.toml")).parse().unwrap();
+    let rust = manifest["workspace"]["package"]["rust-version"].as_str().unwrap();
+    assert!(read(sample("Dockerfile")).contains(&format!("/rust:{rust}-")));
+    assert!(read(sample("Dockerfile.dockerignore")).contains("deploy/containers/lab\n"));
+}
+
+/// The image, and hosts to run it on.
+struct Engine {
+    hosts: Hosts,
+    folder: tempfile::TempDir,
+}
+
+#[derive(Clone, Default)]
+struct Container {
+    host: usize,
+    user: u64,
+    /// Each as `name=value`.
+    sysctls: Vec<String>,
+    /// Each as `folder:place`.
+    volumes: Vec<String>,
+    directory: String,
+}
+
+impl Engine {
+    fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let (root, program) = (folder.path().join("root"), programs::gslb_node());
+        // Unlike that of the image, the program of the tests needs the C library.
+        sh(&format!(
+            "umask 022; mkdir {root:?}; cd {root:?}; mkdir -p usr/bin etc proc project var/lib/gslb secrets/gslb-0 \
+             secrets/gslb-1 secrets/gslb-2; touch usr/bin/gslb-node etc/hosts; ln -s gslb-node usr/bin/gslbctl; \
+             for library in $(ldd {program:?} | grep -o '/[^ ]*'); do install -D $library ./$library; done"
+        ));
+        Self { hosts: Hosts::new(4), folder }
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).display().to_string()
+    }
+
+    fn command(&self, container: &Container, args: &[String]) -> Command {
+        let Container { host, user, sysctls, volumes, directory } = container;
+        let (root, program) = (self.path("root"), programs::gslb_node());
+        let mut script =
+            format!("mount --bind {root} {root}; mount -o remount,bind,ro {root}; cd {root}; ");
+        script += &format!("mount -t proc proc proc; mount --bind {program:?} usr/bin/gslb-node; ");
+        for (name, value) in sysctls.iter().map(|of| of.split_once('=').unwrap()) {
+            script += &format!("echo '{value}' > /proc/sys/{}; ", name.replace('.', "/"));
+        }
+        for (from, to) in volumes.iter().map(|of| of.split_once(':').unwrap()) {
+            script += &format!("mount --bind {from} .{to}; ");
+        }
+        script += &format!(
+            "exec setpriv --no-new-privs unshare --root=. --wd=/{directory} --setgid={user} --setuid={user} \
+             /usr/bin/\"$@\""
+        );
+        let mut command = Command::new("ip");
+        command
+            .args(["netns", "exec", self.hosts.name(*host), "sh", "-ec", &script, "sh"])
+            .args(args);
+        command
+    }
+
+    fn run(&self, container: &Container, args: &[String]) -> Said {
+        Said::of(&self.command(container, args).output().unwrap())
+    }
+
+    fn start(&self, container: &Container, args: &[String]) -> Process {
+        let args = [&instruction("ENTRYPOINT"), args, &["--end-with-stdin".to_owned()]].concat();
+        let name = format!("{}-{}.log", container.user, container.host);
+        Process::start(&name, &mut self.command(container, &args), Path::new(&self.path(&name)))
+    }
+
+    /// Waits until the nodes have formed a cluster and give the answer of a traffic file.
+    fn assert_cluster(&self, operator: &Operator) {
+        operator.until("three voters", "node list", |listed| {
+            list(&listed["nodes"]).iter().filter(|node| node["member"] == "voter").count() == 3
+        });
+        fs::write(self.path("traffic.toml"), traffic::file(&[])).unwrap();
+        operator.retry("apply -f", &[&self.path("traffic.toml")]);
+        (0..3).for_each(|host| self.assert_answers(host));
+    }
+
+    fn assert_answers(&self, host: usize) {
+        www().until(SocketAddr::new(self.hosts.address(host), 53), gives(0));
+    }
+}
+
+/// The machine of a test may be slow.
+fn be_patient(folder: &str) {
+    sh(&format!("echo 'timers = \"patient\"' >> {folder}/node.toml"));
+}
+
+#[test]
+fn the_services_of_the_compose_file_form_a_cluster() {
+    let Some(()) = Hosts::enter(&["setpriv"]) else { return };
+    let (engine, compose) = (Engine::new(), objects("compose.yaml"));
+    let (services, here) = (&compose[0]["services"], engine.path("here"));
+    sh(&format!("install -d -o 1000 -g 1000 {here}; ip addr add 172.30.53.1/24 dev lab"));
+    let container = |host: usize, service: &Value| Container {
+        host,
+        user: 1_000,
+        sysctls: (service["sysctls"].as_object().unwrap().iter())
+            .map(|(name, value)| format!("{name}={}", value.as_str().unwrap()))
+            .collect(),
+        volumes: texts(&service["volumes"]).iter().map(|of| of.replacen('.', &here, 1)).collect(),
+        directory: service["working_dir"].as_str().unwrap_or_default().to_owned(),
+    };
+    let init = of_the_manual("cluster init --dir lab").split(' ').map(str::to_owned).collect();
+    let init = [texts(&services["gslbctl"]["entrypoint"]), init].concat();
+    let made = engine.run(&container(3, &services["gslbctl"]), &init);
+    assert_eq!(made.code, 0, "{made:?}");
+    let first = container(0, &services["n1"]);
+    let health = || engine.run(&first, &instruction("HEALTHCHECK"));
+    assert_eq!(health().code, 1);
+    let mut nodes = [0, 1, 2].map(|host| {
+        let service = &services[format!("n{}", host + 1)];
+        let address = service["networks"]["nodes"]["ipv4_address"].as_str().unwrap();
+        sh(&format!("ip -n {} addr add {address}/24 dev eth0", engine.hosts.name(host)));
+        be_patient(&format!("{here}/lab/n{}", host + 1));
+        engine.start(&container(host, service), &instruction("CMD"))
+    });
+    let context = services["gslbctl"]["environment"]["GSLBCTL_CONTEXT"].as_str().unwrap();
+    let operator = Operator::new(Path::new(&context.replace("/project", &here)));
+    // `up --wait` returns before there is a traffic file.
+    wait::until_fits("a healthy container", health, |said| said.code == 0);
+    engine.assert_cluster(&operator);
+    operator.retry("node drain n1", &[]);
+    wait::until_fits("an unhealthy one", health, |said| {
+        said.code == 1 && said.err.contains("[-]drained")
+    });
+    let status = fs::read_to_string(format!("/proc/{}/status", nodes[0].id())).unwrap();
+    assert!(
+        status.contains("Uid:\t1000\t1000") && status.contains("CapEff:\t0000000000000000"),
+        "{status}"
+    );
+    assert!(nodes[2].stop().success());
+}
+
+/// Lays a node's folder out as the kubelet does a Secret: files of root that the group can read, behind links.
+fn mount_secret(folder: &str, at: &str) {
+    sh(&format!(
+        "install -d -m 755 {at} {at}/..data; find {folder} -maxdepth 1 -type f -exec install -m 440 -g 65532 -t {at}/..data {{}} +"
+    ));
+    for file in fs::read_dir(format!("{at}/..data")).unwrap().map(|file| file.unwrap().file_name())
+    {
+        symlink(Path::new("..data").join(&file), Path::new(at).join(&file)).unwrap();
+    }
+}
+
+/// A container of a pod, and its arguments. Volumes are folders of their names; all but Secrets are the pod's own.
+fn of_pod(
+    engine: &Engine,
+    host: usize,
+    pod: &Value,
+    container: &Value,
+) -> (Container, Vec<String>) {
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let volume = |mount: &Value| {
+        let secret =
+            find(&pod["volumes"], "name", &text(&mount["name"]))["secret"]["secretName"].as_str();
+        let folder = secret.map_or(format!("volume-{host}"), |name| format!("secret-{name}"));
+        format!("{}:{}", engine.path(&folder), text(&mount["mountPath"]))
+    };
+    let mut volumes: Vec<String> = list(&container["volumeMounts"]).iter().map(volume).collect();
+    volumes.push("/etc/hosts:/etc/hosts".to_owned());
+    let security = &pod["securityContext"];
+    let sysctl = |of: &Value| format!("{}={}", text(&of["name"]), text(&of["value"]));
+    let (user, sysctls) = (
+        security["runAsUser"].as_u64().unwrap(),
+        list(&security["sysctls"]).iter().map(sysctl).collect(),
+    );
+    let args = texts(&container["args"])
+        .iter()
+        .map(|of| of.replace("$(POD)", &format!("gslb-{host}")))
+        .collect();
+    (Container { host, user, sysctls, volumes, ..Container::default() }, args)
+}
+
+/// Asks as the kubelet does: at the pod's address, without a certificate, and without checking that of the node.
+fn assert_probes_pass(engine: &Engine, host: usize, container: &Value) {
+    for probe in
+        ["startupProbe", "livenessProbe", "readinessProbe"].map(|of| &container[of]["httpGet"])
+    {
+        let [scheme, port, path] =
+            ["scheme", "port", "path"].map(|key| probe[key].as_str().unwrap());
+        let port = &find(&container["ports"], "name", port)["containerPort"];
+        let url = format!("{scheme}://{}:{port}{path}", engine.hosts.address(host));
+        let get = || {
+            Said::of(&Command::new("curl").args(["-ksf", "--noproxy", "*", &url]).output().unwrap())
+        };
+        wait::until_fits(&url, get, |said| said.code == 0);
+    }
+}
+
+#[test]
+fn the_pods_of_the_manifests_form_a_cluster_with_an_observer() {
+    let Some(()) = Hosts::enter(&["setpriv", "curl"]) else { return };
+    let (engine, members) = (Engine::new(), objects("kubernetes-members.yaml"));
+    let set = find(&members, "kind", "StatefulSet");
+    let (pod, prod) = (&set["spec"]["template"]["spec"], engine.path("prod"));
+    let [service, namespace] =
+        [&set["spec"]["serviceName"], &set["metadata"]["namespace"]].map(|of| of.as_str().unwrap());
+    let domain = format!("{service}.{namespace}.svc.cluster.local");
+    let line = |host| format!("{} gslb-{host}.{domain}\n", engine.hosts.address(host));
+    fs::write(engine.path("hosts"), [0, 1, 2].map(line).concat()).unwrap();
+    let init = of_the_manual("cluster init --dir prod");
+    let (work, program) = (engine.path(""), programs::gslbctl());
+    sh(&format!(
+        "cd {work}; chmod 644 hosts; mount --bind hosts /etc/hosts; D={domain}; {program:?} {init}"
+    ));
+    for host in 0..3 {
+        be_patient(&format!("{prod}/gslb-{host}"));
+        mount_secret(&format!("{prod}/gslb-{host}"), &engine.path(&format!("secret-gslb-{host}")));
+    }
+    let copy = |host: usize, of: usize| {
+        let (container, _) = of_pod(&engine, host, pod, &pod["initContainers"][0]);
+        let (_, args) = of_pod(&engine, of, pod, &pod["initContainers"][0]);
+        engine.run(&container, &[instruction("ENTRYPOINT"), args].concat())
+    };
+    let start = |host: usize| {
+        sh(&format!("install -d -m 2775 -g 65532 {work}/volume-{host}"));
+        let copied = copy(host, host);
+        assert_eq!(copied.code, 0, "{copied:?}");
+        let (container, args) = of_pod(&engine, host, pod, &pod["containers"][0]);
+        engine.start(&container, &args)
+    };
+    let mut nodes = [0, 1, 2].map(start);
+    let operator = Operator::new(&Path::new(&prod).join("ctl.toml"));
+    engine.assert_cluster(&operator);
+    // A new pod finds its data, and the volume of another node is left alone.
+    assert!(nodes[1].stop().success());
+    assert!(copy(1, 2).err.contains("belongs to another node (gslb-1"));
+    nodes[1] = start(1);
+    assert_probes_pass(&engine, 1, &pod["containers"][0]);
+    engine.assert_answers(1);
+
+    let add = of_the_manual("node add edge-1").replace("203.0.113.7", "10.77.0.4");
+    operator.retry(&add.replace("--out edge-1", "--out"), &[&engine.path("volume-3")]);
+    sh(&format!("chown -R 65532:65532 {work}/volume-3"));
+    let pod = &objects("kubernetes-observers.yaml")[0]["spec"]["template"]["spec"];
+    let (mut container, args) = of_pod(&engine, 3, pod, &pod["containers"][0]);
+    container.sysctls.push("net.ipv4.ip_unprivileged_port_start=53".to_owned());
+    let _observer = engine.start(&container, &args);
+    assert_probes_pass(&engine, 3, &pod["containers"][0]);
+    engine.assert_answers(3);
+    let ready = engine.run(&container, &instruction("HEALTHCHECK"));
+    assert_eq!(ready.code, 0, "{ready:?}");
+    // That takes cluster.key, which a node refuses if its group can read it.
+    operator.retry("dnssec enable shop.example --reason test", &[]);
+}

@@ -1,0 +1,9 @@
+//! Tests of the files in `deploy/`.
+//!
+//! The tests load each file as shipped into the program that it is written for, and run it against real nodes.
+
+mod containers;
+mod monitoring;
+mod package;
+mod pipelines;
+pub(crate) mod samples;

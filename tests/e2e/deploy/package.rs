@@ -1,0 +1,212 @@
+//! The tarball and the Debian package, on a copy of the machine with a systemd of its own.
+
+use crate::failures::crashes::Load;
+use crate::traffic;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::hosts::Hosts;
+use gslb_tests::machine::Machine;
+use gslb_tests::node::Node;
+use gslb_tests::{loopback, programs, tree, wait};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Where the packages lie on the copy, and what an operator has beside them.
+const HOME: &str = "/srv/desk";
+
+/// Packs a program by `cargo dist`, without the time that small files take.
+fn pack(program: &Path, out: &Path) {
+    let mut dist = Command::new(programs::gslb_node().with_file_name("dist"));
+    dist.arg("--program").arg(program).arg("--out").arg(out).args(["--revision", "2"]);
+    dist.env("DEB_BUILD_OPTIONS", "noautodbgsym").env("DPKG_DEB_COMPRESSOR_TYPE", "none");
+    dist.env("GZIP", "-1");
+    let done = dist.output().unwrap();
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+}
+
+/// The same package with the next revision: packing it again takes as long as the rest of the test.
+fn raise_revision(machine: &Machine, package: &str) -> String {
+    let (folder, newer) = (format!("{HOME}/newer"), format!("{HOME}/newer.deb"));
+    machine.run(&format!(
+        "dpkg-deb --raw-extract {package} {folder} && grep '^Version: .*-2$' {folder}/DEBIAN/control && \
+         sed -i '/^Version:/s/2$/3/' {folder}/DEBIAN/control && dpkg-deb -Znone --build {folder} {newer}"
+    ));
+    newer
+}
+
+/// The packages in a folder whose names end so, in order.
+fn packed(out: &Path, end: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(out).unwrap().map(|entry| entry.unwrap().path());
+    let mut packages: Vec<PathBuf> =
+        entries.filter(|path| path.to_string_lossy().ends_with(end)).collect();
+    packages.sort();
+    packages
+}
+
+/// Runs lines of a page as they stand there, by their beginnings, in a folder of the operator.
+fn follow(machine: &Machine, page: &str, folder: &str, begins: &[&str]) {
+    let text = std::fs::read_to_string(tree::root().join(page)).unwrap();
+    for begin in begins {
+        let line = text.lines().find(|line| line.starts_with(begin));
+        let line = line.unwrap_or_else(|| panic!("{page} has no line {begin}"));
+        machine.run(&format!("cd {HOME}/{folder} && {line}"));
+    }
+}
+
+#[test]
+fn the_package_is_installed_upgraded_and_removed() {
+    let Some(()) = Hosts::enter(&["dpkg-buildpackage", "dh"]) else { return };
+    let machine = match Machine::start() {
+        Ok(machine) => machine,
+        Err(why) => return programs::skip(&programs::test(), &why),
+    };
+    let (out, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    // Its symbols are as large as the program.
+    let program = folder.path().join("gslb-node");
+    let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&program).status();
+    assert!(strip.unwrap().success());
+    pack(&program, out.path());
+    // Without it man-db reads all manual pages of the machine anew for each package.
+    machine.run(&format!("mkdir {HOME} && rm -f /var/lib/man-db/auto-update"));
+    let bring = |file: &PathBuf| {
+        let inside = format!("{HOME}/{}", file.file_name().unwrap().to_string_lossy());
+        std::fs::copy(file, machine.path(&inside)).unwrap();
+        inside
+    };
+    let tarball: Vec<String> = packed(out.path(), ".tar.gz").iter().map(bring).collect();
+    let package = bring(&packed(out.path(), ".deb")[0]);
+    let newer = raise_revision(&machine, &package);
+    let install = |package: &str| machine.run(&format!("dpkg --install {package}"));
+
+    the_tarball_is_installed_as_it_says(&machine, &tarball[0]);
+    what_goes_before_the_package_is_named(&machine, &install(&package));
+    let server = a_node_is_configured(&machine);
+    let process = || machine.run("systemctl show --property=MainPID gslb-node");
+    let before = process();
+    let load = Load::start(&[server]);
+    let said = install(&newer);
+    let (asked, wrong) = load.finish();
+    assert!(asked > 50 && wrong.is_empty(), "{asked} asked, {wrong:?}");
+    assert_eq!(process(), before, "the old version runs on");
+    assert!(said.contains("\n  systemctl restart gslb-node\n"), "{said}");
+    machine.run("systemctl restart gslb-node");
+    assert_ne!(process(), before);
+    wait_for_answer(server);
+    the_demo_runs_as_anybody(&machine);
+    the_timer_hands_place_data_over(&machine);
+    keys_and_data_outlive_the_package(&machine, server);
+    machine.run("! systemctl is-active gslb-geoip.timer && ! ls /var/lib/gslb-geoip");
+    machine.run("rm -r /etc/gslb /var/lib/gslb");
+    install(&newer);
+    machine.run("dpkg --purge gslb && ! ls -d /etc/gslb /var/lib/gslb /usr/bin/gslb*");
+    install(&newer);
+    a_node_joins_as_the_service(&machine);
+}
+
+/// By the lines of the manual, with the address of a cluster that runs.
+fn a_node_joins_as_the_service(machine: &Machine) {
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let node = Node::new("fra-2", cluster.folder().join("fra-2"), loopback::fresh(), 53);
+    let token = cluster.token(&node, "1h");
+    std::fs::copy(token, machine.path(HOME).join("fra-2.token")).unwrap();
+    let page = std::fs::read_to_string(tree::root().join("docs/nodes.md")).unwrap();
+    let join = page.lines().find(|line| line.ends_with("--no-start")).unwrap();
+    let join = join.replace("192.0.2.53:8053", &cluster.nodes[0].api());
+    let said = machine.run(&format!("cd {HOME} && {join}"));
+    assert!(said.contains("joined"), "{said}");
+    follow(machine, "docs/nodes.md", "", &["chown -R", "systemctl enable"]);
+    cluster.nodes.push(node);
+    cluster.wait_for_voters();
+    machine.run("systemctl stop gslb-node");
+}
+
+fn the_tarball_is_installed_as_it_says(machine: &Machine, tarball: &str) {
+    machine.run(&format!("cd {HOME} && tar -xzf {tarball} && mv gslb-*-linux unpacked"));
+    follow(machine, "deploy/tarball.md", "unpacked", &["cp -r --", "systemd-sys", "systemctl dae"]);
+    let command = machine.run("systemctl show --property=ExecStart gslb-node");
+    assert!(command.contains("path=/usr/local/bin/gslb-node "), "{command}");
+    machine.run("gslbctl --version && gslb-node --version");
+}
+
+fn what_goes_before_the_package_is_named(machine: &Machine, said: &str) {
+    let hidden = ["bin/gslb-node", "bin/gslbctl", "lib/systemd/system/gslb-node.service"];
+    for path in hidden.map(|path| format!("/usr/local/{path}")) {
+        assert!(said.contains(&path), "{said}");
+        machine.run(&format!("rm {path}"));
+    }
+    machine.run("systemctl daemon-reload");
+    let command = machine.run("systemctl show --property=ExecStart gslb-node");
+    assert!(command.contains("path=/usr/bin/gslb-node "), "{command}");
+    // Nothing is started that has no configuration.
+    assert_eq!(machine.attempt("systemctl is-enabled gslb-node").out, "disabled\n");
+    assert_eq!(machine.attempt("systemctl is-active gslb-node").out, "inactive\n");
+    assert_eq!(machine.run("stat -c '%U %a' /etc/gslb /var/lib/gslb"), "gslb 700\ngslb 700\n");
+    machine.run("rm -r /usr/local/share && man --where gslb-node gslbctl gslbctl-node-add");
+    machine.run("bash -n /usr/share/bash-completion/completions/gslbctl");
+    machine.run("grep 'RIR extended' /usr/share/doc/gslb/copyright");
+}
+
+/// Gives where the node answers.
+fn a_node_is_configured(machine: &Machine) -> SocketAddr {
+    let address = loopback::fresh();
+    machine.run(&format!(
+        "cd {HOME} && gslbctl cluster init --dir prod --name prod --node fra-1={address}"
+    ));
+    let steps = ["cp -r fra-1", "chown -R", "systemctl enable"];
+    follow(machine, "docs/install.md", "prod", &steps);
+    std::fs::write(machine.path(HOME).join("traffic.toml"), traffic::file(&[])).unwrap();
+    let apply =
+        format!("cd {HOME} && gslbctl --context prod/ctl.toml apply --wait -f traffic.toml");
+    wait::until("the traffic file to be applied", || {
+        let said = machine.attempt(&apply);
+        let log = || machine.run("journalctl --unit=gslb-node --lines=20");
+        if said.code == 0 { Ok(()) } else { Err(format!("{said:?}\n{}", log())) }
+    });
+    machine.run("test -s /var/lib/gslb/data.toml");
+    let server = SocketAddr::new(address, 53);
+    wait_for_answer(server);
+    server
+}
+
+/// By the lines of the manual.
+fn the_timer_hands_place_data_over(machine: &Machine) {
+    let program = machine.path("/usr/local/bin/geoipupdate");
+    crate::steering::geoip_updates::write_geoipupdate(&program, Path::new(HOME));
+    let file = machine.path(HOME).join("GeoLite2-City.mmdb");
+    std::fs::copy(tree::data("place/lab/lab-city.mmdb"), file).unwrap();
+    let ctl = format!("GSLBCTL_CONTEXT={HOME}/prod/ctl.toml gslbctl");
+    machine.run(&format!("{ctl} token add geoip --role operator --out /etc/gslb/geoip"));
+    // The lab's file has next to nothing of the Internet.
+    let wider = "[Service]\nEnvironment=MAX_MOVED=100%%\n";
+    machine.run("mkdir /run/systemd/system/gslb-geoip.service.d");
+    machine.run(&format!("echo '{wider}' > /run/systemd/system/gslb-geoip.service.d/wider.conf"));
+    follow(machine, "docs/steering.md", "", &["chown -R gslb", "systemctl enable"]);
+    let said = machine.attempt("systemctl daemon-reload && systemctl start gslb-geoip");
+    assert_eq!(said.code, 0, "{}", machine.run("journalctl --unit=gslb-geoip"));
+    let status = machine.run(&format!("{ctl} geo status"));
+    assert!(status.contains("all nodes use GeoLite2-City.mmdb"), "{status}");
+}
+
+fn wait_for_answer(server: SocketAddr) {
+    wait::until("an answer", || Query::new("www.shop.example.", "A").send(server));
+}
+
+fn the_demo_runs_as_anybody(machine: &Machine) {
+    let folder = format!("{HOME}/empty");
+    machine.run(&format!("mkdir {folder} && chown nobody {folder}"));
+    let demo = format!("systemd-run --unit=demo --uid=nobody --working-directory={folder}");
+    machine.run(&format!("{demo} gslb-node demo"));
+    let log = || machine.run("journalctl --unit=demo");
+    wait::until_fits("the demo to be ready", log, |log| log.contains("Ctrl-C ends the demo."));
+    machine.run(&format!("systemctl stop demo && rmdir {folder}"));
+    assert_eq!(machine.attempt("systemctl is-failed demo").out, "inactive\n");
+}
+
+fn keys_and_data_outlive_the_package(machine: &Machine, server: SocketAddr) {
+    machine.run("dpkg --remove gslb && ! ls /usr/bin/gslb-node");
+    assert!(Query::new("www.shop.example.", "A").send(server).is_err(), "the node runs on");
+    let said = machine.run("dpkg --purge gslb");
+    assert!(said.contains("\n  rm -r /etc/gslb /var/lib/gslb\n"), "{said}");
+    machine.run("test -s /etc/gslb/node.key && test -s /var/lib/gslb/data.toml");
+}

@@ -1,0 +1,12 @@
+//! Tests of nodes as DNS servers.
+//!
+//! Resolvers, proxies and primary servers exchange messages with a node. Tests of single RFCs are in `rfc`.
+
+mod cookies;
+mod floods;
+mod listeners;
+mod many_updates;
+mod query_logs;
+pub(crate) mod resolver;
+pub(crate) mod secondary_zones;
+mod syscalls;

@@ -1,0 +1,347 @@
+//! Signed zones, as Unbound judges them: with the zone's key as its only trust anchor, whatever does not validate is
+//! SERVFAIL.
+
+use crate::dnssec::signed_zone::{
+    NAMES, QUERIES, UNSIGNED, ZONE, all_validate, resolver, validates, wrong,
+};
+use crate::traffic::{self, REGIONS};
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::node::Node;
+use gslb_tests::{programs, wait};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+#[test]
+fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes() {
+    let Some(()) = programs::need(&["unbound"]) else { return };
+    let mut cluster = Cluster::form(&Setup::default());
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    let said = cluster.operator.attempt("dnssec ds shop.example", &[]);
+    assert!(said.code != 0 && said.err.contains("is not signed"), "{said:?}");
+    let node = cluster.nodes[0].dns();
+    for algorithm in ["ecdsap256sha256", "ed25519"] {
+        let line = format!("dnssec enable shop.example --algorithm {algorithm} --wait --reason");
+        cluster.operator.run(&line, &["CHG-1"]);
+        let early = cluster.operator.attempt("dnssec ds shop.example", &[]);
+        assert!(early.code != 0 && early.err.contains("too early"), "{early:?}");
+        let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
+        let folder = tempfile::tempdir().unwrap();
+        let (_unbound, resolver) = resolver(folder.path(), ("shop.example", anchor.trim()), node);
+        let log = folder.path().join("unbound.log");
+        all_validate(resolver, &log);
+        for region in &REGIONS {
+            let over = format!("force {} down --for 5m --wait --reason", region.id);
+            cluster.operator.run(&over, &["test"]);
+            all_validate(resolver, &log);
+            cluster.operator.run(&format!("clear {} --wait", region.id), &[]);
+        }
+        // None is left: some names have no addresses then.
+        for region in &REGIONS {
+            let over =
+                format!("force {} down --for 5m --wait --override-safety --reason", region.id);
+            cluster.operator.run(&over, &["test"]);
+        }
+        all_validate(resolver, &log);
+        for name in ["quiet.shop.example.", "x.quiet.shop.example."] {
+            let answer = Query::new(name, "A").recursive().dnssec().ask(resolver);
+            assert_eq!((answer.rcode.as_str(), answer.answers.len()), ("NOERROR", 0), "{answer:?}");
+        }
+        for region in &REGIONS {
+            cluster.operator.run(&format!("clear {} --wait", region.id), &[]);
+        }
+        // A node that starts anew opens the key again. Without the signatures that it had, and with a wrong clock, it signs
+        // by the time of the others.
+        let clock = folder.path().join("clock");
+        for by in ["+0", "+40d", "-40d"] {
+            let node = &mut cluster.nodes[0];
+            assert_eq!(node.stop(), Some(0));
+            std::fs::remove_file(node.config().with_file_name("data").join("signatures")).unwrap();
+            std::fs::write(&clock, by).unwrap();
+            node.clock = programs::wrong_clock().map(|_| clock.clone());
+            node.start();
+            all_validate(resolver, &log);
+        }
+        assert_eq!(cluster.nodes[0].stop(), Some(0));
+        cluster.nodes[0].clock = None;
+        cluster.nodes[0].start();
+        all_validate(resolver, &log);
+        // What is signed by another key is none of the zone's: the resolver does look.
+        let other = anchor.trim().rsplit_once(' ').unwrap().0.to_owned()
+            + " l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=";
+        if algorithm == "ed25519" {
+            let folder = tempfile::tempdir().unwrap();
+            let (_unbound, strict) = self::resolver(folder.path(), ("shop.example", &other), node);
+            let is_all = |wrong: &Vec<String>| wrong.len() == QUERIES.len();
+            wait::until_fits("the resolver to refuse another key", || wrong(strict), is_all);
+        }
+        cluster.operator.run("dnssec disable shop.example --force --wait --reason", &["CHG-2"]);
+    }
+    let answer = Query::new("www.shop.example.", "A").dnssec().ask(cluster.nodes[0].dns());
+    assert_eq!(answer.answers.len(), 1, "{answer:?}");
+}
+
+#[test]
+fn a_node_that_takes_the_place_of_another_signs_for_it() {
+    let Some(()) = programs::need(&["unbound"]) else { return };
+    let setup = Setup::default();
+    let mut cluster = Cluster::form(&setup);
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
+    cluster.add("n4", &setup);
+    cluster.wait_for_voters();
+    let lost = usize::from(cluster.leader() == 0);
+    cluster.nodes[lost].kill();
+    let name = cluster.nodes[lost].name.clone();
+    cluster.operator.run("node remove", &[&name]);
+    cluster.nodes[2..].iter().for_each(|node| validates(&anchor, node.dns()));
+}
+
+/// A zone and its parent, both here, whose answers caches keep for a second.
+pub(crate) fn family(ds: &str) -> String {
+    let zone = |name: &str, more: &str| {
+        format!(
+            "[[zones]]\nname = \"{name}\"\nrecords = \"\"\"\n@ 1 SOA ns1 host 1 7200 900 86400 1\n@ 1 NS ns1\n\
+             ns1 1 A 192.0.2.53\nwww 1 A 192.0.2.80\n{more}\n\"\"\"\n"
+        )
+    };
+    let delegations = format!("shop 1 NS ns1.shop\nplain 1 NS ns1.plain\n{ds}");
+    zone("example.", &delegations) + &zone("shop.example.", "") + &zone("plain.example.", "")
+}
+
+/// A node that has both, signed, and watches the parent.
+pub(crate) fn signed_family() -> Cluster {
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let parent = cluster.nodes[0].dns();
+    cluster.nodes[0].restart_with_dns(&format!("parents = \"{parent}\""));
+    cluster.wait_for_voters();
+    cluster.apply(&family(""));
+    for zone in ["example", "shop.example"] {
+        cluster.operator.run(&format!("dnssec enable {zone} --wait --reason"), &["CHG-1"]);
+    }
+    cluster
+}
+
+#[test]
+fn disable_and_enable_replace_the_key_of_a_zone_without_a_ds_record() {
+    // The nodes do not watch the parent: only `gslbctl` queries it.
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&family(""));
+    let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
+    let enable = "dnssec enable shop.example --reason leaked";
+    let served_keys = || {
+        operator.run(enable, &["--wait"]);
+        Query::new("shop.example.", "DNSKEY").ask(node).answers
+    };
+    let old = served_keys();
+    operator.run("dnssec disable shop.example --reason leaked --parent", &[&node.to_string()]);
+    let preview = operator.run(enable, &["--plan"]).out;
+    assert!(preview.contains("gets a new key"), "{preview}");
+    let new = served_keys();
+    assert!(old.len() == 1 && new.len() == 1 && old != new, "{old:?} {new:?}");
+    assert_eq!(operator.attempt(enable, &[]).code, 1, "a zone that stays signed keeps its key");
+}
+
+#[test]
+fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
+    let Some(()) = programs::need(&["unbound"]) else { return };
+    let cluster = signed_family();
+    let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
+    // Once every node has answered with signatures for longer than caches keep anything.
+    let ds = operator.retry("dnssec ds shop.example", &[]).out;
+    let anchor = operator.run("dnssec ds example --dnskey", &[]).out;
+    let folder = tempfile::tempdir().unwrap();
+    let (_unbound, resolver) = resolver(folder.path(), ("example", anchor.trim()), node);
+    let answers = |wanted: &[(&str, &str)]| {
+        let judge = |(name, _): &(&str, &str)| {
+            let query = Query::new(name, "A").recursive().dnssec().send(resolver);
+            query.map_or_else(|error| error.to_string(), |answer| answer.rcode)
+        };
+        let all = || wanted.iter().map(judge).collect::<Vec<String>>();
+        wait::until_fits("the resolver to judge each zone", all, |got| {
+            got.iter().eq(wanted.iter().map(|(_, rcode)| rcode))
+        });
+    };
+    answers(&[("www.example.", "NOERROR"), ("www.shop.example.", "NOERROR")]);
+    let parent = node.to_string();
+    let check = "zone check-delegation shop.example --parent";
+    let missing = operator.attempt(check, &[&parent]);
+    assert!(missing.out.contains("has no DS record for key"), "{missing:?}");
+
+    cluster.apply(&family(&ds));
+    answers(&[
+        ("www.example.", "NOERROR"),
+        ("www.shop.example.", "NOERROR"),
+        ("nothing.shop.example.", "NXDOMAIN"),
+        ("www.plain.example.", "NOERROR"),
+        ("nothing.example.", "NXDOMAIN"),
+    ]);
+    let good = operator.attempt(check, &[&parent]);
+    assert!(good.out.contains("the parent has the DS record of key"), "{good:?}");
+    let cds = Query::new("shop.example.", "CDS").ask(node);
+    assert_eq!(cds.answers.len(), 1, "{cds:?}");
+
+    // Without signatures the zone is bogus now, which is what the command keeps from happening.
+    let line = "dnssec disable shop.example --reason test --parent";
+    operator.run(line, &[&parent]);
+    let refused = operator.attempt(line, &[&parent]);
+    assert!(refused.code != 0 && refused.err.contains("still has a DS record"), "{refused:?}");
+    operator.run("dnssec disable shop.example --reason test --force --wait", &[]);
+    answers(&[("www.example.", "NOERROR"), ("www.shop.example.", "SERVFAIL")]);
+    operator.wait_for("status", "has a DS record for key");
+}
+
+#[test]
+fn an_observer_answers_with_signatures_and_has_no_key() {
+    let Some(()) = programs::need(&["unbound"]) else { return };
+    let setup = Setup { nodes: 1, ..Setup::default() };
+    let mut cluster = Cluster::form(&setup);
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES + UNSIGNED));
+    let from = [cluster.nodes[0].raft()];
+    let mut edge = cluster.add_observer("o1", &setup, &from, &[]);
+    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    // One that follows the observer gets them there.
+    let far = cluster.add_observer("o2", &setup, &[edge.raft()], &[]);
+    let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
+    let validate = |node: &Node| {
+        // A resolver remembers for a while that a zone had no keys.
+        let keys = Query::new("shop.example.", "DNSKEY");
+        keys.until(node.dns(), |answer| !answer.answers.is_empty());
+        validates(&anchor, node.dns());
+    };
+    validate(&edge);
+    validate(&far);
+    for region in &REGIONS {
+        cluster.operator.run(&format!("force {} down --for 5m --reason test", region.id), &[]);
+        validate(&edge);
+        cluster.operator.run(&format!("clear {}", region.id), &[]);
+    }
+    // Started while nobody can be followed, it answers from what it kept.
+    cluster.nodes[0].kill();
+    assert_eq!(edge.stop(), Some(0));
+    edge.start();
+    validate(&edge);
+    // Without the signatures it does not answer the zone at all, and others as ever.
+    assert_eq!(edge.stop(), Some(0));
+    std::fs::remove_file(edge.config().with_file_name("data").join("signatures")).unwrap();
+    edge.start();
+    let answer = |name| wait::until("an answer", || Query::new(name, "SOA").send(edge.dns()));
+    let rcode = |name| answer(name).rcode;
+    assert_eq!(rcode("other.example."), "NOERROR");
+    assert_eq!(rcode("shop.example."), "SERVFAIL");
+    assert!(!edge.config().with_file_name("identity").join("cluster.key").exists());
+}
+
+fn signature(node: &Node) -> Result<String, String> {
+    let query = Query::new("text.shop.example.", "TXT").dnssec();
+    let answer = query.send(node.dns()).map_err(|error| error.to_string())?;
+    let signature = answer.answers.iter().find(|of| of.contains("RRSIG"));
+    signature.cloned().ok_or_else(|| format!("{answer:?}"))
+}
+
+#[test]
+fn a_node_whose_clock_is_ahead_signs_validly_without_the_others() {
+    let Some(()) = programs::need(&["unbound"]).and(programs::need_wrong_clock()) else { return };
+    let mut cluster = Cluster::form(&Setup { nodes: 2, ..Setup::default() });
+    cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
+    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
+    let clock = cluster.write("clock", "+40d");
+    cluster.nodes.iter_mut().for_each(|node| assert_eq!(node.stop(), Some(0)));
+    let node = &mut cluster.nodes[0];
+    node.clock = Some(clock.clone().into());
+    node.start();
+    let first = wait::until("a signature", || signature(node));
+    validates(&anchor, node.dns());
+    // The clock jumps past the end of these signatures while the node runs.
+    std::fs::write(clock, "+80d").unwrap();
+    wait::until_true("new signatures", || signature(node).is_ok_and(|now| now != first));
+    validates(&anchor, node.dns());
+}
+
+#[test]
+fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
+    let Some(()) = programs::need_wrong_clock() else { return };
+    let setup = Setup::default();
+    let mut cluster = Cluster::form(&setup);
+    let clock = cluster.folder().join("clock");
+    std::fs::write(&clock, "+0").unwrap();
+    for node in &mut cluster.nodes {
+        assert_eq!(node.stop(), Some(0));
+        node.clock = Some(clock.clone());
+        node.start();
+    }
+    cluster.wait_for_voters();
+    cluster.apply(&traffic::with_zone(ZONE, &[]));
+    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    // The leader resumes first: it still has its last readings of the other clocks.
+    let leader = cluster.leader();
+    cluster.nodes.swap(0, leader);
+    // Each has its own: ECDSA signs with a random number.
+    let of_node = |node| wait::until("a signature", || signature(node));
+    let old: Vec<String> = cluster.nodes.iter().map(of_node).collect();
+    cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
+    std::fs::write(&clock, "+20d").unwrap();
+    // They look at that file every second, by a clock of whole seconds.
+    let stopped = Instant::now();
+    wait::until_true("the file to be due", || stopped.elapsed() > Duration::from_secs(3));
+    for (node, old) in cluster.nodes.iter_mut().zip(old) {
+        node.process().signal("CONT");
+        let new = wait::until("a signature", || signature(node));
+        assert_ne!(new, old, "{} gave out a signature that has ended", node.name);
+    }
+}
+
+#[test]
+fn a_zone_comes_from_another_signer_with_its_key() {
+    let Some(()) = programs::need(&["unbound", "dnssec-keygen"]) else { return };
+    let folder = tempfile::tempdir().unwrap();
+    let keygen = |more: &[&str]| {
+        let mut command = Command::new(programs::find("dnssec-keygen").unwrap());
+        command.args(["-q", "-a", "ECDSAP256SHA256"]).args(more).arg("shop.example");
+        let said = command.current_dir(folder.path()).output().unwrap();
+        assert!(said.status.success(), "{said:?}");
+        let name = String::from_utf8(said.stdout).unwrap().trim().to_owned();
+        let file = folder.path().join(&name).display().to_string();
+        let record = std::fs::read_to_string(format!("{file}.key")).unwrap();
+        let record = record.lines().find(|line| line.contains("DNSKEY")).unwrap().to_owned();
+        (file, record)
+    };
+    let ((key, anchor), (other, zone_signing)) = (keygen(&["-f", "KSK"]), keygen(&[]));
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    // The key that signs the zone elsewhere is published here, too: caches may combine both.
+    let zone = ZONE.replace("@ 300 NS ns1\n", &format!("@ 300 NS ns1\n{zone_signing}\n"));
+    cluster.apply(&(traffic::with_zone(&zone, &[]) + NAMES));
+    let line = "dnssec enable shop.example --wait --reason CHG-1 --import";
+    let refused = cluster.operator.attempt(line, &[&other]);
+    assert!(refused.code != 0 && refused.err.contains("import the key-signing key"), "{refused:?}");
+    cluster.operator.run(line, &[&format!("{key}.private")]);
+    let node = cluster.nodes[0].dns();
+    let keys = Query::new("shop.example.", "DNSKEY").ask(node);
+    assert_eq!(keys.answers.len(), 2, "{keys:?}");
+    validates(&anchor, node);
+}
+
+#[test]
+fn zones_come_from_knot_with_its_pem_files() {
+    let Some(()) = programs::need(&["keymgr"]) else { return };
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&traffic::with_zone(&format!("{ZONE}{UNSIGNED}"), &[]));
+    let keymgr = |zone: &str, line: &str| {
+        let mut command = Command::new(programs::find("keymgr").unwrap());
+        command.arg("-D").arg(cluster.folder()).arg(zone).args(line.split(' '));
+        let said = command.output().unwrap();
+        assert!(said.status.success(), "{said:?}");
+        String::from_utf8(said.stdout).unwrap().trim().to_owned()
+    };
+    for (zone, algorithm) in [("shop.example", 13), ("other.example", 15)] {
+        let id = keymgr(zone, &format!("generate ksk=yes algorithm={algorithm}"));
+        let file = cluster.folder().join(format!("keys/{id}.pem"));
+        let line = format!("dnssec enable {zone} --wait --reason CHG-1 --import");
+        cluster.operator.run(&line, &[file.to_str().unwrap()]);
+        let here = cluster.operator.run(&format!("dnssec ds {zone} --dnskey"), &[]).out;
+        let data = |record: &str| record.split_once("DNSKEY").unwrap().1.trim().to_owned();
+        assert_eq!(data(&here), data(&keymgr(zone, "dnskey")));
+    }
+}

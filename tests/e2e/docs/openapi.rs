@@ -1,0 +1,436 @@
+//! The OpenAPI document of the API, made from the code: routes, the signatures of their handlers, and the types of
+//! `gslb-api` with what serde is told of them.
+
+use crate::docs::reference::{hold, routes, source_of, table_of_changes};
+use gslb_tests::tree;
+use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use syn::{
+    Attribute, Expr, Fields, FnArg, GenericArgument, Item, ItemFn, Lit, LitStr, Meta,
+    PathArguments, ReturnType, Type,
+};
+
+/// Where types lie that bodies and parameters are made of.
+const SOURCES: [&str; 9] = [
+    "gslb-consensus/state/src/revision.rs",
+    "gslb-consensus/state/src/nodes/disk.rs",
+    "gslb-consensus/state/src/nodes/known_node.rs",
+    "gslb-consensus/state/src/trail.rs",
+    "gslb-node/api/src",
+    "geo/src/location/place.rs",
+    "gslb-consensus/model/src/error.rs",
+    "gslb-consensus/state/src/drill/record.rs",
+    "gslb-consensus/state/src/safety/stuck_names.rs",
+];
+
+/// What is one text in JSON, though it is a type of its own in the code.
+const TEXTS: [&str; 16] = [
+    "String",
+    "str",
+    "char",
+    "RegionId",
+    "PoolId",
+    "EndpointId",
+    "Prefix",
+    "MonitorId",
+    "PolicyId",
+    "DnsName",
+    "IpAddr",
+    "SocketAddr",
+    "Continent",
+    "Country",
+    "Subdivision",
+    "AuditHash",
+];
+
+#[derive(Default)]
+struct Told(BTreeMap<String, Option<String>>);
+
+impl Told {
+    fn of(attributes: &[Attribute]) -> Self {
+        let mut told = BTreeMap::new();
+        for attribute in attributes.iter().filter(|a| a.path().is_ident("serde")) {
+            attribute
+                .parse_nested_meta(|meta| {
+                    let name = meta.path.get_ident().unwrap().to_string();
+                    let value = match meta.input.peek(syn::Token![=]) {
+                        true => Some(meta.value()?.parse::<LitStr>()?.value()),
+                        false => None,
+                    };
+                    told.insert(name, value);
+                    Ok(())
+                })
+                .unwrap();
+        }
+        Self(told)
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    fn variant(&self, own: &Self, name: &str) -> String {
+        if let Some(Some(renamed)) = own.0.get("rename") {
+            return renamed.clone();
+        }
+        let separator = match self.0.get("rename_all").and_then(Option::as_deref) {
+            Some("snake_case") => "_",
+            Some("kebab-case") => "-",
+            Some("lowercase") => "",
+            None => return name.to_owned(),
+            Some(other) => panic!("teach this test rename_all = {other:?}"),
+        };
+        let mut text = String::new();
+        for (at, letter) in name.char_indices() {
+            if letter.is_uppercase() && at > 0 {
+                text.push_str(separator);
+            }
+            text.extend(letter.to_lowercase());
+        }
+        text
+    }
+}
+
+/// The first paragraph of the documentation.
+pub(crate) fn words(attributes: &[Attribute]) -> Option<String> {
+    let line = |attribute: &Attribute| match &attribute.meta {
+        Meta::NameValue(of) if of.path.is_ident("doc") => match &of.value {
+            Expr::Lit(of) => match &of.lit {
+                Lit::Str(text) => Some(text.value().trim().to_owned()),
+                _ => None,
+            },
+            _ => None,
+        },
+        _ => None,
+    };
+    let lines = attributes.iter().filter_map(line).take_while(|line| !line.is_empty());
+    let text = lines.collect::<Vec<_>>().join(" ");
+    (!text.is_empty()).then_some(text)
+}
+
+fn described(mut schema: Value, attributes: &[Attribute]) -> Value {
+    if let Some(text) = words(attributes) {
+        schema["description"] = text.into();
+    }
+    schema
+}
+
+/// The last word of a type, and what stands in its brackets.
+fn parts(of: &Type) -> (String, Vec<&Type>) {
+    match of {
+        Type::Path(path) => {
+            let last = path.path.segments.last().unwrap();
+            let inner = match &last.arguments {
+                PathArguments::AngleBracketed(inner) => inner.args.iter().collect(),
+                _ => Vec::new(),
+            };
+            let types = inner.into_iter().filter_map(|argument| match argument {
+                GenericArgument::Type(of) => Some(of),
+                _ => None,
+            });
+            (last.ident.to_string(), types.collect())
+        }
+        Type::Tuple(tuple) => (String::new(), tuple.elems.iter().collect()),
+        Type::Reference(of) => parts(&of.elem),
+        _ => (String::new(), Vec::new()),
+    }
+}
+
+/// The types that schemas are made of, and those that are needed.
+struct Types {
+    items: BTreeMap<String, Item>,
+    /// The enums defined with `string_enum!`. They are plain strings, because newer nodes may add values.
+    string_enums: BTreeSet<String>,
+    needed: BTreeSet<String>,
+}
+
+impl Types {
+    fn read() -> Self {
+        let files = SOURCES.iter().flat_map(|source| match source.ends_with(".rs") {
+            true => vec![tree::root().join(source)],
+            false => tree::files(source, ".rs"),
+        });
+        let mut items = BTreeMap::new();
+        let mut string_enums = BTreeSet::new();
+        for file in files {
+            let source = syn::parse_file(&std::fs::read_to_string(file).unwrap()).unwrap();
+            for item in source.items {
+                let name = match &item {
+                    Item::Struct(of) => of.ident.to_string(),
+                    Item::Enum(of) => of.ident.to_string(),
+                    Item::Macro(call) if call.mac.path.is_ident("string_enum") => {
+                        let definition: syn::ItemEnum = call.mac.parse_body().unwrap();
+                        string_enums.insert(definition.ident.to_string());
+                        continue;
+                    }
+                    _ => continue,
+                };
+                items.insert(name, item);
+            }
+        }
+        let changes = table_of_changes();
+        items.insert(changes.ident.to_string(), Item::Enum(changes));
+        Self { items, string_enums, needed: BTreeSet::new() }
+    }
+
+    fn schema(&mut self, of: &Type) -> Value {
+        let (name, inner) = parts(of);
+        match name.as_str() {
+            text if TEXTS.contains(&text) || self.string_enums.contains(text) => {
+                json!({"type": "string"})
+            }
+            "bool" => json!({"type": "boolean"}),
+            "u8" | "u16" | "u32" | "u64" | "usize" | "Generation" => {
+                json!({"type": "integer", "minimum": 0})
+            }
+            "i32" | "i64" => json!({"type": "integer"}),
+            "f32" | "f64" => json!({"type": "number"}),
+            "Option" => {
+                let schema = self.schema(inner[0]);
+                match schema["type"].as_str() {
+                    Some(kind) => {
+                        let mut schema = schema.clone();
+                        schema["type"] = json!([kind, "null"]);
+                        schema
+                    }
+                    None => json!({"anyOf": [schema, {"type": "null"}]}),
+                }
+            }
+            "Vec" | "BTreeSet" => json!({"type": "array", "items": self.schema(inner[0])}),
+            "BTreeMap" => {
+                json!({"type": "object", "additionalProperties": self.schema(inner[1])})
+            }
+            "Box" | "Arc" => self.schema(inner[0]),
+            "Point" => json!({"type": "object"}),
+            name => {
+                assert!(self.items.contains_key(name), "teach this test the type {name:?}");
+                self.needed.insert(name.to_owned());
+                json!({"$ref": format!("#/components/schemas/{name}")})
+            }
+        }
+    }
+
+    /// The properties of a struct or a variant, and those that must be there.
+    fn object(&mut self, fields: &Fields, is_closed: bool) -> Value {
+        let (mut properties, mut required) = (Map::new(), Vec::new());
+        for field in fields {
+            let told = Told::of(&field.attrs);
+            let name = field.ident.as_ref().unwrap().to_string();
+            let name = told.0.get("rename").cloned().flatten().unwrap_or(name);
+            if told.has("flatten") {
+                let Some(Item::Struct(of)) = self.items.get(&parts(&field.ty).0).cloned() else {
+                    panic!("{name}: only structs are flattened");
+                };
+                let inner = self.object(&of.fields, false);
+                properties.extend(inner["properties"].as_object().unwrap().clone());
+                required.extend(inner["required"].as_array().into_iter().flatten().cloned());
+                continue;
+            }
+            // What is written in its own way is written as text.
+            let schema = match told.has("with") {
+                true => json!({"type": "string"}),
+                false => self.schema(&field.ty),
+            };
+            if !told.has("default") && parts(&field.ty).0 != "Option" {
+                required.push(name.clone().into());
+            }
+            properties.insert(name, described(schema, &field.attrs));
+        }
+        let mut object = json!({"type": "object", "properties": properties});
+        if !required.is_empty() {
+            object["required"] = required.into();
+        }
+        if is_closed {
+            object["additionalProperties"] = false.into();
+        }
+        object
+    }
+
+    fn definition(&mut self, name: &str) -> Value {
+        match self.items[name].clone() {
+            Item::Struct(of) => {
+                let is_closed = Told::of(&of.attrs).has("deny_unknown_fields");
+                described(self.object(&of.fields, is_closed), &of.attrs)
+            }
+            Item::Enum(of) => {
+                let told = Told::of(&of.attrs);
+                let named = |variant: &syn::Variant| {
+                    told.variant(&Told::of(&variant.attrs), &variant.ident.to_string())
+                };
+                if of.variants.iter().all(|variant| variant.fields.is_empty()) {
+                    let all: Vec<String> = of.variants.iter().map(named).collect();
+                    return described(json!({"type": "string", "enum": all}), &of.attrs);
+                }
+                let mut all = Vec::new();
+                for variant in &of.variants {
+                    let name = named(variant);
+                    let inner = match &variant.fields {
+                        Fields::Unnamed(fields) => self.schema(&fields.unnamed[0].ty),
+                        fields => self.object(fields, false),
+                    };
+                    let one = json!({
+                        "type": "object", "properties": {&name: inner}, "required": [&name],
+                        "additionalProperties": false,
+                    });
+                    all.push(described(one, &variant.attrs));
+                }
+                described(json!({"oneOf": all}), &of.attrs)
+            }
+            _ => unreachable!("only structs and enums are kept"),
+        }
+    }
+
+    /// One path and method, by the signature of its handler.
+    fn operation(&mut self, path: &str, handler: &ItemFn) -> Value {
+        let text = words(&handler.attrs).unwrap();
+        let what = text.split_once("`: ").map_or(&*text, |(_, what)| what);
+        let mut parameters = Vec::new();
+        for name in path.split('{').skip(1).filter_map(|part| part.split('}').next()) {
+            parameters.push(json!({
+                "name": name, "in": "path", "required": true, "schema": {"type": "string"},
+            }));
+        }
+        let mut body = None;
+        for argument in &handler.sig.inputs {
+            let FnArg::Typed(argument) = argument else { continue };
+            let (name, inner) = parts(&argument.ty);
+            match name.as_str() {
+                "Params" => {
+                    let all = self.parameters(inner[0]);
+                    parameters.extend(all.into_iter().filter(|of| !is_in_path(path, &of["name"])));
+                }
+                "Body" => {
+                    let schema = self.body(path, inner[0]);
+                    body = Some(json!({"application/json": {"schema": schema}}));
+                }
+                "Upload" => body = Some(json!({"application/octet-stream": {}})),
+                "Text" => body = Some(json!({"application/toml": {"schema": {"type": "string"}}})),
+                _ => {}
+            }
+        }
+        let reply = match &handler.sig.output {
+            ReturnType::Type(_, of) => json_in(of).map(|of| self.schema(of)),
+            ReturnType::Default => None,
+        };
+        let content = match reply {
+            Some(schema) => json!({"application/json": {"schema": schema}}),
+            None => json!({"*/*": {}}),
+        };
+        let error = json!({"$ref": "#/components/schemas/ErrorBody"});
+        let mut operation = json!({
+            "summary": what,
+            "responses": {
+                "200": {"description": "done", "content": content},
+                "default": {
+                    "description": "refused or failed",
+                    "content": {"application/json": {"schema": error}},
+                },
+            },
+        });
+        if !parameters.is_empty() {
+            operation["parameters"] = parameters.into();
+        }
+        if let Some(content) = body {
+            operation["requestBody"] = json!({"content": content, "required": true});
+        }
+        operation
+    }
+
+    /// What is sent to a path, without the fields that stand in it.
+    fn body(&mut self, path: &str, of: &Type) -> Value {
+        let mut schema = self.schema(of);
+        if let Some(Item::Struct(item)) = self.items.get(&parts(of).0).cloned() {
+            let mut object = self.object(&item.fields, true);
+            let properties = object["properties"].as_object_mut().unwrap();
+            let all = properties.len();
+            properties.retain(|name, _| !is_in_path(path, &json!(name)));
+            if properties.len() < all {
+                let required = object["required"].as_array_mut().unwrap();
+                required.retain(|name| !is_in_path(path, name));
+                schema = object;
+            }
+        }
+        schema
+    }
+
+    /// The fields of a type as parameters behind the question mark.
+    fn parameters(&mut self, of: &Type) -> Vec<Value> {
+        let Item::Struct(of) = self.items[&parts(of).0].clone() else { panic!("a struct") };
+        let object = self.object(&of.fields, false);
+        let required = object["required"].as_array().cloned().unwrap_or_default();
+        let all = object["properties"].as_object().unwrap();
+        let parameter = |(name, schema): (&String, &Value)| {
+            let mut schema = schema.clone();
+            let description = schema.as_object_mut().unwrap().remove("description");
+            json!({
+                "name": name, "in": "query", "schema": schema, "description": description,
+                "required": required.contains(&name.clone().into()),
+            })
+        };
+        all.iter().map(parameter).collect()
+    }
+}
+
+fn is_in_path(path: &str, name: &Value) -> bool {
+    path.contains(&format!("{{{}}}", name.as_str().unwrap()))
+}
+
+/// The type of the JSON body in what a handler gives, if it gives one.
+fn json_in(of: &Type) -> Option<&Type> {
+    let (name, inner) = parts(of);
+    match name.as_str() {
+        "Json" => inner.first().copied(),
+        "Result" => json_in(inner.first()?),
+        "" => inner.into_iter().find_map(json_in),
+        _ => None,
+    }
+}
+
+#[test]
+fn the_openapi_document_is_what_a_node_routes_and_answers() {
+    let mut types = Types::read();
+    let error: Type = syn::parse_str("ErrorBody").unwrap();
+    types.schema(&error);
+    let mut paths = Map::new();
+    let mut all = routes();
+    all.sort();
+    for (path, method, handler) in all {
+        let (source, function) = source_of(&handler);
+        let items = syn::parse_file(&source).unwrap().items;
+        let found = items.into_iter().find_map(|item| match item {
+            Item::Fn(of) if of.sig.ident == *function => Some(of),
+            _ => None,
+        });
+        let operation = types.operation(&path, &found.unwrap());
+        let entry = paths.entry(path).or_insert_with(|| json!({}));
+        entry[method.to_lowercase()] = operation;
+    }
+    let mut schemas = Map::new();
+    // What is needed needs more.
+    while let Some(name) = types.needed.iter().find(|name| !schemas.contains_key(*name)).cloned() {
+        let definition = types.definition(&name);
+        schemas.insert(name, definition);
+    }
+    let document = json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "gslb",
+            "version": env!("CARGO_PKG_VERSION"),
+            "description": "The API of every node. Any node takes any request. Callers show a certificate of the \
+                            cluster or a bearer token.",
+            "license": {"name": "MIT OR Apache-2.0"},
+        },
+        "servers": [{"url": "https://{node}:8053", "variables": {"node": {"default": "127.0.0.1"}}}],
+        "security": [{"token": []}, {"certificate": []}],
+        "paths": paths,
+        "components": {
+            "schemas": schemas,
+            "securitySchemes": {
+                "token": {"type": "http", "scheme": "bearer"},
+                "certificate": {"type": "mutualTLS"},
+            },
+        },
+    });
+    let text = serde_json::to_string_pretty(&document).unwrap() + "\n";
+    hold("gslb-node/api/src/openapi.json", &text);
+}

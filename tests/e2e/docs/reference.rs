@@ -1,0 +1,331 @@
+//! The pages under `docs/reference`: made from the programs and the code, and held against them.
+//!
+//! `cargo fixup` writes them anew.
+
+use crate::docs::openapi::words;
+use gslb_model::document;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::{programs, tree, wait};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::Command;
+use syn::parse::ParseStream;
+use syn::{Attribute, Fields, Ident, Item, ItemEnum, LitStr, Token, Type, Variant};
+
+/// Where the routes and their handlers lie.
+const CONTROL: &str = "gslb-node/src/control";
+
+/// Set while the pages are to be written, not checked.
+const WRITE: &str = "GSLB_WRITE_REFERENCE";
+
+/// Compares a file of the tree with what it should be, or writes it.
+pub(crate) fn hold(file: &str, text: &str) {
+    let path = tree::root().join(file);
+    if std::env::var_os(WRITE).is_some() {
+        std::fs::write(&path, text).unwrap();
+        return;
+    }
+    let stands = std::fs::read_to_string(&path).unwrap_or_default();
+    let differs = stands.lines().zip(text.lines()).position(|(one, other)| one != other);
+    assert!(stands == text, "{file} is outdated from line {differs:?}: cargo fixup");
+}
+
+/// What a program prints for a command with `-h`, in a block of its own; then the same for its subcommands.
+fn help(program: &Path, words: &[&str], text: &mut String) {
+    let mut command = Command::new(program);
+    // The width of the pages; nothing of who runs this test.
+    let said = command.args(words).arg("-h").env("COLUMNS", "100").env_remove("GSLBCTL_CONTEXT");
+    let said = String::from_utf8(said.output().unwrap().stdout).unwrap();
+    assert!(said.contains("Usage:"), "{words:?}: {said}");
+    let name = program.file_name().unwrap().to_string_lossy();
+    let heading = [&[&*name], words].concat().join(" ");
+    let _ = write!(text, "\n## {heading}\n\n```\n{}\n```\n", said.trim_end());
+    let commands = said.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let named = commands.take_while(|line| !line.is_empty()).filter_map(|line| {
+        // Further lines of a description stand deeper.
+        line.strip_prefix("  ").filter(|rest| !rest.starts_with(' '))?.split(' ').next()
+    });
+    for word in named.filter(|word| !["help", "ctl"].contains(word)) {
+        help(program, &[words, &[word]].concat(), text);
+    }
+}
+
+#[test]
+fn the_page_of_commands_is_what_the_programs_say() {
+    let node = programs::gslb_node();
+    for (program, page) in
+        [(node.with_file_name("gslbctl"), "gslbctl.md"), (node.to_owned(), "gslb-node.md")]
+    {
+        let name = program.file_name().unwrap().to_string_lossy().into_owned();
+        let mut text =
+            format!("# {name}\n\nMade from the program: every command with its options.\n");
+        help(&program, &[], &mut text);
+        hold(&format!("docs/reference/{page}"), &text);
+    }
+}
+
+#[test]
+fn the_page_of_metrics_is_what_a_node_tells() {
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    // DNS is opened last, and its connections are counted from then on.
+    let metrics = || cluster.nodes[0].get("/metrics").1;
+    let metrics = wait::until_fits("the node to answer DNS", metrics, |metrics| {
+        metrics.contains("gslb_dns_tcp_connections")
+    });
+    let mut rows: Vec<String> = Vec::new();
+    for line in metrics.lines().filter_map(|line| line.strip_prefix("# HELP ")) {
+        let (name, what) = line.split_once(' ').unwrap();
+        let kind = metrics.lines().find_map(|l| l.strip_prefix(&format!("# TYPE {name} ")));
+        rows.push(format!("| `{name}` | {} | {what} |", kind.unwrap()));
+    }
+    rows.sort();
+    assert!(rows.len() > 20, "{metrics}");
+    let head = "# Metrics\n\nMade from a node: what `/metrics` tells, without the samples. Counters are given with `_total` behind \
+                their names.\n\n| name | kind | what it counts |\n|---|---|---|\n";
+    hold("docs/reference/metrics.md", &format!("{head}{}\n", rows.join("\n")));
+}
+
+/// The first paragraph of documentation above a function, as one line.
+fn documentation(source: &str, function: &str) -> Option<String> {
+    let lines: Vec<&str> = source.lines().collect();
+    let at = lines.iter().position(|line| line.contains(&format!(" fn {function}(")))?;
+    let mut above: Vec<&str> = lines[..at]
+        .iter()
+        .rev()
+        .map_while(|line| line.strip_prefix("///"))
+        .map(str::trim)
+        .collect();
+    above.reverse();
+    Some(above.split(|line| line.is_empty()).next().unwrap_or_default().join(" "))
+}
+
+/// The routes for operators: path, method and handler, as `config::apply`.
+pub(crate) fn routes() -> Vec<(String, String, String)> {
+    let source = std::fs::read_to_string(tree::root().join(CONTROL).join("routes.rs")).unwrap();
+    let source = source.split("/// `/livez`, `/readyz` and `/metrics` for").next().unwrap();
+    let mut found = Vec::new();
+    for call in source.split(".route(").skip(1) {
+        let Some((path, rest)) =
+            call.trim_start().strip_prefix('"').and_then(|c| c.split_once('"'))
+        else {
+            continue;
+        };
+        let rest = rest.split("\n        .").next().unwrap_or_default();
+        for method in ["get", "post", "put", "delete"] {
+            for (at, _) in rest.match_indices(&format!("{method}(")) {
+                let starts = rest[..at].chars().next_back().is_none_or(|c| !c.is_alphanumeric());
+                let handler = rest[at + method.len() + 1..].split(')').next().unwrap_or_default();
+                if starts {
+                    found.push((path.to_owned(), method.to_uppercase(), handler.trim().to_owned()));
+                }
+            }
+        }
+    }
+    found.extend(change_routes());
+    found
+}
+
+/// A change, as its row has it.
+struct Change {
+    variant: String,
+    request: String,
+    method: String,
+    path: String,
+    has_own_reply: bool,
+    words: String,
+}
+
+pub(crate) fn table_of_changes() -> ItemEnum {
+    let file = tree::root().join("gslb-node/api/src/changes/mod.rs");
+    let items = syn::parse_file(&std::fs::read_to_string(file).unwrap()).unwrap().items;
+    let table = items.into_iter().find_map(|item| match item {
+        Item::Macro(of) if of.mac.path.is_ident("changes") => Some(of.mac.tokens),
+        _ => None,
+    });
+    syn::parse2(table.unwrap()).unwrap()
+}
+
+fn changes() -> Vec<Change> {
+    let row = |variant: Variant| {
+        let is_route = |of: &&Attribute| ["at", "own"].iter().any(|name| of.path().is_ident(name));
+        let route = variant.attrs.iter().find(is_route).unwrap();
+        let parse = |input: ParseStream<'_>| {
+            let method: Ident = input.parse()?;
+            input.parse::<Token![,]>()?;
+            Ok((method.to_string(), input.parse::<LitStr>()?.value()))
+        };
+        let (method, path) = route.parse_args_with(parse).unwrap();
+        let Fields::Unnamed(request) = &variant.fields else { panic!("{}", variant.ident) };
+        let Type::Path(request) = &request.unnamed[0].ty else { panic!("{}", variant.ident) };
+        let words = words(&variant.attrs).unwrap();
+        Change {
+            variant: variant.ident.to_string(),
+            request: request.path.require_ident().unwrap().to_string(),
+            method,
+            path,
+            has_own_reply: route.path().is_ident("own"),
+            // In a table of what each path does.
+            words: words[..1].to_lowercase() + &words[1..],
+        }
+    };
+    table_of_changes().variants.into_iter().map(row).collect()
+}
+
+fn change_routes() -> impl Iterator<Item = (String, String, String)> {
+    let common = changes().into_iter().filter(|of| !of.has_own_reply);
+    common.map(|of| (of.path, of.method, format!("{CHANGE}{}", of.variant)))
+}
+
+/// What stands before a variant instead of the module of a handler.
+const CHANGE: &str = "change::";
+
+/// The handler that the row of a change stands for.
+fn change_source(variant: &str) -> String {
+    let Change { request, method, path, words, .. } =
+        changes().into_iter().find(|of| of.variant == variant).unwrap();
+    let from = if method == "DELETE" { "Params" } else { "Body" };
+    format!(
+        "/// `{method} {path}`: {words}\nasync fn {variant}(ask: {from}<{request}>) -> Result<Json<Applied>, ApiError> {{}}\n"
+    )
+}
+
+/// The source in which a handler lies, and its name there.
+pub(crate) fn source_of(handler: &str) -> (String, String) {
+    if let Some(variant) = handler.strip_prefix(CHANGE) {
+        return (change_source(variant), variant.to_owned());
+    }
+    let (module, function) = handler.split_once("::").unwrap();
+    let files = tree::files(CONTROL, ".rs");
+    let file = files.iter().find(|file| file.ends_with(format!("{module}.rs"))).unwrap();
+    (std::fs::read_to_string(file).unwrap(), function.to_owned())
+}
+
+#[test]
+fn the_page_of_the_api_is_what_a_node_routes() {
+    let mut text = "# API\n\nMade from the code: every path that operators and programs may ask. Requests and answers are JSON, as \
+                    `gslbctl --json`\nprints them; `gslbctl api` prints every field with its meaning, as an OpenAPI\n3.1 document; nodes have it at `/v1/openapi.json`.\n\n\
+                    | path | method | what it does |\n|---|---|---|\n"
+        .to_owned();
+    let mut all = routes();
+    all.sort();
+    assert!(all.len() > 50, "{all:?}");
+    for (path, method, handler) in all {
+        let (source, function) = source_of(&handler);
+        let what = documentation(&source, &function);
+        // The first words are the method and the path.
+        let what = what.as_deref().and_then(|what| what.split_once("`: ")).map(|(_, what)| what);
+        let what =
+            what.unwrap_or_else(|| panic!("{handler}: say what it does")).trim_end_matches('.');
+        let _ = writeln!(text, "| `{path}` | {method} | {} |", what.replace('|', "\\|"));
+    }
+    hold("docs/reference/api.md", &text);
+}
+
+/// The fields that the page has for each heading: what is quoted before the meaning.
+fn fields_by_heading(page: &str) -> BTreeMap<String, BTreeSet<String>> {
+    let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let (mut heading, mut column) = (String::new(), 1);
+    for line in page.lines() {
+        if let Some(text) = line.strip_prefix("### ") {
+            text.clone_into(&mut heading);
+        } else if line.starts_with("| field |") || line.starts_with("| kind | field |") {
+            column = line.split('|').position(|cell| cell.trim() == "field").unwrap();
+        } else if line.starts_with("| `") {
+            let cell = line.split('|').nth(column).unwrap();
+            let names = cell.split('`').skip(1).step_by(2).map(str::to_owned);
+            all.entry(heading.clone()).or_default().extend(names);
+        }
+    }
+    all
+}
+
+/// The fields that a table may have, by what is said of one that is not known.
+fn allowed(faults: &str) -> BTreeSet<String> {
+    let lists = faults.lines().filter_map(|line| line.split_once("; allowed here: "));
+    lists.flat_map(|(_, list)| list.split(", ").map(|word| word.trim().to_owned())).collect()
+}
+
+/// The fields that a part of a traffic file may have; the text has one that nobody knows.
+fn read_in_traffic(text: &str) -> BTreeSet<String> {
+    let faults = document::read(text, None, &|_| Err("no files".to_owned())).unwrap_err();
+    let fields = allowed(&faults.to_string());
+    assert!(!fields.is_empty(), "{text}{faults}");
+    fields
+}
+
+#[test]
+fn the_page_of_fields_has_those_that_are_read_in_a_traffic_file() {
+    let page = std::fs::read_to_string(tree::root().join("docs/reference/fields.md")).unwrap();
+    let told = fields_by_heading(&page);
+    for table in ["zones", "regions", "pools", "policies", "names", "places"] {
+        let prefix = if table == "places" { "prefix = \"10.0.0.0/8\"\n" } else { "" };
+        let fields = read_in_traffic(&format!("[[{table}]]\n{prefix}no_field = 1\n"));
+        assert_eq!(told[table], fields, "{table}");
+    }
+    let endpoint = "[[pools]]\nid = \"p\"\nendpoints = [{ no_field = 1 }]\n";
+    assert_eq!(told["pools: endpoints"], read_in_traffic(endpoint));
+    let mut filters = BTreeSet::new();
+    for kind in [
+        "geo",
+        "asn",
+        "subnet",
+        "latency",
+        "proximity",
+        "failover",
+        "fence",
+        "weighted",
+        "sticky",
+        "all",
+    ] {
+        let filter = format!("filters = [{{ kind = \"{kind}\", no_field = 1 }}]");
+        filters.extend(read_in_traffic(&format!("[[policies]]\nid = \"p\"\n{filter}\n")));
+    }
+    filters.remove("kind");
+    assert_eq!(told["policies: filters"], filters);
+    let own = |kinds: &[&str]| -> BTreeSet<String> {
+        let parts = kinds.iter().map(|kind| &told[&format!("monitors: {kind}")]);
+        told["monitors"].iter().chain(parts.flatten()).cloned().collect()
+    };
+    for (kind, parts) in [
+        ("http", &["http"][..]),
+        ("https", &["http", "tls"]),
+        ("tcp", &["tcp"]),
+        ("tls", &["tls", "starttls"]),
+        ("haproxy", &["http", "haproxy"]),
+        ("nginx", &["http", "haproxy"]),
+        ("envoy", &["http", "haproxy"]),
+        ("agent", &["agent"]),
+        ("dns", &["dns"]),
+        ("grpc", &["grpc"]),
+        ("grpcs", &["grpc", "tls"]),
+        ("icmp", &[]),
+        ("push", &[]),
+        ("calculated", &["calculated"]),
+    ] {
+        let text = format!("[[monitors]]\nid = \"m\"\nkind = \"{kind}\"\nno_field = 1\n");
+        assert_eq!(own(parts), read_in_traffic(&text), "{kind}");
+    }
+}
+
+#[test]
+fn the_page_of_fields_has_those_that_are_read_in_the_file_of_a_node() {
+    let page = std::fs::read_to_string(tree::root().join("docs/reference/fields.md")).unwrap();
+    let told = fields_by_heading(page.split("## node.toml").nth(1).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("node.toml");
+    for (section, fields) in &told {
+        let head = if section == "(top)" { String::new() } else { format!("[{section}]\n") };
+        std::fs::write(&file, format!("{head}no_field = 1\n")).unwrap();
+        let mut command = Command::new(programs::gslb_node());
+        let out = command.arg("check").arg("--config").arg(&file).output().unwrap();
+        let said = String::from_utf8_lossy(&out.stderr).into_owned();
+        assert_eq!(fields, &allowed(&said), "{section}: {said}");
+    }
+    let sections = told.keys().filter(|section| *section != "(top)");
+    assert!(sections.clone().count() > 7);
+    assert!(sections.clone().all(|section| {
+        let (above, own) = section.split_once('.').unwrap_or(("(top)", section));
+        told[above].contains(own)
+    }));
+}

@@ -1,0 +1,105 @@
+//! A disk that runs full, step by step, and has room again.
+
+use crate::failures::crashes::Load;
+use crate::traffic;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::{find, list};
+use gslb_tests::{programs, wait};
+use serde_json::Value;
+use std::fs::{File, remove_file};
+use std::io::Write as _;
+use std::process::Command;
+
+/// Size of each node's disk, MiB; the steps are at 16, 10 and 5.
+const DISK_MIB: u32 = 32;
+
+/// Why no file system can be mounted here; none if it can.
+fn not_allowed() -> Option<String> {
+    let probe = ["--mount", "mount", "-t", "tmpfs", "gslb", "/mnt"];
+    match Command::new("unshare").args(probe).output() {
+        Ok(output) if output.status.success() => None,
+        Ok(output) => Some(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+        Err(error) => Some(format!("unshare: {error}")),
+    }
+}
+
+fn leave_free(cluster: &mut Cluster, node: usize, mib: u64) {
+    let disk = cluster.nodes[node].disk();
+    let mut ballast = File::options().create(true).append(true).open(disk.join("ballast")).unwrap();
+    let block = vec![0_u8; 256 << 10];
+    loop {
+        let free = free_bytes(&disk);
+        if free <= mib << 20 || ballast.write_all(&block).is_err() {
+            return;
+        }
+    }
+}
+
+/// Free bytes of a file system in another mount namespace, which `df` would not find.
+fn free_bytes(disk: &std::path::Path) -> u64 {
+    let output = Command::new("stat").args(["-f", "-c", "%a %S"]).arg(disk).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let numbers: Vec<u64> = text.split_whitespace().filter_map(|n| n.parse().ok()).collect();
+    assert_eq!(numbers.len(), 2, "{output:?}");
+    numbers[0] * numbers[1]
+}
+
+/// Waits until `status` says something of a node that `fits`.
+fn wait_for_node(cluster: &Cluster, name: &str, fits: impl Fn(&Value, &[&str]) -> bool) {
+    cluster.operator.until(&format!("{name} to be as expected"), "status", |status| {
+        let warnings: Vec<&str> =
+            list(&status["warnings"]).iter().filter_map(Value::as_str).collect();
+        fits(find(&status["nodes"], "name", name), &warnings)
+    });
+}
+
+fn warned(warnings: &[&str], name: &str, what: &str) -> bool {
+    warnings.iter().any(|w| w.contains(&format!("node {name}: {what}")) && w.contains("Free up "))
+}
+
+#[test]
+fn a_disk_that_runs_full_costs_configurations_then_the_lead_then_raft_and_never_dns() {
+    if let Some(why) = not_allowed() {
+        return programs::skip(&programs::test(), &why);
+    }
+    let mut cluster = Cluster::form(&Setup {
+        disk_mib: Some(DISK_MIB),
+        // Nobody is to be elected for the machine being busy.
+        timers: "global",
+        ..Setup::default()
+    });
+    cluster.apply(&traffic::file(&[]));
+    let leader = cluster.leader();
+    let name = cluster.nodes[leader].name.clone();
+    let load = Load::start(&[cluster.nodes[leader].dns()]);
+
+    leave_free(&mut cluster, leader, 13);
+    wait_for_node(&cluster, &name, |node, warnings| {
+        node["report"]["space"]["level"] == "low" && warned(warnings, &name, "disk space is low")
+    });
+    let file = cluster.folder().join("traffic.toml").display().to_string();
+    let refused = cluster.operator.attempt("apply --json -f", &[&file]);
+    assert_eq!(refused.code, 1, "{refused:?}");
+    assert!(refused.err.contains("\"no_space\""), "{refused:?}");
+    // What is small goes on.
+    cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
+
+    leave_free(&mut cluster, leader, 8);
+    wait::until_true("another node to lead", || cluster.leader() != leader);
+    cluster.operator.run("apply --wait --timeout 30s -f", &[&file]);
+
+    leave_free(&mut cluster, leader, 0);
+    wait_for_node(&cluster, &name, |node, warnings| {
+        node["report"]["role"] == "stopped" && warned(warnings, &name, "the disk is full")
+    });
+    let (_, metrics) = cluster.nodes[leader].get("/metrics");
+    assert!(metrics.contains("gslb_data_space_level{} 3.0"), "{metrics}");
+    cluster.operator.run("set-weight iad 8", &[]);
+
+    remove_file(cluster.nodes[leader].disk().join("ballast")).unwrap();
+    wait_for_node(&cluster, &name, |node, warnings| {
+        node["report"]["role"] == "follower" && !warnings.iter().any(|w| w.contains("the disk"))
+    });
+    crate::failures::crashes::wait_for_sync(&cluster);
+    load.all_answered(100);
+}

@@ -1,0 +1,10 @@
+//! Tests of node failures.
+//!
+//! The tests kill, pause, overload or partition nodes, and check that answers continue and no accepted change is lost.
+
+pub(crate) mod crashes;
+mod disk;
+mod frozen;
+mod large_changes;
+mod linearizability;
+mod partitions;

@@ -1,0 +1,121 @@
+//! Nodes that are cut off from each other, or left alone.
+
+use crate::failures::linearizability;
+use crate::traffic::{self, REGIONS};
+use gslb_tests::client::{Query, Response};
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::history::{self, Ask, Operation};
+use gslb_tests::hosts::Hosts;
+use gslb_tests::node::Node;
+use gslb_tests::registers::{first, only};
+use gslb_tests::wait;
+use std::sync::Arc;
+
+#[test]
+fn a_node_that_is_cut_off_is_never_taken_for_one_that_knows() {
+    let Some(()) = Hosts::enter(&[]) else { return };
+    let hosts = Arc::new(Hosts::new(3));
+    let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
+    cluster.apply(&traffic::file(&[]));
+    it_answers_says_so_and_is_caught_where_it_is_stale(&cluster, &hosts);
+    cluster.operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
+    // Weights are linearizable while leaders are cut off.
+    linearizability::judge(&mut cluster, |cluster, pass| {
+        let leader = cluster.leader();
+        hosts.cut(leader);
+        pass();
+        hosts.mend();
+    });
+}
+
+fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: &Hosts) {
+    let cut = cluster.leader();
+    let (alone, other) = (first(cluster, cut), first(cluster, (cut + 1) % 3));
+    alone.run("set-weight fra 1", &[]);
+    hosts.cut(cut);
+    other.retry("set-weight fra 2 --json", &[]);
+    // It knows that it is alone, says so, and refuses what needs the others.
+    let status = alone.until("the node to notice", "status", |status| {
+        status.to_string().contains("changes are refused")
+    });
+    assert_eq!(status["consistency"], "local");
+    // The others are asked next, so that only a node's own answer is looked at here.
+    let only = only(cluster, cut);
+    for line in ["weights --consistency linearizable --json", "set-weight fra 3 --json"] {
+        let said = only.attempt(line, &[]);
+        assert_eq!(said.code, 1, "{said:?}");
+        let refused = ["no_quorum", "no_leader"].map(|code| format!("\"{code}\""));
+        assert!(refused.iter().any(|code| said.err.contains(code)), "{said:?}");
+    }
+    // It goes on answering from the last agreed state.
+    let answer = Query::new("www.shop.example.", "A").send(cluster.nodes[cut].dns()).unwrap();
+    assert_eq!((answer.rcode.as_str(), answer.answers.len()), ("NOERROR", 1), "{answer:?}");
+    // Its local reads are stale, and say how old: the checker must tell.
+    let weights = only.run("weights --json", &[]).json();
+    assert_eq!(weights["weights"][0]["weight"], 1, "{weights}");
+    assert!(weights["age_ms"].as_u64().unwrap() > 0, "{weights}");
+    let done = |from, ask| Operation { client: 0, from, to: Some(from + 1), ask };
+    let mut history = vec![
+        done(1, Ask::Write(Some(1))),
+        done(3, Ask::Write(Some(2))),
+        done(5, Ask::Read(weights["weights"][0]["weight"].as_u64())),
+    ];
+    assert!(history::check(&history).is_err(), "a stale read was not told");
+    hosts.mend();
+    let weights = only.retry("weights --consistency linearizable --json", &[]).json();
+    history[2].ask = Ask::Read(weights["weights"][0]["weight"].as_u64());
+    assert_eq!(history::check(&history), Ok(()));
+}
+
+/// Starts a node anew as its first file has it, and so that it is not stale before the test ends.
+fn fail_over(node: &mut Node) {
+    node.restart_with(|text| {
+        let text = text.replace("stale_after = \"3s\"", "stale_after = \"1d\"");
+        text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n")
+    });
+}
+
+#[test]
+fn failover_goes_on_without_a_quorum_and_ends_without_a_flap() {
+    let servers = traffic::servers();
+    let setup = Setup::default();
+    let mut cluster = Cluster::form(&setup);
+    cluster.apply(&traffic::file(&servers));
+    fail_over(&mut cluster.nodes[2]);
+    cluster.wait_for_voters();
+    let members = [cluster.nodes[2].raft()];
+    let mut edge = cluster.add_observer("edge", &setup, &members, &setup.places);
+    let www = Query::new("www.shop.example.", "A");
+    www.until(edge.dns(), |answer| !answer.answers.is_empty());
+    fail_over(&mut edge);
+    let both = [cluster.nodes[2].dns(), edge.dns()];
+    let gives = |answer: &Response, region: usize| {
+        answer.data() == [REGIONS[region].v4()] && answer.extended_error.is_none()
+    };
+    let all_give = |region: usize| {
+        wait::until("the node and its observer to answer with a region", || {
+            let answers = both.map(|server| www.send(server).map_err(|error| error.to_string()));
+            let fits = answers.iter().flatten().filter(|answer| gives(answer, region)).count();
+            if fits == both.len() { Ok(()) } else { Err(format!("{answers:?} {}", edge.log())) }
+        });
+    };
+    all_give(0);
+
+    cluster.nodes[0].kill();
+    cluster.nodes[1].kill();
+    servers[0].answer_with(500);
+    all_give(1);
+
+    // The nodes agree on it as soon as they can, and until then it stays out.
+    cluster.nodes[1].start();
+    wait::until("the nodes to agree", || {
+        for server in both {
+            let answer = www.ask(server);
+            assert!(gives(&answer, 1), "{answer:?}");
+        }
+        let (_, metrics) = cluster.nodes[2].get("/metrics");
+        let said = metrics.lines().find(|line| line.starts_with("gslb_endpoints_subtracted"));
+        let agreed = said.is_some_and(|line| line.ends_with(" 0.0"));
+        if agreed { Ok(()) } else { Err(format!("{said:?}")) }
+    });
+}

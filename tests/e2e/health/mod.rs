@@ -1,0 +1,11 @@
+//! Tests of health checks and failover.
+//!
+//! Nodes probe real servers. The tests stop and restart these servers, and check how the answers change.
+
+mod balancers;
+mod checks;
+mod endpoints;
+mod failback;
+mod host_names;
+mod policies;
+mod probing_nodes;

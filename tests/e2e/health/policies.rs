@@ -1,0 +1,385 @@
+//! What is answered when much or all of a pool is down, on real nodes.
+
+use crate::health::endpoints::{wait_for_all, wait_for_brake};
+use crate::traffic::{self, REGIONS};
+use gslb_tests::client::{Query, Response};
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::{loopback, registers, wait};
+
+const ALL: [usize; 3] = [0, 1, 2];
+
+/// A name over pool `web` for each of these policies: its id, and what stands in its table.
+fn with_policies(file: &str, policies: &[(&str, &str)]) -> String {
+    let mut text = file.to_owned();
+    for (id, lines) in policies {
+        text.push_str(&format!(
+            "[[policies]]\nid = \"{id}\"\n{lines}\n[[names]]\nname = \"{id}.shop.example.\"\n\
+             pool = \"web\"\npolicy = \"{id}\"\n"
+        ));
+    }
+    text
+}
+
+fn addresses(region: usize) -> Vec<String> {
+    vec![REGIONS[region].v4()]
+}
+
+/// Waits until every node leads to one region alone, whichever type is asked for.
+///
+/// The two endpoints of a region are probed apart and fall apart, and each serves one type.
+fn wait_for_region(cluster: &Cluster, name: &str, region: usize) {
+    for (kind, address) in [("A", REGIONS[region].v4()), ("AAAA", REGIONS[region].v6())] {
+        let query = Query::new(&format!("{name}.shop.example."), kind);
+        cluster.wait_for_answer(&ALL, &query, |r| r.data() == [&*address]);
+    }
+}
+
+/// The zone and pool of all cases with a policy of each kind, and the pool that one of them falls back to.
+fn all_kinds(servers: &[Endpoint; 3], sorry: &Endpoint) -> String {
+    let order = "filters = [{ kind = \"failover\", order = [\"fra\", \"iad\", \"sin\"] }]";
+    let file = traffic::file(servers);
+    let file = file.replace("id = \"web\"\n", "id = \"web\"\nbrake = \"off\"\n");
+    let addresses = "fallback = [\"192.0.2.9\", \"2001:db8::9\"]";
+    let file = with_policies(
+        &file,
+        &[
+            ("all", order),
+            ("last", &format!("all_down = \"last_good\"\n{order}")),
+            ("addresses", &format!("all_down = \"fallback\"\n{addresses}")),
+            ("pool", "all_down = \"fallback\"\nfallback_pool = \"sorry\""),
+            ("nodata", "all_down = \"nodata\""),
+            ("servfail", "all_down = \"servfail\""),
+        ],
+    );
+    let at = sorry.address();
+    format!(
+        "{file}\n[[pools]]\nid = \"sorry\"\nmonitor = \"http\"\nendpoints = [\n\
+         {{ id = \"s4\", region = \"sin\", address = \"192.0.2.99\", probe = \"{at}\" }},\n\
+         {{ id = \"s6\", region = \"sin\", address = \"2001:db8::99\", probe = \"{at}\" }},\n]\n"
+    )
+}
+
+fn asked(name: &str) -> Query {
+    Query::new(&format!("{name}.shop.example."), "A")
+}
+
+/// Names by policy; the answers and what is told of them while all is down, Ashburn having been the last.
+fn expected() -> [(&'static str, &'static str, Vec<String>, u16, &'static str); 6] {
+    let fallback = "all endpoints down: serving the fallback";
+    [
+        ("all", "NOERROR", addresses(0), 0, "all endpoints down: serving all"),
+        ("last", "NOERROR", addresses(1), 3, "all endpoints down: serving the last that were up"),
+        ("addresses", "NOERROR", vec!["192.0.2.9".into()], 0, fallback),
+        ("pool", "NOERROR", vec!["192.0.2.99".into()], 0, fallback),
+        ("nodata", "NOERROR", vec![], 0, "all endpoints down: no data"),
+        ("servfail", "SERVFAIL", vec![], 0, "all endpoints down: no answer"),
+    ]
+}
+
+/// Every node tells this to whoever scrapes it.
+#[track_caller]
+fn assert_measured(cluster: &Cluster, line: &str) {
+    for node in &cluster.nodes {
+        let (_, metrics) = node.get("/metrics");
+        assert!(metrics.lines().any(|told| told == line), "{line} in\n{metrics}");
+    }
+}
+
+/// What `status`, `explain` and the metrics say of it.
+fn assert_told(cluster: &Cluster) {
+    let status = cluster.operator.json("status");
+    let warnings = status["warnings"].to_string();
+    for told in [
+        "no region of pool web is up; for last.shop.example clients get the endpoints that were up last",
+        "for servfail.shop.example queries get SERVFAIL (policy servfail",
+    ] {
+        assert!(warnings.contains(told), "{warnings}");
+    }
+    let why = cluster.operator.run("explain last.shop.example --client 192.0.2.1", &[]).out;
+    assert!(why.contains("gets the endpoints of iad that were up last"), "{why}");
+    let why = cluster.operator.run("explain pool.shop.example --client 192.0.2.1", &[]).out;
+    assert!(why.contains("gets the fallback pool sorry, regions sin"), "{why}");
+    // Three names of the file have the pool too.
+    assert_measured(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"all\"} 4.0");
+    assert_measured(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"fallback\"} 2.0");
+}
+
+#[test]
+fn when_every_endpoint_dies_each_policy_answers_as_it_says_on_every_node() {
+    let servers = traffic::servers();
+    let sorry = Endpoint::start(loopback::fresh());
+    let mut cluster = Cluster::form(&Setup::default());
+    cluster.apply(&all_kinds(&servers, &sorry));
+    for name in ["all", "last"] {
+        cluster.wait_for_answer(&ALL, &asked(name), |r| r.data() == addresses(0));
+    }
+    let assert_calm = |cluster: &Cluster, region: usize| {
+        for (name, ..) in expected() {
+            cluster.wait_for_answer(&ALL, &asked(name), |r| {
+                r.data() == addresses(region) && r.extended_error.is_none()
+            });
+        }
+    };
+    // Frankfurt and Singapore die, then Ashburn: it is the last that was good.
+    servers[0].answer_with(500);
+    servers[2].answer_with(500);
+    assert_calm(&cluster, 1);
+    ["fra", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "down"));
+    servers[1].answer_with(0);
+    for (name, rcode, data, code, text) in &expected() {
+        cluster.wait_for_answer(&ALL, &asked(name), |r: &Response| {
+            let told = (r.extended_error, r.extended_text.as_str());
+            r.rcode == *rcode && r.data() == *data && told == (Some(*code), *text)
+        });
+        // Who cannot be told gets the same.
+        for node in &cluster.nodes {
+            let plain = asked(name).edns(None).ask(node.dns());
+            assert_eq!((&*plain.rcode, plain.data(), plain.edns), (*rcode, data.clone(), None));
+        }
+    }
+    let soa = asked("nodata").ask(cluster.nodes[0].dns()).authorities;
+    // The zone says 60 s, the name 30 s, or 10 s while it may change soon.
+    let is_short =
+        ["30", "10"].iter().any(|ttl| soa[0].starts_with(&format!("shop.example. {ttl} SOA")));
+    assert!(soa.len() == 1 && is_short, "{soa:?}");
+    assert_told(&cluster);
+
+    // A restart changes nothing: what was last good is agreed.
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start();
+    cluster.wait_for_answer(&[0], &asked("last"), |r| {
+        r.data() == addresses(1) && r.extended_text.contains("the last that were up")
+    });
+
+    servers[2].answer_with(200);
+    assert_calm(&cluster, 2);
+    cluster.operator.until("no warning to be left", "status", |status| {
+        !status["warnings"].to_string().contains("no region of pool")
+    });
+}
+
+#[test]
+fn when_every_region_dies_at_once_clients_get_the_fallback_if_the_nodes_confirm_it() {
+    let servers = traffic::servers();
+    let cluster = Cluster::form(&Setup::default());
+    let file = traffic::file(&servers);
+    let fallback = "all_down = \"fallback\"\nfallback = [\"192.0.2.9\", \"2001:db8::9\"]";
+    cluster.apply(&with_policies(&file, &[("sorry", fallback)]));
+    ["fra", "iad", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "up"));
+    // Only probes may be turned away: clients keep what they have.
+    servers.iter().for_each(|server| server.answer_with(403));
+    wait_for_brake(&cluster);
+    let given = asked("sorry").ask(cluster.nodes[0].dns());
+    assert!((0..3).any(|region| given.data() == addresses(region)), "{given:?}");
+    servers.iter().for_each(|server| server.answer_with(503));
+    cluster.wait_for_answer(&ALL, &asked("sorry"), |r| r.data() == ["192.0.2.9"]);
+}
+
+/// The part of the answers for a name that gives each region, of many queries to every node.
+fn shares(cluster: &Cluster, name: &str) -> [f64; 3] {
+    const EACH: usize = 500;
+    let mut hits = [0_usize; 3];
+    for (number, node) in cluster.nodes.iter().enumerate() {
+        for n in 0..EACH {
+            // The nodes would make the same draws for the same client.
+            let client = format!("10.{}.{}.0/24", 2 * number + n / 250, n % 250);
+            let given = asked(name).subnet(&client).ask(node.dns()).data();
+            let region = (0..3).find(|region| given == addresses(*region));
+            hits[region.unwrap_or_else(|| panic!("{given:?}"))] += 1;
+        }
+    }
+    hits.map(|hits| hits as f64 / (EACH * cluster.nodes.len()) as f64)
+}
+
+#[track_caller]
+fn assert_shares(cluster: &Cluster, name: &str, expected: [f64; 3]) {
+    let got = shares(cluster, name);
+    // Six standard deviations of 1500 draws are 7.8 %.
+    let close = got.iter().zip(expected).all(|(got, of)| (got - of).abs() <= 0.078);
+    assert!(close, "{name}: {got:?}, expected {expected:?}");
+}
+
+#[test]
+fn a_tier_that_is_up_in_part_hands_over_what_it_lacks_on_every_node() {
+    let servers = traffic::servers();
+    let cluster = Cluster::form(&Setup::default());
+    let tiers = |spill: &str| {
+        format!(
+            "[[policies.filters]]\nkind = \"failover\"\nspill = \"{spill}\"\ntiers = [\n\
+             {{ regions = [\"fra\", \"iad\"], min_healthy = \"100%\" }},\n{{ regions = [\"sin\"] }},\n]\n"
+        )
+    };
+    let trickle =
+        "[[policies.filters]]\nkind = \"failover\"\norder = [\"fra\", \"sin\"]\ntrickle = 100\n";
+    let file = traffic::file(&servers);
+    // Equal weights, so that halves are halves.
+    let file = file.replace("weight = 60\n", "weight = 30\n");
+    let iad = "[[policies.filters]]\nkind = \"failover\"\norder = [\"iad\", \"sin\"]\n";
+    let policies = [
+        ("part", &*tiers("proportion")),
+        ("whole", &*tiers("all")),
+        ("trickle", trickle),
+        ("iad", iad),
+    ];
+    let applied = with_policies(&file, &policies);
+    cluster.apply(&applied);
+    cluster.wait_for_answer(&ALL, &asked("trickle"), |r| r.data() == addresses(0));
+    assert_shares(&cluster, "part", [0.5, 0.5, 0.0]);
+    assert_shares(&cluster, "whole", [0.5, 0.5, 0.0]);
+    assert_shares(&cluster, "trickle", [0.9, 0.0, 0.1]);
+    let exported = cluster.operator.run("export", &[]).out;
+    assert_eq!(cluster.apply_dry(&exported)["changes"].as_array().map(Vec::len), Some(0));
+
+    servers[1].answer_with(500);
+    wait_for_region(&cluster, "iad", 2);
+    // Half of what the tier needs is up: it keeps half, and that leads to what is up of it.
+    assert_shares(&cluster, "part", [0.5, 0.0, 0.5]);
+    assert_shares(&cluster, "whole", [0.0, 0.0, 1.0]);
+    let warnings = cluster.operator.json("status")["warnings"].to_string();
+    let told =
+        "failover tier fra, iad of policy part has 2 endpoints up in pool web and needs 4: 50.0 %";
+    assert!(warnings.contains(told), "{warnings}");
+    let kept = "gslb_tier_kept_ratio{policy=\"part\",pool=\"web\",tier=\"fra,iad\"} 0.5";
+    assert_measured(&cluster, kept);
+    let why = cluster.operator.run("explain part.shop.example --client 192.0.2.1", &[]).out;
+    assert!(why.contains("fra and iad: 2 endpoints are up, and the tier needs 4"), "{why}");
+
+    servers[0].answer_with(500);
+    for name in ["part", "whole", "trickle"] {
+        cluster.wait_for_answer(&ALL, &asked(name), |r| r.data() == addresses(2));
+    }
+    servers[0].answer_with(200);
+    servers[1].answer_with(200);
+    ["fra", "iad", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "up"));
+    let shares = || shares(&cluster, "whole");
+    wait::until_fits("no node to lead to the last tier", shares, |shares| shares[2] == 0.0);
+    assert_shares(&cluster, "part", [0.5, 0.5, 0.0]);
+}
+
+#[test]
+fn a_region_that_was_left_comes_back_when_it_is_resumed_by_hand() {
+    let servers = traffic::servers();
+    let cluster = Cluster::form(&Setup::default());
+    let manual = "[[policies.filters]]\nkind = \"failover\"\norder = [\"fra\", \"iad\", \"sin\"]\n\
+                  resume = \"manual\"\n";
+    let file = traffic::file(&servers);
+    cluster.apply(&with_policies(&file, &[("manual", manual)]));
+    let www = asked("www");
+    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(0));
+    let refused = cluster.operator.attempt("resume fra --reason test", &[]);
+    assert!(
+        refused.code == 1 && refused.err.contains("is not waiting for failback"),
+        "{refused:?}"
+    );
+
+    servers[0].answer_with(500);
+    wait_for_region(&cluster, "manual", 1);
+    let refused = cluster.operator.attempt("resume fra --reason test", &[]);
+    assert!(refused.code == 1 && refused.err.contains("is still down in pool web"), "{refused:?}");
+
+    // It is back, and only who does not wait for an operator is led there.
+    servers[0].answer_with(200);
+    cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
+    for node in &cluster.nodes {
+        assert_eq!(asked("manual").ask(node.dns()).data(), addresses(1));
+    }
+    let warnings = cluster.operator.json("status")["warnings"].to_string();
+    let told = "has recovered; to fail back: gslbctl failback fra --pool web";
+    assert!(warnings.contains(told), "{warnings}");
+    assert_measured(&cluster, "gslb_region_left{pool=\"web\",region=\"fra\"} 1.0");
+    let why = cluster.operator.run("explain manual.shop.example --client 192.0.2.1", &[]).out;
+    assert!(why.contains("it failed over and awaits failback (gslbctl failback)"), "{why}");
+
+    // Nothing else is up: it is given out all the same.
+    let operator = &cluster.operator;
+    operator.run("drain iad --for 5m --reason test --wait --timeout 30s", &[]);
+    operator.run("drain sin --for 5m --reason test --wait --timeout 30s", &[]);
+    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(0));
+    operator.run("clear iad --wait --timeout 30s", &[]);
+    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(1));
+
+    operator.run("resume fra --reason test --wait --timeout 30s", &[]);
+    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(0));
+    let audit = operator.run("audit", &[]).out;
+    assert!(audit.contains("resume fra"), "{audit}");
+}
+
+/// Tells node 2 what to do while it is cut off, and starts it anew.
+fn tell_when_stale(cluster: &mut Cluster, does: &str) {
+    cluster.nodes[2].restart_with_dns(&format!("when_stale = \"{does}\""));
+    cluster.wait_for_voters();
+}
+
+/// Kills the others of node 2, which has all that was agreed until then.
+fn leave_alone(cluster: &mut Cluster) {
+    cluster.nodes[0].kill();
+    registers::only(cluster, 2).retry("set-weight iad 31", &[]);
+    cluster.nodes[1].kill();
+}
+
+fn told(response: &Response) -> (Option<u16>, &str) {
+    (response.extended_error, &response.extended_text)
+}
+
+#[test]
+fn a_node_that_is_cut_off_serves_or_refuses_as_its_file_says() {
+    let mut cluster = traffic::cluster(3);
+    tell_when_stale(&mut cluster, "servfail");
+    let www = asked("www");
+    cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
+
+    leave_alone(&mut cluster);
+    cluster.wait_for_answer(&[2], &www, |r| {
+        r.rcode == "SERVFAIL" && told(r) == (Some(14), "cut off from the cluster")
+    });
+    cluster.nodes[1].start();
+    cluster
+        .wait_for_answer(&[1, 2], &www, |r| r.data() == addresses(0) && r.extended_error.is_none());
+
+    // One that serves, which is the default.
+    cluster.nodes[2].kill();
+    cluster.wait_for_answer(&[1], &www, |r| r.data() == addresses(0) && told(r) == (Some(3), ""));
+}
+
+#[test]
+fn a_node_that_is_cut_off_leaves_out_what_its_own_probes_call_down_if_it_is_told_to() {
+    let servers = traffic::servers();
+    let mut cluster = Cluster::form(&Setup::default());
+    // The own verdict stays down to the end, so that it can be told from what is agreed.
+    let file = traffic::file(&servers);
+    let file = file.replace("cooldown = \"0ms\"", "cooldown = \"5m\"");
+    let at = servers[0].address();
+    cluster.apply(&format!(
+        "{file}\n[[pools]]\nid = \"lone\"\nmonitor = \"http\"\nendpoints = [\n\
+         {{ id = \"lone\", region = \"fra\", address = \"192.0.2.9\", probe = \"{at}\" }},\n]\n\
+         [[names]]\nname = \"lone.shop.example.\"\npool = \"lone\"\n"
+    ));
+    tell_when_stale(&mut cluster, "subtract");
+    let www = asked("www");
+    cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
+
+    leave_alone(&mut cluster);
+    let gives = |region: usize| {
+        move |r: &Response| (r.data(), told(r)) == (addresses(region), (Some(3), ""))
+    };
+    cluster.wait_for_answer(&[2], &www, gives(0));
+    servers[0].answer_with(500);
+    cluster.wait_for_answer(&[2], &www, gives(1));
+    // Nothing else would be left there.
+    let lone = asked("lone").ask(cluster.nodes[2].dns());
+    assert_eq!((lone.data(), told(&lone)), (vec!["192.0.2.9".to_owned()], (Some(3), "")));
+    let alone = registers::only(&cluster, 2);
+    let warnings = || alone.json("status")["warnings"].to_string();
+    let left_out = "removed web-fra-4, web-fra-6 from its answers without a quorum";
+    wait::until_fits("both to be left out", warnings, |told| told.contains(left_out));
+    let why = alone.run("explain www.shop.example --client 192.0.2.1", &[]).out;
+    assert!(why.contains("this client is sent to iad"), "{why}");
+
+    // The others hold it for up, and so does this node once it hears them.
+    servers[0].answer_with(200);
+    cluster.nodes[1].start();
+    cluster
+        .wait_for_answer(&[1, 2], &www, |r| r.data() == addresses(0) && r.extended_error.is_none());
+    assert!(!warnings().contains("from its answers"), "{}", warnings());
+}

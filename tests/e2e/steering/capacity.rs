@@ -1,0 +1,171 @@
+//! What a region can take: a change by hand that asks for more is refused, a dead region is followed and
+//! what is too much for the next one is spread.
+
+use crate::failures::crashes::Load;
+use crate::traffic::{self, REGIONS};
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::find;
+use gslb_tests::wait;
+use serde_json::Value;
+
+/// The traffic file, in which a region can take so many answers a second.
+fn with_capacities(file: &str, capacities: &[(&str, u64)]) -> String {
+    capacities.iter().fold(file.to_owned(), |file, (region, capacity)| {
+        let id = format!("[[regions]]\nid = {region:?}\n");
+        assert!(file.contains(&id), "{file}");
+        file.replace(&id, &format!("{id}capacity = {capacity}\n"))
+    })
+}
+
+/// What the nodes are asked for, queries a second, and how many queries that rests on.
+fn demand(cluster: &Cluster) -> (f64, u64) {
+    let plan = cluster.operator.json("set-weight fra 1 --plan");
+    let forecast = &plan["forecast"];
+    (forecast["queries"].as_f64().unwrap(), forecast["seen"].as_u64().unwrap())
+}
+
+/// The part of the answers that each region is given in, of many.
+fn shares(cluster: &Cluster) -> [f64; 3] {
+    const MANY: u16 = 200;
+    let mut counts = [0.0; 3];
+    for n in 0..MANY {
+        let query = Query::new("www.shop.example.", "A").subnet(&format!("10.9.{}.0/24", n % 256));
+        let answer = query.ask(cluster.nodes[usize::from(n) % cluster.nodes.len()].dns());
+        let region = REGIONS.iter().position(|r| answer.data() == [r.v4()]).unwrap();
+        counts[region] += 1.0;
+    }
+    counts.map(|count| count / f64::from(MANY))
+}
+
+fn shed_load(cluster: &Cluster, region: &str) -> Option<u64> {
+    find(&cluster.operator.json("status")["regions"], "id", region)["kept_per_mille"].as_u64()
+}
+
+/// The same as by a drain: the file gives Frankfurt no weight.
+fn a_file_that_overloads_is_refused_unless_it_is_meant(cluster: &Cluster, file: &str) {
+    let operator = &cluster.operator;
+    let path = cluster.write("without-fra.toml", file.replace("weight = 60", "weight = 0"));
+    let planned = operator.attempt("apply --plan -f", &[&path]);
+    assert!(planned.code == 1, "{planned:?}");
+    assert!(planned.out.contains("this would be refused: iad would get"), "{planned:?}");
+    let refused = operator.attempt("apply -f", &[&path]);
+    assert!(refused.code == 1 && refused.err.contains("iad would get"), "{refused:?}");
+    operator.run("apply --override-safety --reason INC-1 --wait --timeout 30s -f", &[&path]);
+    let audit = operator.run("audit", &[]).out;
+    assert!(audit.contains("with --override-safety") && audit.contains("INC-1"), "{audit}");
+    cluster.apply(file);
+}
+
+#[test]
+fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
+    let servers = traffic::servers();
+    let cluster = Cluster::form(&Setup::default());
+    let file = traffic::file(&servers);
+    cluster.apply(&file);
+    let operator = &cluster.operator;
+    let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
+    // Once the first seconds are no longer in it, the demand holds still.
+    let mut last = 0.0;
+    // On a slow machine 2,000 queries alone take half a minute.
+    let asked = wait::until_within(3 * wait::PATIENCE, "the demand to hold still", || {
+        let (now, seen) = demand(&cluster);
+        let before = std::mem::replace(&mut last, now);
+        let is_still = seen > 2_000 && (now - before).abs() < now / 50.0;
+        if is_still { Ok(now) } else { Err(now) }
+    });
+    // Everybody asks for the one name that Frankfurt comes first for: what is asked for counts.
+    let drill = operator
+        .attempt("drill start fra --for 10m --reason test", &["--abort-if", "share(iad)>90%"]);
+    assert!(drill.err.contains("share(iad)>90%: it is 100.0%"), "{drill:?}");
+    // Ashburn can take four tenths of it, the others all.
+    let (part, all) = ((asked * 0.4) as u64, (asked * 20.0) as u64);
+    let file = with_capacities(&file, &[("fra", all), ("iad", part), ("sin", all)]);
+    cluster.apply(&file);
+
+    let plan = operator.attempt("drain fra --for 10m --reason test --plan", &[]);
+    assert!(plan.code == 1 && plan.out.contains("OF CAPACITY"), "{plan:?}");
+    let drill =
+        operator.attempt("drill start fra --for 10m --reason test --plan --json", &[]).json();
+    let (after, most) =
+        (&drill["forecast"]["regions"]["iad"]["after"], &drill["capacities"]["iad"]);
+    assert!(after.as_f64() > most.as_f64(), "{drill}");
+    for change in [
+        "drain fra --for 10m --reason test",
+        "force fra down --for 10m --reason test",
+        "drill start fra --for 10m --reason test",
+    ] {
+        let refused = operator.attempt(change, &[]);
+        assert_eq!(refused.code, 1, "{change}: {refused:?}");
+        let told = &refused.err;
+        assert!(told.contains("iad would get") && told.contains("of its capacity"), "{told}");
+    }
+    assert_eq!(
+        operator.json("overrides"),
+        Value::Array(Vec::new()),
+        "what is refused changes nothing"
+    );
+    a_file_that_overloads_is_refused_unless_it_is_meant(&cluster, &file);
+
+    // Frankfurt dies: that is followed, and Singapore takes what is too much for Ashburn.
+    servers[0].answer_with(500);
+    wait::until("the relief of Ashburn", || shed_load(&cluster, "iad").ok_or("none"));
+    let is_spread = |now: &[f64; 3]| now[0] == 0.0 && now[1] > 0.03 && now[1] < 0.55;
+    let what = "what is too much to be answered elsewhere";
+    let spread = wait::until_fits(what, || shares(&cluster), is_spread);
+    assert!((spread.iter().sum::<f64>() - 1.0).abs() < 1e-9, "an answer for everybody: {spread:?}");
+    let told = operator.json("status")["warnings"].to_string();
+    assert!(told.contains("region iad sheds load and keeps"), "{told}");
+    let trail = operator.run("audit", &[]).out;
+    assert!(trail.contains("load shedding: iad sheds"), "{trail}");
+    let why = operator.run("explain www.shop.example --client 192.0.2.1", &[]).out;
+    assert!(why.contains("but     fra is down (by probes)"), "{why}");
+    assert!(why.contains("% of its traffic: its capacity"), "{why}");
+
+    // An admin may overrule; then nothing but Singapore is left, and nothing is taken from it.
+    operator.run("drain iad --for 10m --reason test --override-safety --wait --timeout 30s", &[]);
+    wait::until_fits("all to be answered by Singapore", || shares(&cluster), |now| now[2] == 1.0);
+    load.all_answered(100);
+}
+
+#[test]
+fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
+    let setup = Setup::default();
+    let mut cluster = Cluster::form(&setup);
+    let file = traffic::file(&[]);
+    cluster.apply(&with_capacities(&file, &[("iad", 1)]));
+    let near = cluster.add_observer("near", &setup, &[cluster.nodes[0].raft()], &[]);
+    let mut far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
+    let servers = [near.dns(), far.dns()];
+    for server in servers {
+        wait::until("an answer", || Query::new("www.shop.example.", "A").send(server));
+    }
+    let load = Load::start(&servers);
+    let operator = &cluster.operator;
+    let plan = || operator.attempt("drain fra --for 10m --reason test --plan --json", &[]).json();
+    let plan = wait::until_fits("both observers to tell what they are asked for", plan, |plan| {
+        plan["observers"] == 2 && plan["forecast"]["queries"].as_f64() > Some(10.0)
+    });
+    let regions = &plan["forecast"]["regions"];
+    assert_eq!(regions["fra"]["now"], plan["forecast"]["queries"], "{plan}");
+    assert_eq!(regions["iad"]["after"], plan["forecast"]["queries"], "{plan}");
+    // What was gathered before is used for some seconds.
+    let refused = wait::until("a refusal", || {
+        let said = operator.attempt("drain fra --for 10m --reason test", &[]);
+        if said.code == 1 {
+            return Ok(said);
+        }
+        operator.run("clear fra", &[]);
+        Err(said)
+    });
+    assert!(refused.err.contains("iad would get"), "{refused:?}");
+    operator.until("the status to tell it, too", "status", |status| {
+        find(&status["regions"], "id", "fra")["answers_last_minute"].as_u64() > Some(100)
+    });
+    load.all_answered(100);
+
+    // One that is gone may be cut off only, and answer on: its last word counts.
+    far.kill();
+    let told = operator.attempt("drain fra --for 10m --reason test --plan", &[]).out;
+    assert!(told.contains("n1, n2, n3 and 2 observers"), "{told}");
+}

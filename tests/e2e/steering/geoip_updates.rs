@@ -1,0 +1,124 @@
+//! New GeoIP files: who would move, and the service that fetches them and hands them over.
+
+use crate::deploy::samples::verify_by_systemd;
+use crate::traffic;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::{programs, tree};
+use serde_json::json;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+const LAB: &str = "place/lab/lab-city.mmdb";
+/// It knows nothing of the lab.
+const OTHER: &str = "place/maxmind/GeoLite2-City-Test.mmdb";
+
+/// Stands in for geoipupdate, which is not in Debian's main archive: it fetches what lies in a folder.
+pub(crate) fn write_geoipupdate(program: &Path, from: &Path) {
+    let copy = format!("test \"$1\" = --database-directory && cp {}/*.mmdb \"$2\"", from.display());
+    // Written by another process: a file that a test holds open cannot be run by its children.
+    let write = format!("printf '#!/bin/sh\\n%s\\n' \"$1\" > {}", program.display());
+    assert!(Command::new("sh").args(["-c", &write, "sh", &copy]).status().unwrap().success());
+    std::fs::set_permissions(program, std::fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+#[test]
+fn new_files_are_judged_by_the_clients_of_all_nodes_and_handed_over_once() {
+    let cluster = Cluster::form(&Setup { nodes: 2, ..Setup::default() });
+    let more = r#"
+        [[places]]
+        prefix = "10.1.7.0/24"
+        country = "DE"
+        [[policies]]
+        id = "by-country"
+        filters = [{ kind = "geo", rules = [{ country = "DE", regions = ["fra"] }, { anywhere = true, regions = ["iad"] }] }]
+        [[names]]
+        name = "geo.shop.example"
+        pool = "web"
+        policy = "by-country""#;
+    cluster.apply(&(traffic::file(&[]) + more));
+    addresses_are_looked_up_at_a_node_or_in_a_file(&cluster.operator);
+    the_diff_says_who_would_move_from_where_to_where(&cluster);
+    the_service_rolls_out_what_is_new_and_moves_few(&cluster);
+}
+
+fn addresses_are_looked_up_at_a_node_or_in_a_file(operator: &Operator) {
+    let found = &operator.json("geo lookup 10.11.3.4 10.1.7.9/24 203.0.113.7")["addresses"];
+    assert_eq!([&found[0]["place"]["city"], &found[0]["prefix"]], ["Ashburn", "10.11.0.0/16"]);
+    assert_eq!(
+        [&found[1]["declared"], &found[2]["place"]["country"]],
+        [&json!("10.1.7.0/24"), &json!(null)]
+    );
+    let (nobody, file) = (Operator::new(Path::new("none.toml")), tree::data(OTHER));
+    let said = nobody.run("geo lookup 81.2.69.142 --places", &[file.to_str().unwrap()]).out;
+    assert!(said.contains("EU GB ENG London"), "{said}");
+}
+
+fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster) {
+    // The first node is asked from Frankfurt, the second from where the traffic file places clients.
+    let ask = || {
+        for (node, subnet) in cluster.nodes.iter().zip(["10.1.1.0/24", "10.1.7.0/24"]) {
+            Query::new("geo.shop.example.", "A").subnet(subnet).ask(node.dns());
+        }
+    };
+    let line = format!("geo diff {}", tree::data(OTHER).display());
+    let diff = cluster.operator.until("both nodes to have sampled", &line, |diff| {
+        ask();
+        let regions = &diff["forecast"]["regions"];
+        ["fra", "iad"].iter().all(|region| regions[region]["after"].as_f64() > Some(0.0))
+    });
+    let [moved] = list(&diff["moves"]) else { panic!("{diff:#}") };
+    assert_eq!([&moved["from"], &moved["to"]], ["fra", "iad"]);
+    assert_eq!(
+        diff["forecast"]["regions"]["iad"],
+        json!({ "now": 0.0, "after": moved["queries"] })
+    );
+    let own = cluster.operator.run(&format!("{line} --node {}", cluster.nodes[1].name), &[]).out;
+    assert!(own.contains("no client would move"), "{own}");
+
+    let folder = cluster.folder().join("wall");
+    cluster.operator.run("token add wall --role viewer --out", &[folder.to_str().unwrap()]);
+    let viewer = Operator::new(&folder.join("ctl.toml"));
+    let refused = viewer.attempt(&line, &[]);
+    assert!(refused.code == 1 && refused.err.contains("operator"), "{refused:?}");
+}
+
+/// The commands of the unit as a shell would have them; the test of the package has systemd run them.
+fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster) {
+    let units = ["gslb-geoip.service", "gslb-geoip.timer"];
+    let [service, timer] = units.map(|unit| tree::root().join("deploy/systemd").join(unit));
+    verify_by_systemd(&timer);
+    let unit = std::fs::read_to_string(service).unwrap().replace("\\\n", " ").replace("$$", "$");
+    let commands: Vec<&str> = unit.lines().filter_map(|of| of.strip_prefix("ExecStart=")).collect();
+    let (published, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    write_geoipupdate(&published.path().join("geoipupdate"), published.path());
+    let programs = programs::gslbctl().with_file_name("");
+    let run = |file: &str, max_moved: &str| {
+        std::fs::copy(tree::data(file), published.path().join("GeoLite2-City.mmdb")).unwrap();
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &commands.join(" && ")]).current_dir(state.path());
+        shell.env(
+            "PATH",
+            format!("{}:{}:/usr/bin:/bin", published.path().display(), programs.display()),
+        );
+        shell.env("GSLBCTL_CONTEXT", cluster.operator.context()).env("MAX_MOVED", max_moved);
+        let said = Said::of(&shell.output().unwrap());
+        (said, list(&cluster.operator.json("geo status")["active"]["files"]).len())
+    };
+    let (said, files) = run(OTHER, "5%");
+    assert!(
+        files == 0 && said.code == 1 && said.err.contains("more than --max-moved 5%"),
+        "{said:?}"
+    );
+    let (said, files) = run(LAB, "5%");
+    assert!(files == 1 && said.code == 0, "{said:?}");
+
+    std::fs::remove_file(state.path().join("handed-over")).unwrap();
+    let (said, _) = run(LAB, "5%");
+    assert!(said.code == 0 && said.out.contains("use this place data already"), "{said:?}");
+    cluster.operator.run("geo rollback --reason test --wait", &[]);
+    let (said, files) = run(LAB, "5%");
+    assert!(files == 0 && said.code == 0, "{said:?}");
+}

@@ -1,0 +1,11 @@
+//! Tests of traffic steering.
+//!
+//! The tests set weights, GeoIP data, RTTs and capacities, then check which region each client receives.
+
+mod capacity;
+mod dials;
+mod drills;
+pub(crate) mod geoip;
+pub(crate) mod geoip_updates;
+mod latency;
+mod same_answer;

@@ -1,0 +1,128 @@
+//! Every view tells what clients get, as the answers and the servers behind them show it.
+//!
+//! ```text
+//! DNS answer for www --> is the server of that address up? --+
+//! status, metrics, console, top --> what they say -----------+--> the same, at every moment of an outage
+//! ```
+
+use crate::cli::console::Visitor;
+use crate::cli::top::Terminal;
+use crate::traffic::{self, REGIONS};
+use gslb_tests::browser::Browser;
+use gslb_tests::client::Query;
+use gslb_tests::cluster::Cluster;
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::{programs, wait};
+use std::cell::Cell;
+use std::process::Command;
+use std::time::Duration;
+
+struct World {
+    cluster: Cluster,
+    servers: [Endpoint; 3],
+    works: [Cell<bool>; 3],
+    browser: Browser,
+    terminal: Terminal,
+}
+
+impl World {
+    fn set(&self, server: usize, works: bool) {
+        self.works[server].set(works);
+        self.servers[server].answer_with(if works { 200 } else { 503 });
+    }
+
+    /// What clients of www get from the first node, who should get fra.
+    fn clients_get(&self) -> &'static str {
+        let query = Query::new("www.shop.example.", "A").within(Duration::from_secs(1));
+        let answer = query.send(self.cluster.nodes[0].dns()).map(|answer| answer.data());
+        let addresses = answer.unwrap_or_default();
+        match REGIONS.iter().position(|region| addresses == [region.v4()]) {
+            Some(region) if !self.works[region].get() => "failing",
+            Some(0) => "well",
+            Some(_) => "moved",
+            None => "failing",
+        }
+    }
+
+    fn measured(&self) -> &'static str {
+        let (_, text) = self.cluster.nodes[0].get("/metrics");
+        let value = |name: &str| {
+            let line = text.lines().find(|line| line.starts_with(name));
+            line.and_then(|line| line.rsplit(' ').next())
+                .map_or(0.0, |value| value.parse().unwrap())
+        };
+        let of = |get: &str| value(&format!("gslb_clients_ratio{{get=\"{get}\"}}"));
+        match () {
+            () if of("failing") + of("fallback") + of("nothing") > 0.0 => "failing",
+            () if value("gslb_clients_away_ratio") > 0.0 => "moved",
+            () if of("healthy") > 0.0 => "well",
+            () => "not known",
+        }
+    }
+
+    /// Waits until clients get what is `wanted`, and everybody says so.
+    fn all_tell(&self, moment: &str, wanted: &str) {
+        wait::until_within(Duration::from_secs(60), &format!("{moment}: {wanted}"), || {
+            let status = self.cluster.operator.json("status");
+            let summary = status["summary"].as_str().unwrap_or_default();
+            // Names and causes, without how long it has been so.
+            let start = summary.split([':', ';']).next().unwrap_or_default();
+            let start = start.split(" for ").next().unwrap_or_default();
+            let (page, screen) = (self.browser.text("#state"), self.terminal.screen());
+            let told = [
+                self.clients_get(),
+                self.measured(),
+                status["clients"]["state"].as_str().unwrap_or("not told"),
+            ];
+            match told.iter().all(|told| *told == wanted)
+                && page.contains(start)
+                && screen.contains(start)
+            {
+                true => Ok(()),
+                false => Err(format!("{told:?}\nstatus: {summary}\npage: {page}\ntop: {screen}")),
+            }
+        });
+    }
+
+    /// Nobody shows an old answer as one of now.
+    fn none_is_calm(&mut self) {
+        self.cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
+        self.browser.wait_for("#state", "Unknown since");
+        self.terminal.wait_for("Unknown since");
+        self.cluster.nodes.iter_mut().for_each(|node| node.process().signal("CONT"));
+    }
+}
+
+#[test]
+fn status_metrics_console_and_top_tell_what_clients_get() {
+    let Some(()) = programs::need(&["chromium", "chromedriver"]) else { return };
+    let (cluster, servers) = traffic::probed(3);
+    let visitor = Visitor::start(cluster.operator.context(), cluster.folder());
+    let browser = Browser::start(cluster.folder());
+    browser.open(&visitor.address);
+    let mut top = Command::new(&cluster.operator.program);
+    top.arg("--context").arg(cluster.operator.context()).arg("top");
+    let terminal = Terminal::start(&mut top);
+    let works = [true; 3].map(Cell::new);
+    let mut world = World { cluster, servers, works, browser, terminal };
+    world.all_tell("all works", "well");
+    world.set(0, false);
+    world.all_tell("fra has failed", "moved");
+    world.cluster.operator.run("force fra up --for 1h --reason INC-1", &[]);
+    world.all_tell("fra has failed and is forced up", "failing");
+    world.cluster.operator.run("clear fra", &[]);
+    world.all_tell("fra has failed, and health checks decide again", "moved");
+    world.none_is_calm();
+    world.set(1, false);
+    world.set(2, false);
+    world.all_tell("all have failed", "failing");
+    (0..3).for_each(|server| world.set(server, true));
+    world.all_tell("all work again", "well");
+
+    world.cluster.nodes[1].kill();
+    world.cluster.nodes[2].kill();
+    world.browser.wait_for("#state", "No quorum");
+    world.set(0, false);
+    // As new files have it, the node goes by its own health checks; this one serves what was agreed.
+    world.all_tell("fra fails while nothing can be agreed", "failing");
+}
