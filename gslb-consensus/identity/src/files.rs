@@ -91,8 +91,10 @@ const NEXT: &str = ".next";
 /// certificate follow.
 pub(super) fn replace_pair(
     dir: &Path,
-    (cert, cert_pem): (&str, &str),
-    (key, key_pem): (&str, &str),
+    cert: &str,
+    cert_pem: &str,
+    key: &str,
+    key_pem: &str,
 ) -> Result<(), IdentityError> {
     write(dir, &format!("{key}{NEXT}"), key_pem, SECRET)?;
     write(dir, &format!("{cert}{NEXT}"), cert_pem, PUBLIC)?;

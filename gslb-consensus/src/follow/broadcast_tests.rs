@@ -97,7 +97,7 @@ async fn a_change_while_objects_are_added_up_is_not_missed() {
 async fn who_missed_messages_is_told_in_one_what_changed_since() {
     let (hub, states) = start();
     let joined = hub.join(None).await;
-    let mut line = Box::pin(stream(Arc::clone(&hub), (2, 2), joined));
+    let mut line = Box::pin(stream(Arc::clone(&hub), 2, 2, joined));
     let (mut assembly, mut begun) = (Assembly::default(), Vec::new());
     for newest in [1, 500] {
         // Far more than wait for a follower that is slow.
@@ -122,7 +122,7 @@ async fn what_probes_say_is_told_only_to_those_who_read_it() {
     for (version, up) in [(PROBES - 1, true), (PROBES, false)] {
         let joined = hub.join(None).await;
         let before = joined.probes.clone();
-        let mut line = Box::pin(stream(Arc::clone(&hub), (2, version), joined));
+        let mut line = Box::pin(stream(Arc::clone(&hub), 2, version, joined));
         probes.send_replace(said(up));
         while hub.join(None).await.probes == before {
             tokio::task::yield_now().await;

@@ -40,7 +40,8 @@ pub(crate) trait Caller: Send + Sync {
     fn call(
         &self,
         at: &str,
-        route: (Method, &str),
+        method: Method,
+        path: &str,
         body: Bytes,
     ) -> BoxFuture<'static, Result<Response, String>>;
 }
@@ -71,14 +72,15 @@ impl Dialer {
     }
 
     pub(crate) async fn get(&self, at: &str, path: &str) -> Result<Response, FollowError> {
-        self.call(at, (Method::GET, path), Bytes::new()).await
+        self.call(at, Method::GET, path, Bytes::new()).await
     }
 
     /// Calls a node until its answer begins; `at` is `host:port`, or a host that was learnt.
     pub(crate) async fn call(
         &self,
         at: &str,
-        (method, path): (Method, &str),
+        method: Method,
+        path: &str,
         body: Bytes,
     ) -> Result<Response, FollowError> {
         let answer = async {
@@ -88,7 +90,7 @@ impl Dialer {
                     let sent = clients.get(|one| one).request(method, url).body(body).send();
                     sent.await.map_err(|error| with_causes(&error))
                 }
-                Way::Simulated(caller) => caller.call(at, (method, path), body).await,
+                Way::Simulated(caller) => caller.call(at, method, path, body).await,
             }
         };
         let answer = timeout(ANSWER, answer).await.unwrap_or_else(|_| Err("timed out".to_owned()));

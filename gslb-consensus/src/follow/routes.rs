@@ -118,7 +118,7 @@ async fn follow(Query(ask): Query<Ask>, call: Call) -> Result<Response, Refusal>
     let ours = Versions::of(&hub.state());
     let version = ours.agree(theirs).map_err(|why| (StatusCode::CONFLICT, why))?;
     let joined = hub.join(ask.have()).await;
-    let body = Body::from_stream(stream(hub, (call.from, version), joined));
+    let body = Body::from_stream(stream(hub, call.from, version, joined));
     Ok(([(VERSION_HEADER, version.to_string())], body).into_response())
 }
 

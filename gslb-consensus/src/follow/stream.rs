@@ -26,7 +26,8 @@ struct Line {
 /// what there is to tell needs a newer version of the feed.
 pub(super) fn stream(
     hub: Arc<FeedBroadcast>,
-    (observer, version): (u64, u16),
+    observer: u64,
+    version: u16,
     joined: Joined,
 ) -> impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static {
     let queue = joined.queue(version);

@@ -36,8 +36,8 @@ impl Core {
         address: &str,
     ) -> Result<(StatusCode, String), String> {
         self.book.set(id, address);
-        let (route, own) = ((Method::GET, PATH), self.data_uuid.clone());
-        let answer = self.messenger.call(Lane::Log, route, id, own, HELLO).await;
+        let own = self.data_uuid.clone();
+        let answer = self.messenger.call(Lane::Log, Method::GET, PATH, id, own, HELLO).await;
         let (status, body) = answer.map_err(|error| error.to_string())?;
         if status == StatusCode::CONFLICT {
             self.set_wrong_data_folder(true);

@@ -265,7 +265,7 @@ impl Cluster {
         let lost = |error: &dyn std::fmt::Display| FollowError::Lost(error.to_string());
         let body = postcard::to_stdvec(&observer_reports).map_err(|error| lost(&error))?;
         let sent = self.core.runtime.spawn(async move {
-            dialer.call(&upstream, (Method::POST, path), body.into()).await.map(drop)
+            dialer.call(&upstream, Method::POST, path, body.into()).await.map(drop)
         });
         sent.await.map_err(|error| lost(&error))?
     }
@@ -302,27 +302,32 @@ impl Cluster {
     }
 
     pub async fn fetch_signed_zones(&self) -> Result<Bytes, String> {
-        self.fetch((Method::GET, "/feed/v1/signed-zones"), Vec::new()).await
+        self.fetch(Method::GET, "/feed/v1/signed-zones", Vec::new()).await
     }
 
     pub async fn fetch_signatures(&self, signed: Vec<u8>) -> Result<Bytes, String> {
-        self.fetch((Method::POST, "/feed/v1/signatures"), signed).await
+        self.fetch(Method::POST, "/feed/v1/signatures", signed).await
     }
 
     pub async fn fetch_cookie_secrets(&self) -> Result<Bytes, String> {
-        self.fetch((Method::GET, "/feed/v1/cookie-secrets"), Vec::new()).await
+        self.fetch(Method::GET, "/feed/v1/cookie-secrets", Vec::new()).await
     }
 
     /// Asks the node that is followed at a path of the daemon's own.
     pub async fn post_upstream(&self, path: &'static str, body: Vec<u8>) -> Result<Bytes, String> {
-        self.fetch((Method::POST, path), body).await
+        self.fetch(Method::POST, path, body).await
     }
 
-    async fn fetch(&self, route: (Method, &'static str), body: Vec<u8>) -> Result<Bytes, String> {
+    async fn fetch(
+        &self,
+        method: Method,
+        path: &'static str,
+        body: Vec<u8>,
+    ) -> Result<Bytes, String> {
         let (part, at) = self.upstream().map_err(|error| error.to_string())?;
         let dialer = Arc::clone(&part.dialer);
         let fetched = self.core.runtime.spawn(async move {
-            let answer = dialer.call(&at, route, body.into()).await;
+            let answer = dialer.call(&at, method, path, body.into()).await;
             let answer = answer.map_err(|error| error.to_string())?;
             let whole = timeout(FETCH, answer.bytes()).await;
             whole.map_err(|_| "timed out".to_owned())?.map_err(|error| error.to_string())

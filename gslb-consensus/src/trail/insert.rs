@@ -71,7 +71,7 @@ impl Writer {
         let text = line::head() + &String::from_utf8_lossy(behind);
         self.put(tail, &text, TAIL)?;
         finish(self.dir())?;
-        self.has_split(file, cut as u64, (tail, text.len() as u64));
+        self.has_split(file, cut as u64, tail, text.len() as u64);
         Ok(tail)
     }
 

@@ -68,7 +68,7 @@ impl Writer {
     }
 
     /// The end of a file is a file of its own now, of this number and length.
-    pub(super) fn has_split(&mut self, from: u64, cut: u64, (tail, length): (u64, u64)) {
+    pub(super) fn has_split(&mut self, from: u64, cut: u64, tail: u64, length: u64) {
         if let Some((number, own)) = self.file.as_mut().filter(|(number, _)| *number == from) {
             // Only the newest grows: that is the tail, if there is no later one.
             (*number, *own) = if tail > self.newest_file { (tail, length) } else { (from, cut) };

@@ -125,7 +125,7 @@ impl State {
             Ok(id) => {
                 if let Some(before) = before {
                     self.keep_inverse(&before, proposal, &envelope.actor);
-                    self.take_down(&before, envelope, (role, sent));
+                    self.take_down(&before, envelope, role, sent);
                 }
                 Reply::Done { revision: self.revision(), id }
             }
@@ -170,7 +170,7 @@ impl State {
     }
 
     /// Adds an accepted command to the audit trail.
-    fn take_down(&mut self, before: &Self, envelope: &Envelope, (role, sent): (String, &Proposal)) {
+    fn take_down(&mut self, before: &Self, envelope: &Envelope, role: String, sent: &Proposal) {
         let proposal = &envelope.proposal;
         let mut entry = AuditEntry {
             history: self.history,

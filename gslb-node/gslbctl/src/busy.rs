@@ -22,11 +22,7 @@ impl Patience {
     }
 
     /// Waits as long as a node asked for, and says so on a terminal; false: that is longer than is left.
-    pub(super) async fn wait(
-        &self,
-        (server, pause): (&str, Duration),
-        output: Option<Output>,
-    ) -> bool {
+    pub(super) async fn wait(&self, server: &str, pause: Duration, output: Option<Output>) -> bool {
         let pause = pause.max(PAUSE_MIN);
         if Instant::now() + pause > self.until {
             return false;
@@ -54,12 +50,12 @@ mod tests {
     async fn a_request_waits_as_it_is_told_and_not_for_ever() {
         let (patience, start) = (Patience::new(), Instant::now());
         let mut waits = 0;
-        while patience.wait(("a", Duration::from_secs(7)), None).await {
+        while patience.wait("a", Duration::from_secs(7), None).await {
             waits += 1;
         }
         assert_eq!((waits, start.elapsed()), (8, Duration::from_secs(56)));
-        assert!(!patience.wait(("a", Duration::from_secs(u32::MAX.into())), None).await);
-        assert!(patience.wait(("a", Duration::ZERO), None).await, "what is left may be used");
+        assert!(!patience.wait("a", Duration::from_secs(u32::MAX.into()), None).await);
+        assert!(patience.wait("a", Duration::ZERO, None).await, "what is left may be used");
         assert!(start.elapsed() > Duration::from_secs(56), "a node is never asked without a pause");
     }
 

@@ -267,7 +267,7 @@ impl Client {
                 }
             }
             match busy {
-                Some(pause) if patience.wait(pause, self.output).await => {
+                Some((server, pause)) if patience.wait(server, pause, self.output).await => {
                     (servers, is_last_resort) = (self.in_order(), false);
                 }
                 _ if !is_last_resort && failed.refused.is_none() && removed.is_some() => {

@@ -77,7 +77,7 @@ pub async fn serve<S, F>(
                     tasks.spawn(async move {
                         let run = async {
                             if let Ok(Some((stream, known))) = opened.await {
-                                connection(stream, (routes, known), &slot, stop).await;
+                                connection(stream, routes, known, &slot, stop).await;
                             }
                         };
                         tokio::select! {
@@ -106,14 +106,15 @@ async fn stopped(stop: &mut watch::Receiver<bool>) {
 /// Serves one connection; once `stop` turns true it answers what it has begun and ends.
 async fn connection<S>(
     stream: S,
-    (routes, known): (Router, Extensions),
+    routes: Router,
+    known: Extensions,
     slot: &Arc<ConnectionSlot>,
     mut stop: watch::Receiver<bool>,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let has_asked = Arc::new(AtomicBool::new(false));
-    let service = service(routes, known, (Arc::clone(slot), Arc::clone(&has_asked)));
+    let service = service(routes, known, Arc::clone(slot), Arc::clone(&has_asked));
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(HEADER_WITHIN);
     builder.http2().timer(TokioTimer::new()).max_concurrent_streams(64);
@@ -146,7 +147,8 @@ type Asked = Request<Incoming>;
 fn service(
     routes: Router,
     known: Extensions,
-    (slot, has_asked): (Arc<ConnectionSlot>, Arc<AtomicBool>),
+    slot: Arc<ConnectionSlot>,
+    has_asked: Arc<AtomicBool>,
 ) -> impl Service<Asked, Response = Response, Error = Infallible, Future: Send + 'static> {
     let inner = TowerToHyperService::new(routes);
     hyper::service::service_fn(move |mut request: Asked| {

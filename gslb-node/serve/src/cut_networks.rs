@@ -31,7 +31,7 @@ pub(super) struct CutNetworks(Mutex<HashMap<IpAddr, Cut>>);
 
 impl CutNetworks {
     /// Notes that of so many answers to a source within a second only so many were sent whole. Who answers never waits.
-    pub(super) fn note(&self, source: IpAddr, (answers, whole): (u32, u32), at: Instant) {
+    pub(super) fn note(&self, source: IpAddr, answers: u32, whole: u32, at: Instant) {
         let Ok(mut networks) = self.0.try_lock() else { return };
         let network = network_of(source);
         if networks.len() >= NETWORKS && !networks.contains_key(&network) {
@@ -74,8 +74,8 @@ mod tests {
     fn a_network_is_told_for_a_minute_and_a_flood_of_them_takes_no_memory() {
         let (cuts, start) = (CutNetworks::default(), Instant::now());
         let at = |text: &str| text.parse::<IpAddr>().unwrap();
-        cuts.note(at("192.0.2.77"), (2_000, 1_200), start);
-        cuts.note(at("2001:db8:0:12ff::1"), (1_000, 500), start);
+        cuts.note(at("192.0.2.77"), 2_000, 1_200, start);
+        cuts.note(at("2001:db8:0:12ff::1"), 1_000, 500, start);
         let told = |seconds| {
             let told = cuts.told(start + Duration::from_secs(seconds));
             told.iter().map(|cut| format!("{} {}", cut.network, cut.percent)).collect::<Vec<_>>()
@@ -83,7 +83,7 @@ mod tests {
         assert_eq!(told(59), ["2001:db8:0:1200:: 50", "192.0.2.0 40"]);
         assert_eq!(told(60), [""; 0]);
         for n in 0..5_000 {
-            cuts.note(IpAddr::V4(Ipv4Addr::from_bits(n << 8)), (600, 500), start);
+            cuts.note(IpAddr::V4(Ipv4Addr::from_bits(n << 8)), 600, 500, start);
         }
         assert_eq!(cuts.0.lock().unwrap().len(), NETWORKS);
         assert_eq!(told(1).len(), TOLD);

@@ -77,7 +77,8 @@ impl RateLimiter {
     pub(super) fn judge(
         &mut self,
         source: IpAddr,
-        (answer, bytes): (u32, usize),
+        answer: u32,
+        bytes: usize,
         now_s: u64,
     ) -> Judged {
         let (second, count) = &mut self.all;
@@ -87,13 +88,13 @@ impl RateLimiter {
         *count = count.saturating_add(1);
         let is_looked_at = self.is_on || *count % SAMPLE == 0;
         if *count > self.most && self.most != 0 && is_looked_at {
-            self.look(source, (answer, bytes), now_s)
+            self.look(source, answer, bytes, now_s)
         } else {
             Judged::Whole
         }
     }
 
-    fn look(&mut self, source: IpAddr, (answer, bytes): (u32, usize), now_s: u64) -> Judged {
+    fn look(&mut self, source: IpAddr, answer: u32, bytes: usize, now_s: u64) -> Judged {
         let network = match source {
             IpAddr::V4(v4) => u64::from(v4.to_bits() >> 8),
             IpAddr::V6(v6) => (v6.to_bits() >> 72) as u64 | 1 << 63,
@@ -120,7 +121,7 @@ impl RateLimiter {
     pub(super) fn note_cut(&self, source: IpAddr) {
         // Large answers count as several.
         if self.last.saturating_sub(self.most + 1) % NOTED < self.each {
-            self.cuts.note(source, (self.last, self.most), Instant::now());
+            self.cuts.note(source, self.last, self.most, Instant::now());
         }
     }
 }
@@ -137,7 +138,7 @@ mod tests {
     ) -> [usize; 4] {
         let mut counts = [0; 4];
         for _ in 0..times {
-            counts[limiter.judge(source.parse().unwrap(), (7, bytes), now_s) as usize] += 1;
+            counts[limiter.judge(source.parse().unwrap(), 7, bytes, now_s) as usize] += 1;
         }
         counts
     }

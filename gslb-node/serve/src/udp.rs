@@ -232,10 +232,10 @@ impl UdpWorker {
         ) {
             Verdict::Send(length) => {
                 let answer = parsed_query.answer_key();
-                match self.limiter.judge(meta.source, (answer, length), moment.now_s) {
+                match self.limiter.judge(meta.source, answer, length, moment.now_s) {
                     Judged::Whole => Some(length),
                     judged => {
-                        self.limited(judged, meta.source, (datagram.buffer, length), parsed_query)
+                        self.limited(judged, meta.source, datagram.buffer, length, parsed_query)
                     }
                 }
             }
@@ -253,7 +253,8 @@ impl UdpWorker {
         &self,
         judged: Judged,
         source: IpAddr,
-        (buffer, length): (&mut [u8], usize),
+        buffer: &mut [u8],
+        length: usize,
         parsed_query: &ParsedQuery,
     ) -> Option<usize> {
         if parsed_query.has_cookie() && self.worker.last_cookie().1 {

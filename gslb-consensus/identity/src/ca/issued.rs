@@ -50,7 +50,7 @@ impl NodeFiles {
     pub fn replace(&self, dir: &Path) -> Result<(), IdentityError> {
         make_folder(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
-        replace_pair(dir, (CERTIFICATE, &self.cert_pem), (KEY, &self.key_pem))
+        replace_pair(dir, CERTIFICATE, &self.cert_pem, KEY, &self.key_pem)
     }
 }
 

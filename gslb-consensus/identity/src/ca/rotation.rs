@@ -30,7 +30,7 @@ impl Authority {
         let mut new = Self::create_for(&old.cluster, old.cluster_uuid)?;
         new.cert_pem.push_str(&old.cert_pem);
         write(dir, OLD_KEY, &read(dir, "ca.key")?, SECRET)?;
-        replace_pair(dir, ("ca.pem", &new.cert_pem), ("ca.key", &new.key_pem))?;
+        replace_pair(dir, "ca.pem", &new.cert_pem, "ca.key", &new.key_pem)?;
         Ok(new)
     }
 

@@ -34,14 +34,14 @@ struct KnownNodes {
 }
 
 pub fn save_founders(all: &[KnownNode], dir: &Path) -> Result<(), IdentityError> {
-    save(all, dir, (FOUNDERS, FOUNDERS_HEAD))
+    save(all, dir, FOUNDERS, FOUNDERS_HEAD)
 }
 
 pub fn save_members(all: &[KnownNode], dir: &Path) -> Result<(), IdentityError> {
-    save(all, dir, (MEMBERS, MEMBERS_HEAD))
+    save(all, dir, MEMBERS, MEMBERS_HEAD)
 }
 
-fn save(all: &[KnownNode], dir: &Path, (file, head): (&str, &str)) -> Result<(), IdentityError> {
+fn save(all: &[KnownNode], dir: &Path, file: &str, head: &str) -> Result<(), IdentityError> {
     make_folder(dir)?;
     write_toml(dir, file, head, &KnownNodes { nodes: all.to_vec() })
 }

@@ -55,7 +55,7 @@ impl NodeKey {
     }
 
     pub fn replace(&self, dir: &Path, cert_pem: &str) -> Result<(), IdentityError> {
-        replace_pair(dir, (CERTIFICATE, cert_pem), (KEY, &self.0.serialize_pem()))
+        replace_pair(dir, CERTIFICATE, cert_pem, KEY, &self.0.serialize_pem())
     }
 }
 

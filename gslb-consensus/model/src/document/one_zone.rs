@@ -87,7 +87,7 @@ mod tests {
         let names = [name("old.a.example"), name("www.b.example")].concat();
         let agreed: Config = read(&[shared, &both, &names].concat(), None, &no_files).unwrap();
         let apex: DnsName = "a.example".parse().unwrap();
-        let read = |text: &str| read_one_zone(text, None, &no_files, (&agreed, &apex));
+        let read = |text: &str| read_one_zone(text, None, &no_files, &agreed, &apex);
         let next = read(&(zone("a.example", "new") + &name("www.a.example"))).unwrap().config;
         let names: Vec<String> = next.names.keys().map(ToString::to_string).collect();
         assert_eq!(names, ["www.a.example.", "www.b.example."]);

@@ -63,7 +63,8 @@ pub fn read_one_zone(
     text: &str,
     file: Option<&str>,
     sources: Sources<'_>,
-    (agreed, zone): (&Config, &DnsName),
+    agreed: &Config,
+    zone: &DnsName,
 ) -> Result<Document, Faults> {
     let mut document = read_as(text, file, sources, Some(Rest::OneZone(agreed, zone)))?;
     one_zone::leave_out_known(agreed, [&mut document.doubts, &mut document.warnings]);
@@ -96,7 +97,7 @@ fn read_as(
     let (mut budget, mut size) = (GenerateBudget::default(), ZonesSize::default());
     for fields in &zones {
         let sources = |path: &str| size.check().and_then(|()| sources(path));
-        let zone = read_zone(fields, &sources, &mut budget, (&mut warnings, &mut aliases));
+        let zone = read_zone(fields, &sources, &mut budget, &mut warnings, &mut aliases);
         if let Some((_, zone)) = &zone {
             size.records += zone.records.len();
             size.bytes += zone.records.packed().len();
@@ -134,7 +135,7 @@ fn read_as(
     of_all.0.extend(clashes);
     let found = [of_all.0, check::check_new(&config).0, check::warnings(&config)];
     if found.iter().any(|found| !found.is_empty()) {
-        let whole = Whole::new(&config, (text, file), &table, &faults.0);
+        let whole = Whole::new(&config, text, file, &table, &faults.0);
         let [of_all, of_new, told] = found.map(|found| {
             let mut found = whole.placed(found);
             zone_lines::place(&mut found, &zones, sources);
@@ -209,7 +210,8 @@ fn read_zone(
     fields: &Fields<'_, '_>,
     sources: Sources<'_>,
     budget: &mut GenerateBudget,
-    (warnings, aliases): (&mut Vec<Fault>, &mut Vec<(DnsName, AliasLine)>),
+    warnings: &mut Vec<Fault>,
+    aliases: &mut Vec<(DnsName, AliasLine)>,
 ) -> Option<(DnsName, Zone)> {
     let name: Option<DnsName> = fields.required("name");
     let (file, records) = (fields.text("file"), fields.text("records"));

@@ -23,7 +23,8 @@ impl<'d> Whole<'d> {
     /// For the document that `table` was read of, in which `faults` were found.
     pub(super) fn new(
         config: &'d Config,
-        (text, file): (&str, Option<&'d str>),
+        text: &str,
+        file: Option<&'d str>,
         table: &'d Spanned<DeTable<'_>>,
         faults: &[Fault],
     ) -> Self {

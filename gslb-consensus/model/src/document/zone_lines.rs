@@ -27,7 +27,7 @@ pub(super) fn place(faults: &mut [Fault], zones: &[Fields<'_, '_>], sources: Sou
             continue;
         };
         let wanted = here.iter().map(|(_, record)| record.clone()).collect();
-        let Some(lines) = found(fields, (&zone, &wanted), sources) else { continue };
+        let Some(lines) = found(fields, &zone, &wanted, sources) else { continue };
         for (fault, record) in here {
             let Some(Line { file, number }) = lines.get(&record) else { continue };
             fault.line = match file {
@@ -42,7 +42,8 @@ pub(super) fn place(faults: &mut [Fault], zones: &[Fields<'_, '_>], sources: Sou
 /// The lines of the zone's text on which these records stand first.
 fn found(
     fields: &Fields<'_, '_>,
-    (zone, wanted): (&DnsName, &BTreeSet<Sought>),
+    zone: &DnsName,
+    wanted: &BTreeSet<Sought>,
     sources: Sources<'_>,
 ) -> Option<BTreeMap<Sought, Line>> {
     let file = fields.text("file");

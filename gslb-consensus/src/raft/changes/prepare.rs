@@ -40,8 +40,14 @@ impl Core {
             let path = format!("/cluster/v1/prepare/{}", state.index);
             let members = state.nodes.keys().filter(|id| **id != core.identity.node_id);
             let requests = members.map(|id| {
-                let route = (Method::POST, path.as_str());
-                core.messenger.call(Lane::Log, route, *id, body.clone(), REQUEST_TIMEOUT)
+                core.messenger.call(
+                    Lane::Log,
+                    Method::POST,
+                    &path,
+                    *id,
+                    body.clone(),
+                    REQUEST_TIMEOUT,
+                )
             });
             tokio::select! {
                 _ = join_all(requests) => {}

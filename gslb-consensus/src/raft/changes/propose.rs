@@ -228,16 +228,16 @@ impl Core {
         let space = *self.space.borrow();
         let (client, seq) = (envelope.client, envelope.seq);
         if let Some(refusal) = refusal(&space, &envelope.proposal.command) {
-            return self.refused((client, seq), refusal);
+            return self.refused(client, seq, refusal);
         }
         if let Some(refusal) = self.refuse_unread(&envelope.proposal).await {
-            return self.refused((client, seq), refusal);
+            return self.refused(client, seq, refusal);
         }
         let before_gate = Instant::now();
         envelope = match self.pass_gate(envelope).await {
             Ok(envelope) => envelope,
             Err(attempt) => match *attempt {
-                Attempt::Done(refusal) => return self.refused((client, seq), refusal),
+                Attempt::Done(refusal) => return self.refused(client, seq, refusal),
                 other => return other,
             },
         };
@@ -262,7 +262,7 @@ impl Core {
 
     /// What was refused before it came into the log, unless an attempt before this one has applied: then
     /// the refusal may be by what that one did.
-    fn refused(&self, (client, seq): (u128, u64), refusal: Reply) -> Attempt {
+    fn refused(&self, client: u128, seq: u64, refusal: Reply) -> Attempt {
         Attempt::Done(self.view.state().sessions.seen(client, seq).cloned().unwrap_or(refusal))
     }
 
@@ -317,13 +317,19 @@ impl Core {
         envelope: &Envelope,
         deadline: Instant,
     ) -> Attempt {
-        let route = (Method::POST, "/cluster/v1/propose");
         let rest = deadline.saturating_duration_since(Instant::now());
         // The trial of a configuration on the leader may take longer than an attempt.
         let trial = if self.gate.is_some() { TRIAL } else { Duration::ZERO };
         let ttl =
             if is_tried(&envelope.proposal.command) { rest.max(trial) } else { rest.min(ATTEMPT) };
-        let call = self.messenger.call(Lane::Log, route, leader, envelope.encode(), ttl);
+        let call = self.messenger.call(
+            Lane::Log,
+            Method::POST,
+            "/cluster/v1/propose",
+            leader,
+            envelope.encode(),
+            ttl,
+        );
         let answer = tokio::select! {
             answer = call => answer,
             () = self.succeeded(leader) => {

@@ -53,9 +53,9 @@ impl Core {
             let read = raft.get_read_log_id(ReadPolicy::ReadIndex).await;
             return read.map(|(id, _)| id.index()).map_err(|error| error.to_string());
         }
-        let route = (Method::GET, "/cluster/v1/read-index");
+        let path = "/cluster/v1/read-index";
         let answer = tokio::select! {
-            answer = self.messenger.call(Lane::Log, route, leader, "", READ) => answer,
+            answer = self.messenger.call(Lane::Log, Method::GET, path, leader, "", READ) => answer,
             () = self.succeeded(leader) => return Err("another node has become leader".to_owned()),
         };
         let (status, body) = answer.map_err(|error| error.to_string())?;

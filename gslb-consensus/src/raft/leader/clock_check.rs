@@ -102,9 +102,12 @@ impl Core {
 
     /// Takes down what another node's clock shows, to half a round trip.
     async fn read_clock(&self, id: u64) {
-        let (asked, route) = (Instant::now(), (Method::GET, "/cluster/v1/clock"));
+        let asked = Instant::now();
         let (own_ms, within) = (self.time.clock.ms(), self.timers.clock_reading());
-        let answer = self.messenger.call(Lane::Urgent, route, id, "", within).await;
+        let answer = self
+            .messenger
+            .call(Lane::Urgent, Method::GET, "/cluster/v1/clock", id, "", within)
+            .await;
         let Ok((StatusCode::OK, body)) = answer else { return };
         // The answer may be from before a suspend.
         if has_jumped(own_ms, asked.elapsed(), self.time.clock.ms()) {

@@ -18,7 +18,7 @@ impl Core {
     /// Asks another member how it is, as the leader that is about to decide; none: it was not heard.
     pub(super) async fn ask(&self, id: u64, path: &str) -> Option<(StatusCode, Bytes)> {
         let within = self.timers.heartbeat() * 2;
-        self.messenger.call(Lane::Urgent, (Method::GET, path), id, "", within).await.ok()
+        self.messenger.call(Lane::Urgent, Method::GET, path, id, "", within).await.ok()
     }
 
     /// Hands the lead, if this node has it, to the voter that takes it best; whether it was tried.
@@ -47,8 +47,8 @@ impl Core {
             raft.trigger().transfer_leader(to).await.map_err(|error| failed(&error))?;
         } else {
             let path = format!("/cluster/v1/lead/{to}");
-            let route = (Method::POST, path.as_str());
-            let answer = self.messenger.call(Lane::Urgent, route, leader, "", ASK).await;
+            let answer =
+                self.messenger.call(Lane::Urgent, Method::POST, &path, leader, "", ASK).await;
             let (status, body) = answer.map_err(|error| failed(&error))?;
             if status != StatusCode::OK {
                 let text = String::from_utf8_lossy(&body);

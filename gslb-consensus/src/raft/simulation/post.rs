@@ -96,7 +96,8 @@ impl Routes {
 pub(in crate::raft) async fn bring(
     post: &Arc<dyn Post>,
     lane: Lane,
-    (method, path): (Method, &str),
+    method: Method,
+    path: &str,
     Callee { node: to, data_uuid }: Callee<'_>,
     body: reqwest::Body,
     ttl: Duration,
@@ -121,7 +122,8 @@ impl Caller for Feeds {
     fn call(
         &self,
         at: &str,
-        (method, path): (Method, &str),
+        method: Method,
+        path: &str,
         body: Bytes,
     ) -> BoxFuture<'static, Result<reqwest::Response, String>> {
         let Some(to) = node_of_host(at) else {

@@ -140,24 +140,27 @@ impl Messenger {
     pub(crate) async fn call<'a>(
         &self,
         lane: Lane,
-        route: (Method, &str),
+        method: Method,
+        path: &str,
         to: impl Into<Callee<'a>>,
         body: impl Into<Body>,
         ttl: Duration,
     ) -> Result<(StatusCode, Bytes), CallError> {
         let (to, body) = (to.into(), body.into());
         let (status, body) = match self {
-            Self::Http(clients) => clients.call(lane, route, to, body, ttl).await?,
-            Self::Simulated(post) => match timeout(ttl, bring(post, lane, route, to, body, ttl))
-                .await
-            {
-                Ok(Ok(answer)) => answer,
-                Ok(Err(Lost::Unreachable)) => {
-                    return Err(CallError::Unreachable("no way there".to_owned()));
+            Self::Http(clients) => clients.call(lane, method, path, to, body, ttl).await?,
+            Self::Simulated(post) => {
+                match timeout(ttl, bring(post, lane, method, path, to, body, ttl)).await {
+                    Ok(Ok(answer)) => answer,
+                    Ok(Err(Lost::Unreachable)) => {
+                        return Err(CallError::Unreachable("no way there".to_owned()));
+                    }
+                    Ok(Err(Lost::Broken)) => {
+                        return Err(CallError::Broken("no way back".to_owned()));
+                    }
+                    Err(late) => return Err(CallError::Timeout(late.to_string())),
                 }
-                Ok(Err(Lost::Broken)) => return Err(CallError::Broken("no way back".to_owned())),
-                Err(late) => return Err(CallError::Timeout(late.to_string())),
-            },
+            }
         };
         if matches!(status, StatusCode::MISDIRECTED_REQUEST | StatusCode::SERVICE_UNAVAILABLE) {
             let why = String::from_utf8_lossy(&body).into_owned();
@@ -189,7 +192,8 @@ impl Clients {
     async fn call(
         &self,
         lane: Lane,
-        (method, path): (Method, &str),
+        method: Method,
+        path: &str,
         Callee { node, data_uuid }: Callee<'_>,
         body: Body,
         ttl: Duration,

@@ -46,7 +46,8 @@ impl Confirmed {
     /// Takes in the answer to a request; whether the follower lacks what it had confirmed.
     pub(crate) fn lacks_some(
         &mut self,
-        (prev, last): (u64, u64),
+        prev: u64,
+        last: u64,
         answer: &AppendEntriesResponse<TypeConfig>,
     ) -> bool {
         match answer {
@@ -81,23 +82,20 @@ mod tests {
     #[test]
     fn a_follower_that_was_never_so_far_has_lost_nothing() {
         let mut confirmed = Confirmed::default();
-        assert!(!confirmed.lacks_some((85, 85), &CONFLICT));
-        assert!(!confirmed.lacks_some((36, 40), &SUCCESS));
-        assert!(!confirmed.lacks_some((60, 85), &CONFLICT), "the leader still searches");
+        assert!(!confirmed.lacks_some(85, 85, &CONFLICT));
+        assert!(!confirmed.lacks_some(36, 40, &SUCCESS));
+        assert!(!confirmed.lacks_some(60, 85, &CONFLICT), "the leader still searches");
     }
 
     #[test]
     fn a_follower_that_lacks_what_it_confirmed_is_noticed_once() {
         let mut confirmed = Confirmed::default();
-        assert!(!confirmed.lacks_some((0, 85), &SUCCESS));
-        assert!(!confirmed.lacks_some((85, 85), &SUCCESS));
-        assert!(confirmed.lacks_some((85, 345), &CONFLICT));
-        assert!(
-            !confirmed.lacks_some((40, 345), &CONFLICT),
-            "the leader searches where they agree"
-        );
-        assert!(!confirmed.lacks_some((36, 345), &SUCCESS));
-        assert!(confirmed.lacks_some((345, 346), &CONFLICT), "it lost entries again");
+        assert!(!confirmed.lacks_some(0, 85, &SUCCESS));
+        assert!(!confirmed.lacks_some(85, 85, &SUCCESS));
+        assert!(confirmed.lacks_some(85, 345, &CONFLICT));
+        assert!(!confirmed.lacks_some(40, 345, &CONFLICT), "the leader searches where they agree");
+        assert!(!confirmed.lacks_some(36, 345, &SUCCESS));
+        assert!(confirmed.lacks_some(345, 346, &CONFLICT), "it lost entries again");
     }
 
     #[tokio::test(start_paused = true)]

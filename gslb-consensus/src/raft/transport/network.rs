@@ -82,14 +82,15 @@ impl Link {
     async fn ask<Q: Wire, A: Wire>(
         &self,
         lane: Lane,
-        (path, kind): (&str, RPCTypes),
+        path: &str,
+        kind: RPCTypes,
         request: &Q,
         ttl: Duration,
     ) -> Result<A, RPCError<TypeConfig>> {
         let network = |error| RPCError::Network(NetworkError::new(&error));
         let body = request.encode().map_err(network)?;
         let node = Callee { node: self.target, data_uuid: &self.data_uuid };
-        let answer = self.network.messenger.call(lane, (Method::POST, path), node, body, ttl).await;
+        let answer = self.network.messenger.call(lane, Method::POST, path, node, body, ttl).await;
         if let Err(CallError::Timeout(_)) = answer {
             let (id, target) = (self.network.own_id, self.target);
             return Err(RPCError::Timeout(Timeout { action: kind, id, target, timeout: ttl }));
@@ -124,13 +125,14 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let route = ("/raft/v1/append", RPCTypes::AppendEntries);
         let ttl = match self.lane {
             Lane::Urgent => option.soft_ttl(),
             _ => self.network.patience.max(option.soft_ttl()) + time_to_send(&rpc),
         };
-        let answer = self.ask(self.lane, route, &rpc, ttl).await?;
-        if self.confirmed.lacks_some(ends(&rpc), &answer) {
+        let answer =
+            self.ask(self.lane, "/raft/v1/append", RPCTypes::AppendEntries, &rpc, ttl).await?;
+        let (prev, last) = ends(&rpc);
+        if self.confirmed.lacks_some(prev, last, &answer) {
             self.network.lost.note(self.target);
         }
         Ok(answer)
@@ -141,8 +143,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let route = ("/raft/v1/vote", RPCTypes::Vote);
-        self.ask(Lane::Urgent, route, &rpc, option.soft_ttl()).await
+        self.ask(Lane::Urgent, "/raft/v1/vote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
     }
 
     // openraft's own default would grant it without asking.
@@ -151,8 +152,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let route = ("/raft/v1/prevote", RPCTypes::Vote);
-        self.ask(Lane::Urgent, route, &rpc, option.soft_ttl()).await
+        self.ask(Lane::Urgent, "/raft/v1/prevote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
     }
 
     async fn transfer_leader(
@@ -160,8 +160,14 @@ impl RaftNetworkV2<TypeConfig> for Link {
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let route = ("/raft/v1/transfer", RPCTypes::TransferLeader);
-        self.ask(Lane::Urgent, route, &req, option.soft_ttl()).await
+        self.ask(
+            Lane::Urgent,
+            "/raft/v1/transfer",
+            RPCTypes::TransferLeader,
+            &req,
+            option.soft_ttl(),
+        )
+        .await
     }
 
     async fn full_snapshot(
@@ -199,8 +205,8 @@ impl Link {
         let node = Callee { node: self.target, data_uuid: &self.data_uuid };
         let ttl = ttl + Duration::from_millis(bytes / SLOWEST_BYTES_PER_MS as u64);
         let body = Body::wrap_stream(chunks(file));
-        let route = (Method::POST, path.as_str());
-        let answer = self.network.messenger.call(Lane::Snapshot, route, node, body, ttl).await;
+        let answer =
+            self.network.messenger.call(Lane::Snapshot, Method::POST, &path, node, body, ttl).await;
         let body = accepted(answer)?;
         let ms = since.elapsed().as_millis();
         tracing::info!(to = self.target, bytes, ms, "sent a snapshot");

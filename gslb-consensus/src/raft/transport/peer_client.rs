@@ -45,7 +45,7 @@ impl PeerClient {
     ) -> Result<(u16, Bytes), PeerError> {
         let (core, id, path) = (Arc::clone(&self.core), self.id, path.to_owned());
         let call =
-            async move { core.messenger.call(Lane::Log, (method, &path), id, body, CALL).await };
+            async move { core.messenger.call(Lane::Log, method, &path, id, body, CALL).await };
         match self.core.runtime.spawn(call).await {
             Ok(Ok((status, body))) => Ok((status.as_u16(), body)),
             Ok(Err(CallError::Unreachable(why))) => Err(PeerError::Unreachable(why)),

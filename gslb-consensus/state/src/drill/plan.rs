@@ -17,19 +17,19 @@ pub struct PlannedStep {
 /// All steps of a drill: down by the ramp, held, and back by the ramp so that it is over at the end.
 pub fn plan(start_ms: u64, for_ms: u64, ramp_ms: u64) -> Vec<PlannedStep> {
     let end_ms = start_ms.saturating_add(for_ms);
-    let mut steps = ramp((start_ms, ramp_ms), WHOLE, 0);
-    steps.extend(ramp((end_ms.saturating_sub(ramp_ms), ramp_ms), 0, WHOLE));
+    let mut steps = ramp(start_ms, ramp_ms, WHOLE, 0);
+    steps.extend(ramp(end_ms.saturating_sub(ramp_ms), ramp_ms, 0, WHOLE));
     steps
 }
 
 /// The way back from where a drill stands, by its ramp; at once if that is zero.
 pub fn way_back(now_ms: u64, keep: u16, ramp_ms: u64) -> Vec<PlannedStep> {
     let gone = u64::from(WHOLE.saturating_sub(keep));
-    ramp((now_ms, ramp_ms.saturating_mul(gone) / u64::from(WHOLE)), keep, WHOLE)
+    ramp(now_ms, ramp_ms.saturating_mul(gone) / u64::from(WHOLE), keep, WHOLE)
 }
 
 /// Even steps from one share to another; each is due when its part of the time is over.
-pub(crate) fn ramp((from_ms, ramp_ms): (u64, u64), from: u16, to: u16) -> Vec<PlannedStep> {
+pub(crate) fn ramp(from_ms: u64, ramp_ms: u64, from: u16, to: u16) -> Vec<PlannedStep> {
     let count = (ramp_ms / 1_000).clamp(1, DRILL_STEPS_MAX);
     let (from, to) = (i64::from(from), i64::from(to));
     let step = |k: u64| {

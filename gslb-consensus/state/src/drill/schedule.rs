@@ -86,7 +86,8 @@ impl State {
     /// Takes down what came of a weekly drill, unless that is known or it is not due by agreed time.
     pub(super) fn settle_schedule(
         &mut self,
-        (name, due_ms): (&str, u64),
+        name: &str,
+        due_ms: u64,
         came: Came,
     ) -> Result<(), Reply> {
         let now_ms = self.time_ms;

@@ -31,7 +31,7 @@ impl Change for SkipSchedule {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let mut why = self.why.clone();
         cut(&mut why, REASON_LEN_MAX);
-        state.settle_schedule((&self.name, self.due_ms), Came::Skipped(why))?;
+        state.settle_schedule(&self.name, self.due_ms, Came::Skipped(why))?;
         Ok(None)
     }
 }

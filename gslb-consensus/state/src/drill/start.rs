@@ -71,7 +71,7 @@ impl Change for StartDrill {
             );
         }
         if let Some((name, due_ms)) = &self.due {
-            state.settle_schedule((name, *due_ms), Came::Started(id))?;
+            state.settle_schedule(name, *due_ms, Came::Started(id))?;
         }
         let drills = Arc::make_mut(&mut state.drills);
         drills.last_id = id;

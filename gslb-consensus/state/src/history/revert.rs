@@ -104,7 +104,7 @@ impl State {
         }
         let back = applied.back().map_err(unreadable)?;
         let then = self.walked_back_to(revision).map_err(unreadable)?;
-        self.check_untouched((revision, &back), &then)?;
+        self.check_untouched(revision, &back, &then)?;
         let (mut before, mut next) = (then, (*self.config).clone());
         back.step(&mut before).map_err(unreadable)?;
         back.changes.all().into_iter().for_each(|objects| objects.copy(&before, &mut next));
@@ -112,11 +112,7 @@ impl State {
     }
 
     /// Refuses to take back what was changed since it applied, and names the change.
-    fn check_untouched(
-        &self,
-        (revision, back): (Revision, &Back),
-        then: &Config,
-    ) -> Result<(), Reply> {
+    fn check_untouched(&self, revision: Revision, back: &Back, then: &Config) -> Result<(), Reply> {
         for objects in back.changes.all() {
             let others = objects.differing(then, &self.config);
             let Some(path) = others.first() else { continue };
@@ -141,13 +137,13 @@ impl State {
         for (target, of) in back.ended.overrides {
             self.give_back_override(target, of, at_ms);
         }
-        for (key, of) in back.ended.weights {
-            self.give_back_weight(key, of);
+        for (key, (weight, is_dial)) in back.ended.weights {
+            self.give_back_weight(key, weight, is_dial);
         }
     }
 
     /// Sets a runtime weight again, if the file declares what it did then.
-    fn give_back_weight(&mut self, key: Weighed, (of, is_dial): (RuntimeWeight, bool)) {
+    fn give_back_weight(&mut self, key: Weighed, of: RuntimeWeight, is_dial: bool) {
         let (pool, region) = &key;
         let is_same = self.config.regions.get(region).is_some_and(|now| now.weight == of.declared);
         let exists = pool.as_ref().is_none_or(|pool| self.config.pool_reaches(pool, region));

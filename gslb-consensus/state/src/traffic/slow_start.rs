@@ -125,7 +125,7 @@ impl State {
 impl SlowStart {
     /// It never begins with nothing: what is up is not kept out.
     fn begin(now_ms: u64, lasts_ms: u64) -> Self {
-        Self { keep: FIRST, ahead: ramp((now_ms, lasts_ms), FIRST, WHOLE) }
+        Self { keep: FIRST, ahead: ramp(now_ms, lasts_ms, FIRST, WHOLE) }
     }
 }
 

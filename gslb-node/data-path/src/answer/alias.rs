@@ -21,7 +21,8 @@ pub(super) fn follow<'a>(
     worker: &mut Worker,
     published: &'a Published,
     alias: &SteeredAlias,
-    asked: (u16, Option<&Edns>),
+    qtype: u16,
+    edns: Option<&Edns>,
     meta: &Meta,
     chosen: &mut Option<AnswerId>,
 ) -> Reply<'a> {
@@ -29,7 +30,7 @@ pub(super) fn follow<'a>(
         return Reply::error(rcode::SERVFAIL);
     };
     worker.counters.aliased.add();
-    let (mut reply, answer) = steer(worker, published, alias.to, steered, asked, meta);
+    let (mut reply, answer) = steer(worker, published, alias.to, steered, qtype, edns, meta);
     let stored = (published.names.body(alias.aliases), published.names.body(alias.nodata));
     if let (Some(aliases), Some(nodata)) = stored {
         reply.content = match reply.content {

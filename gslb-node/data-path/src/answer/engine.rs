@@ -96,7 +96,7 @@ pub fn answer_parsed(
         Err(NotEdns::OtherRecord) => return slow(worker),
         Err(NotEdns::Malformed) => (None, Reply::error(rcode::FORMERR)),
         Ok(Some(edns)) if edns.dnssec_ok && published.names.has_signatures => {
-            return signed::answer(worker, published, buffer, meta, (parsed_query, question, edns));
+            return signed::answer(worker, published, buffer, meta, parsed_query, question, edns);
         }
         Ok(edns) => {
             let reply = reply(worker, published, question, parsed_query, meta, &mut None);
@@ -214,8 +214,8 @@ pub(super) fn reply<'a>(
         Some(Slot::Body(id)) => Reply::body(published.names.body(id), 0),
         Some(Slot::Steered(id)) => match published.steered.get(id.0 as usize) {
             Some(steered) => {
-                let asked = (question.qtype, edns);
-                let (reply, answer) = steer(worker, published, id, steered, asked, meta);
+                let (reply, answer) =
+                    steer(worker, published, id, steered, question.qtype, edns, meta);
                 *chosen = answer;
                 reply
             }
@@ -223,7 +223,7 @@ pub(super) fn reply<'a>(
         },
         Some(Slot::Redirect(id)) => match published.names.redirect(id) {
             Some(Redirect::Alias(alias)) => {
-                alias::follow(worker, published, alias, (question.qtype, edns), meta, chosen)
+                alias::follow(worker, published, alias, question.qtype, edns, meta, chosen)
             }
             Some(Redirect::Below(dname)) => {
                 redirect::follow(worker, published, dname, parsed_query, meta)
@@ -264,7 +264,8 @@ fn other_class<'a>(worker: &Worker, question: &Question, name: &'a NameBuffer) -
 fn keep(
     row: &StickyRow,
     key: u64,
-    (subnet, source): (Option<(IpAddr, u8)>, IpAddr),
+    subnet: Option<(IpAddr, u8)>,
+    source: IpAddr,
     qtype: u16,
 ) -> (Option<Drawn>, u8) {
     let (client, length) = draws::sticky_client(key, subnet, source);
@@ -278,7 +279,8 @@ fn rank(
     worker: &mut Worker,
     published: &Published,
     steered: &Steered,
-    (qtype, edns): (u16, Option<&Edns>),
+    qtype: u16,
+    edns: Option<&Edns>,
     meta: &Meta,
 ) -> Option<(Drawn, u8)> {
     let subnet = edns.and_then(|edns| edns.subnet).and_then(|subnet| subnet.prefix());
@@ -300,7 +302,8 @@ pub(super) fn steer<'a>(
     published: &'a Published,
     id: SteeredId,
     steered: &'a Steered,
-    (qtype, edns): (u16, Option<&Edns>),
+    qtype: u16,
+    edns: Option<&Edns>,
     meta: &Meta,
 ) -> (Reply<'a>, Option<AnswerId>) {
     let subnet = edns.and_then(|edns| edns.subnet).and_then(|subnet| subnet.prefix());
@@ -313,7 +316,7 @@ pub(super) fn steer<'a>(
     let drawn = if !steered.table.is_weighted(class) {
         steered.table.only(class)
     } else if let Some(row) = steered.table.sticky(class) {
-        let (kept, length) = keep(row, published.draw_key, (subnet, meta.source), qtype);
+        let (kept, length) = keep(row, published.draw_key, subnet, meta.source, qtype);
         // A wider one would have resolvers give it to other clients.
         scope = length.max(scope);
         kept
@@ -326,7 +329,7 @@ pub(super) fn steer<'a>(
     // A table without rows leaves the other paths as short as they are without this one.
     let (drawn, scope) = match drawn {
         Some(drawn) => (drawn, scope),
-        None => match rank(worker, published, steered, (qtype, edns), meta) {
+        None => match rank(worker, published, steered, qtype, edns, meta) {
             Some(ranked) => ranked,
             None => return (Reply::error(rcode::SERVFAIL), None),
         },

@@ -165,10 +165,10 @@ impl Records {
         let out = self.bytes.get_mut(at..)?;
         let (length, counts) = if wants_signatures(query) {
             let signatures;
-            (end, signatures) = signed::sign(published, (query, &question), end, chosen);
-            end.content(worker, out, (question.end(), turn), &signatures)?
+            (end, signatures) = signed::sign(published, query, &question, end, chosen);
+            end.content(worker, out, question.end(), turn, &signatures)?
         } else {
-            end.content(worker, out, (question.end(), turn), &Unsigned)?
+            end.content(worker, out, question.end(), turn, &Unsigned)?
         };
         if end.flags & header::AA == 0 && end.code == rcode::NOERROR {
             return None;

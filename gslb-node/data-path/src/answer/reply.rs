@@ -117,7 +117,7 @@ impl<'a> Reply<'a> {
         let room = limit.saturating_sub(opt.as_ref().map_or(0, OptReply::length));
         let Some(out) = buffer.get_mut(end..room) else { return Verdict::Drop };
         let mut flags = self.flags;
-        let (written, mut counts) = match self.content(worker, out, (end, turn), tail) {
+        let (written, mut counts) = match self.content(worker, out, end, turn, tail) {
             Some(written) => written,
             None => {
                 flags |= header::TC;
@@ -147,7 +147,8 @@ impl<'a> Reply<'a> {
         &self,
         worker: &Worker,
         out: &mut [u8],
-        (end, turn): (usize, u32),
+        end: usize,
+        turn: u32,
         tail: &T,
     ) -> Option<(usize, [u16; 3])> {
         let name_length = end.saturating_sub(header::LENGTH + 4);

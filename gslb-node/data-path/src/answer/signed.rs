@@ -39,7 +39,9 @@ pub(super) fn answer(
     published: &Published,
     buffer: &mut [u8],
     meta: &Meta,
-    (parsed_query, question, edns): (&ParsedQuery, &Question, &Edns),
+    parsed_query: &ParsedQuery,
+    question: &Question,
+    edns: &Edns,
 ) -> Verdict {
     let mut chosen = None;
     let mut reply = reply(worker, published, question, parsed_query, meta, &mut chosen);
@@ -47,7 +49,7 @@ pub(super) fn answer(
     if meta.signatures_ended {
         reply = refuse_signed(published, parsed_query, reply);
     }
-    let (reply, signatures) = sign(published, (parsed_query, question), reply, chosen);
+    let (reply, signatures) = sign(published, parsed_query, question, reply, chosen);
     let verdict = reply.write(worker, buffer, question.end(), Some(edns), meta, &signatures);
     serial::renewed(&published.names, parsed_query, buffer, verdict)
 }
@@ -78,15 +80,16 @@ fn refuse_signed<'a>(
 #[inline(always)]
 pub(super) fn sign<'a>(
     published: &'a Published,
-    (parsed_query, question): (&ParsedQuery, &Question),
+    parsed_query: &ParsedQuery,
+    question: &Question,
     mut reply: Reply<'a>,
     chosen: Option<AnswerId>,
 ) -> (Reply<'a>, Signatures<'a>) {
     let body = match &reply.content {
         Content::Body(body) | Content::NoRecords(body, _) => body,
         Content::Alias(aliases, then) => {
-            let parts = (*aliases, *then);
-            return sign_alias(published, (parsed_query, question), (reply, parts), chosen);
+            let (aliases, then) = (*aliases, *then);
+            return sign_alias(published, parsed_query, question, reply, aliases, then, chosen);
         }
         _ => return (reply, Signatures::none(published)),
     };
@@ -131,8 +134,11 @@ pub(super) fn sign<'a>(
 #[cold]
 fn sign_alias<'a>(
     published: &'a Published,
-    (parsed_query, question): (&ParsedQuery, &Question),
-    (mut reply, (aliases, then)): (Reply<'a>, (StoredBody<'a>, StoredBody<'a>)),
+    parsed_query: &ParsedQuery,
+    question: &Question,
+    mut reply: Reply<'a>,
+    aliases: StoredBody<'a>,
+    then: StoredBody<'a>,
     chosen: Option<AnswerId>,
 ) -> (Reply<'a>, Signatures<'a>) {
     let Some((proof, aliases)) = aliases.signed() else {

@@ -115,7 +115,8 @@ impl BodyArenaBuilder {
     pub fn add_signed(
         &mut self,
         plain: &Body,
-        (signed, proof): (&Body, Proof),
+        signed: &Body,
+        proof: Proof,
     ) -> Result<BodyId, ArenaFull> {
         let id = self.add(plain)?;
         if let Some(code) = self.bytes.get_mut(id.0 as usize - self.start + CODE) {
@@ -363,8 +364,7 @@ mod tests {
     #[test]
     fn the_same_with_signatures_stands_behind_a_body() {
         let mut builder = BodyArenaBuilder::default();
-        let signed = (&addresses(3), Proof::Wildcard);
-        let one = builder.add_signed(&addresses(2), signed).unwrap();
+        let one = builder.add_signed(&addresses(2), &addresses(3), Proof::Wildcard).unwrap();
         let two = builder.add(&addresses(1)).unwrap();
         let arena = builder.finish();
         let (proof, body) = arena.get(one).unwrap().signed().unwrap();

@@ -218,8 +218,8 @@ impl Compiler {
             let bodies = bodies.entry(std::ptr::from_ref(source));
             let bodies = bodies.or_insert_with(|| every_region(&source.view, most.into(), ttl));
             // Errors are reported when the answer is needed.
-            for (_, set, rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
-                let _ = Signer { apex, key }.sign(owner.wire(), set, &rdatas);
+            for (_, (rtype, ttl), rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
+                let _ = Signer { apex, key }.sign(owner.wire(), rtype, ttl, &rdatas);
             }
         }
     }

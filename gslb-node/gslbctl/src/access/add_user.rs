@@ -50,7 +50,7 @@ impl Add {
             Some(out) => {
                 let instead = by_token(&name, &grant, out);
                 let dir = dir.unwrap_or_else(|| context.folder());
-                Some((issue_user(&dir, (&name, out), &instead)?, out))
+                Some((issue_user(&dir, &name, out, &instead)?, out))
             }
             None => None,
         };

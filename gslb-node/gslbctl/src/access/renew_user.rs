@@ -42,7 +42,7 @@ impl Renew {
             return Err(CtlError::File(what));
         };
         let dir = dir.unwrap_or_else(|| context.folder());
-        let identity = issue_user(&dir, (&name, &out), &by_token(&name, grant, &out))?;
+        let identity = issue_user(&dir, &name, &out, &by_token(&name, grant, &out))?;
         identity.save(&out)?;
         copy_context(&context, &out)?;
         session.output.show(&serde_json::json!({ "name": name, "out": out }), |o| {

@@ -55,11 +55,7 @@ pub fn add_admin(dir: &Path, name: &str, out: &Path) -> Result<()> {
 
 /// Makes the certificate of a user, not yet in its folder, which must hold none; `instead` says how else
 /// the user can be let in.
-pub(crate) fn issue_user(
-    dir: &Path,
-    (name, out): (&str, &Path),
-    instead: &str,
-) -> Result<AdminFiles> {
+pub(crate) fn issue_user(dir: &Path, name: &str, out: &Path, instead: &str) -> Result<AdminFiles> {
     check_free(out)?;
     Ok(authority::load(dir, instead)?.issue_user(name)?)
 }

@@ -46,14 +46,15 @@ pub(crate) async fn give_issuer(client: &Client, dir: &Path, reason: String) -> 
         let what = "has no cluster.key, which encrypts secrets: use the folder that gslbctl cluster init created";
         return Err(CtlError::File(format!("{} {what}", dir.display())));
     };
-    seal_issuer(client, &authority, (&key, None), reason).await
+    seal_issuer(client, &authority, &key, None, reason).await
 }
 
 /// The same, under a key that is given.
 pub(super) async fn seal_issuer(
     client: &Client,
     authority: &Authority,
-    (key, next): (&ClusterKey, Option<Vec<u8>>),
+    key: &ClusterKey,
+    next: Option<Vec<u8>>,
     reason: String,
 ) -> Result<Applied> {
     let issuing = authority.make_issuing_key()?;

@@ -39,7 +39,7 @@ impl RotateKey {
         // The nodes check what is sealed under it, and seal the keys of signed zones, before they have the file.
         let last = ClusterKey::load(&dir)?;
         let next = last.map(|last| last.seal_next(&key)).transpose()?;
-        let applied = seal_issuer(&client, &authority, (&key, next), self.reason).await?;
+        let applied = seal_issuer(&client, &authority, &key, next, self.reason).await?;
         ClusterKey::take_next(&dir)?;
         let file = dir.join(ClusterKey::FILE);
         let told = serde_json::json!({ "applied": applied, "cluster_key": file });

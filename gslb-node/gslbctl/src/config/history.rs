@@ -74,13 +74,13 @@ fn tell(reply: &HistoryReply, output: Output) {
     if reply.applied.is_empty() && reply.changes.is_empty() {
         output.line("no changes to undo");
     } else {
-        output.table(&table((&reply.applied, &reply.changes), reply.now_ms));
+        output.table(&table(&reply.applied, &reply.changes, reply.now_ms));
         output.line("to undo a change: gslbctl undo REVISION");
     }
     tell_age(output, reply.revision, &reply.read);
 }
 
-fn table((applied, changes): (&[AppliedLine], &[ChangeLine]), now_ms: u64) -> Table {
+fn table(applied: &[AppliedLine], changes: &[ChangeLine], now_ms: u64) -> Table {
     let mut table = Table::new(&["REVISION", "WHEN", "WHO", "WHAT", "CHANGED", "WHY"]);
     let applied = applied.iter().map(|of| {
         let what = match &of.undone {
@@ -141,6 +141,6 @@ REVISION  WHEN      WHO  WHAT                   CHANGED    WHY
 1.42      1m ago    ann  apply, undone at 1.43  +2 ~0 -16  CHG-7
 1.41      2m ago    bob  set-weight fra 20                 CHG-6
 ";
-        assert_eq!(table((&[undo, line], &[weight]), 120_000).render(false), expected);
+        assert_eq!(table(&[undo, line], &[weight], 120_000).render(false), expected);
     }
 }

@@ -58,7 +58,9 @@ impl TrafficFile {
             read_file(&folder.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
         };
         let read = match zone {
-            Some(zone) => document::read_one_zone(&text, Some(&shown), &source, zone),
+            Some((current, zone)) => {
+                document::read_one_zone(&text, Some(&shown), &source, current, zone)
+            }
             None => document::read_new(&text, Some(&shown), &source),
         };
         match read {

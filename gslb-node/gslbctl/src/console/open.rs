@@ -53,9 +53,9 @@ impl OpenConsole {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let output = session.output;
         if let Some(at) = self.listen
-            && let Some(files) = self.certificate.as_deref().zip(self.key.as_deref())
+            && let Some((certificate, key)) = self.certificate.as_deref().zip(self.key.as_deref())
         {
-            return team::serve(&session.context()?, at, files, output).await;
+            return team::serve(&session.context()?, at, certificate, key, output).await;
         }
         let site = ConsoleSite::open(session.client()?, self.port).await?;
         let address = site.address();

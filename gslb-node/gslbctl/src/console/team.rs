@@ -76,7 +76,8 @@ struct From(IpAddr);
 pub(super) async fn serve(
     context: &Context,
     at: SocketAddr,
-    (certificate, key): (&Path, &Path),
+    certificate: &Path,
+    key: &Path,
     output: Output,
 ) -> Result<()> {
     let failed = |error: std::io::Error| CtlError::File(format!("cannot listen on {at}: {error}"));

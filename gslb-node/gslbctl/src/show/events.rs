@@ -80,7 +80,7 @@ impl Events {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, output) = (session.client()?, session.output);
         let read = self.read.params();
-        let mut last = look(&client, &read, (CHANGES, WITHIN)).await?;
+        let mut last = look(&client, &read, CHANGES, WITHIN).await?;
         let past = last.events.iter().rev().take(self.limit.into()).collect::<Vec<_>>();
         past.into_iter().rev().try_for_each(|event| tell(event, &utc(event.at_ms), output))?;
         // Nobody knows since when.
@@ -94,7 +94,7 @@ impl Events {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let now = match look(&client, &read, (CHANGES, WITHIN)).await {
+            let now = match look(&client, &read, CHANGES, WITHIN).await {
                 Ok(now) => now,
                 // It goes on as soon as a node answers.
                 Err(error @ CtlError::Unreachable(_)) => {
@@ -115,7 +115,8 @@ impl Events {
 pub(crate) async fn look(
     client: &Client,
     read: &ReadParams,
-    (changes, within): (usize, Duration),
+    changes: usize,
+    within: Duration,
 ) -> Result<Look> {
     let newest = AuditParams {
         limit: Some(changes),

@@ -68,7 +68,7 @@ impl Explain {
                     notes.iter().flat_map(|step| &step.notes).for_each(|note| o.line(note));
                 }
                 o.line("");
-                o.table(&shares(&decision.regions, (&reply.rtype, decision.max_answers)));
+                o.table(&shares(&decision.regions, &reply.rtype, decision.max_answers));
                 if let Some(fallback) = &decision.fallback {
                     o.line("");
                     let what = match &fallback.pool {
@@ -77,7 +77,7 @@ impl Explain {
                     };
                     o.line_in(Tone::Strong, &what);
                     if !fallback.regions.is_empty() {
-                        o.table(&shares(&fallback.regions, (&reply.rtype, decision.max_answers)));
+                        o.table(&shares(&fallback.regions, &reply.rtype, decision.max_answers));
                     }
                 }
             }
@@ -202,7 +202,7 @@ fn step_table(position: usize, step: &StepReasons, decision: &Explanation) -> Ta
 
 /// The regions with their shares, the largest first, and the endpoints below each: those that are given take turns
 /// where an answer has no room for all.
-fn shares(regions: &[ExplainedRegion], (rtype, most): (&str, u8)) -> Table {
+fn shares(regions: &[ExplainedRegion], rtype: &str, most: u8) -> Table {
     let heads = ["REGION", "SHARE", "WEIGHT", "STATE", "ENDPOINT", "TARGET", "IN ANSWER"];
     let mut table = Table::new(&heads).spare(&["WEIGHT"]);
     let mut regions: Vec<&ExplainedRegion> = regions.iter().collect();
@@ -282,7 +282,7 @@ mod tests {
         };
         let told = |most| {
             let (output, page) = Output::on_page(None);
-            output.table(&shares(std::slice::from_ref(&region), ("A", most)));
+            output.table(&shares(std::slice::from_ref(&region), "A", most));
             page.take()
         };
         assert_eq!(told(2).matches("2 of 3 at a time").count(), 3, "{}", told(2));

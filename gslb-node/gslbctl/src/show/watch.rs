@@ -65,7 +65,7 @@ async fn repeat(
 ) -> Result<()> {
     // For the life of the process: what is asked for, and what is said of it.
     let [page, notes]: &'static [Page; 2] = Box::leak(Box::default());
-    let said = (output.on(notes), notes, every);
+    let notes_output = output.on(notes);
     let mut ticks = interval(every);
     // What takes longer than the interval is not asked for twice at a time, nor in a hurry afterwards.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -77,7 +77,9 @@ async fn repeat(
         let answered = match timeout(LATE, &mut asking).await {
             Ok(answered) => answered,
             Err(_) => {
-                if !last.page.is_empty() && !last.print(said, Some("still waiting")) {
+                if !last.page.is_empty()
+                    && !last.print(notes_output, notes, every, Some("still waiting"))
+                {
                     return Ok(());
                 }
                 asking.await
@@ -94,7 +96,7 @@ async fn repeat(
             Err(error) => Some(error.to_string()),
         };
         let why = failed.as_deref().and_then(|why| why.lines().next());
-        if !last.print(said, why.map(|why| why.trim_end_matches(':'))) {
+        if !last.print(notes_output, notes, every, why.map(|why| why.trim_end_matches(':'))) {
             return Ok(());
         }
         last.is_first = false;
@@ -110,7 +112,7 @@ struct Last {
 
 impl Last {
     /// Prints it, below why there is none since, if so; false if whoever read it has gone away, such as `head`.
-    fn print(&self, (on, notes, every): (Output, &Page, Duration), why: Option<&str>) -> bool {
+    fn print(&self, on: Output, notes: &Page, every: Duration, why: Option<&str>) -> bool {
         let now = utc(now_ms());
         if let Some(why) = why {
             let since = utc(self.at_ms);

@@ -13,7 +13,7 @@ const CHANGES: usize = 50;
 
 /// Asks for all that changes from moment to moment.
 pub(super) async fn look(client: &Client) -> Result<Look> {
-    events::look(client, &ReadParams::default(), (CHANGES, STATUS_WITHIN)).await
+    events::look(client, &ReadParams::default(), CHANGES, STATUS_WITHIN).await
 }
 
 /// From next to nothing to the most.

@@ -69,7 +69,7 @@ async fn follow(
     let again = Notify::new();
     tokio::select! {
         () = ask(client, &again, news_of) => Ok(()),
-        ended = show(client, facts, terminal, (keys, news, &again)) => ended,
+        ended = show(client, facts, terminal, keys, news, &again) => ended,
     }
 }
 
@@ -103,7 +103,9 @@ async fn show(
     client: &Client,
     mut facts: Facts,
     terminal: &mut DefaultTerminal,
-    (mut keys, mut news, again): (mpsc::Receiver<Event>, mpsc::Receiver<News>, &Notify),
+    mut keys: mpsc::Receiver<Event>,
+    mut news: mpsc::Receiver<News>,
+    again: &Notify,
 ) -> std::io::Result<()> {
     let (mut board, mut ticks) = (Board::default(), interval(DRAW));
     // What a key wished, until the cluster has answered.

@@ -36,7 +36,7 @@ pub(super) const IPV6: Kind = Kind {
 pub(super) const EUI48: Kind = Kind {
     read: |input, out| {
         let else_wrong = "is not an EUI-48 address such as 00-00-5e-00-53-2a";
-        read_groups::<6>(input, (b'-', 2), else_wrong, out)
+        read_groups::<6>(input, b'-', 2, else_wrong, out)
     },
     write: |rdata, text| write_groups(&take_array::<6>(rdata)?, '-', 1, text),
 };
@@ -45,7 +45,7 @@ pub(super) const EUI48: Kind = Kind {
 pub(super) const EUI64: Kind = Kind {
     read: |input, out| {
         let else_wrong = "is not an EUI-64 address such as 00-00-5e-ef-10-00-00-2a";
-        read_groups::<8>(input, (b'-', 2), else_wrong, out)
+        read_groups::<8>(input, b'-', 2, else_wrong, out)
     },
     write: |rdata, text| write_groups(&take_array::<8>(rdata)?, '-', 1, text),
 };
@@ -53,14 +53,15 @@ pub(super) const EUI64: Kind = Kind {
 /// 64 bits as `2001:db8:1140:1000` (RFC 6742 2.1).
 pub(super) const LOCATOR: Kind = Kind {
     read: |input, out| {
-        read_groups::<8>(input, (b':', 4), "is not a value such as 2001:db8:1140:1000", out)
+        read_groups::<8>(input, b':', 4, "is not a value such as 2001:db8:1140:1000", out)
     },
     write: |rdata, text| write_groups(&take_array::<8>(rdata)?, ':', 2, text),
 };
 
 fn read_groups<const N: usize>(
     input: &mut Input<'_, '_>,
-    (mark, digits): (u8, usize),
+    mark: u8,
+    digits: usize,
     else_wrong: &str,
     out: &mut Vec<u8>,
 ) -> Result<(), Flaw> {

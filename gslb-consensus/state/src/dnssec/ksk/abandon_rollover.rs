@@ -31,14 +31,14 @@ impl KeyCommand for AbandonRollover {
         };
         match of.stage {
             Stage::Next if of.changes_algorithm(signed) => {
-                of.begin(Stage::Leaving, (now_ms, known_ms));
+                of.begin(Stage::Leaving, now_ms, known_ms);
             }
             // Nothing but the keys needs it.
             Stage::Next | Stage::Signing => return Ok(None),
             Stage::Previous => {
                 of.swap_with(signed);
                 // The parent may have had the new DS record for a while: it is to say how long caches keep that.
-                of.begin(Stage::Previous, (now_ms, 0));
+                of.begin(Stage::Previous, now_ms, 0);
             }
             Stage::Retired => {
                 refuse!(

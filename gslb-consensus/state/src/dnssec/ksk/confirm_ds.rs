@@ -32,7 +32,7 @@ impl KeyCommand for ConfirmDs {
             refuse!(Conflict, "no rollover of {} waits for the parent", self.zone);
         };
         // What the old key signed last, and the last of its DS records.
-        of.begin(Stage::Retired, (now_ms, longest_ms.max(self.ds_ttl_ms)));
+        of.begin(Stage::Retired, now_ms, longest_ms.max(self.ds_ttl_ms));
         Ok(None)
     }
 }

@@ -70,7 +70,7 @@ impl Rollover {
         signed.algorithm = SigningAlgorithm::of_key(&signed.public);
     }
 
-    pub(in crate::dnssec) fn begin(&mut self, stage: Stage, (now_ms, lasts_ms): (u64, u64)) {
+    pub(in crate::dnssec) fn begin(&mut self, stage: Stage, now_ms: u64, lasts_ms: u64) {
         (self.stage, self.since_ms) = (stage, now_ms);
         self.until_ms = now_ms.saturating_add(lasts_ms);
     }

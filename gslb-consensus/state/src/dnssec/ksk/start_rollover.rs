@@ -60,7 +60,7 @@ impl StartRollover {
             since_ms: 0,
             until_ms: 0,
         };
-        rollover.begin(stage, (now_ms, lasts_ms));
+        rollover.begin(stage, now_ms, lasts_ms);
         signed.rollover = Some(rollover);
         if let Some(plan) = &mut signed.key_plan {
             plan.from_ms = now_ms;

@@ -30,13 +30,13 @@ impl KeyCommand for StepRollover {
             refuse!(Conflict, "no step of a rollover of {} is due", self.zone);
         };
         match of.stage {
-            Stage::Signing => of.begin(Stage::Next, (now_ms, known_ms)),
+            Stage::Signing => of.begin(Stage::Next, now_ms, known_ms),
             Stage::Next => {
                 of.swap_with(signed);
-                of.begin(Stage::Previous, (now_ms, 0));
+                of.begin(Stage::Previous, now_ms, 0);
             }
             Stage::Retired if of.changes_algorithm(signed) => {
-                of.begin(Stage::Leaving, (now_ms, known_ms));
+                of.begin(Stage::Leaving, now_ms, known_ms);
             }
             Stage::Previous | Stage::Retired | Stage::Leaving => return Ok(None),
         }

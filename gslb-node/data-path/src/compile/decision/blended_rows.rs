@@ -11,7 +11,8 @@ const BLEND: u128 = 1 << 28;
 pub(super) fn blend_in(
     row: &mut Vec<WeightedAnswer>,
     add: &[WeightedAnswer],
-    (part, whole): (u64, u64),
+    part: u64,
+    whole: u64,
 ) {
     let sum: u64 = add.iter().map(|answer| u64::from(answer.weight)).sum();
     for answer in add {

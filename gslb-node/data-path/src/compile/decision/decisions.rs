@@ -97,7 +97,7 @@ fn listed(
     mut rows: Rows<'_>,
     known: &mut KnownTables,
 ) -> Result<Decided, TableFault> {
-    let form = Form::new(decider, &rows.region_index, (classes, all_down_answer));
+    let form = Form::new(decider, &rows.region_index, classes, all_down_answer);
     let is_sticky = decider.policy.is_some_and(Policy::is_sticky);
     let is_shared = rows.records.is_none() && decider.policy.is_none_or(shares_tables);
     if is_shared && let Some(table) = known.find(&form, &mut rows)? {
@@ -210,7 +210,7 @@ impl<'v> Rows<'v> {
         let whole: u64 = parts.iter().map(|part| part.part).sum();
         let mut blended = Vec::new();
         for Part { choice, part } in parts {
-            blend_in(&mut blended, &self.row(choice)?, (*part, whole));
+            blend_in(&mut blended, &self.row(choice)?, *part, whole);
         }
         Ok(blended)
     }

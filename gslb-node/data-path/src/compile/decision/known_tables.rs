@@ -25,7 +25,8 @@ impl Form {
     pub(in crate::compile) fn new(
         decider: &Decider<'_>,
         regions: &[u16],
-        (classes, all_down): (&Arc<[Ranks]>, Option<AllDownAnswer>),
+        classes: &Arc<[Ranks]>,
+        all_down: Option<AllDownAnswer>,
     ) -> Self {
         Self {
             policy: decider.policy.map(|policy| std::ptr::from_ref(policy).addr()),

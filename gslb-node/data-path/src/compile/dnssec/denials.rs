@@ -61,7 +61,7 @@ impl<'a> Denials<'a> {
         for (at, (name, types)) in needed(&names, asked, cover) {
             let next = names.get(at + 1).map_or(tree.apex, |(next, _)| *next);
             let rdata = [next, &bitmap(types)].concat();
-            let signatures = signer.sign(name, (rtype::NSEC, ttl), &[&rdata])?;
+            let signatures = signer.sign(name, rtype::NSEC, ttl, &[&rdata])?;
             list.push(Denial { name, owner: Cow::Borrowed(*name), rdata, signatures });
         }
         Ok(Self { list, hashes: None, ttl, used: RefCell::default() })
@@ -82,7 +82,7 @@ impl<'a> Denials<'a> {
             let next = all.get(at + 1).or(all.first()).unwrap_or(hash);
             let rdata = [name_hash::before_types(next), bitmap(types)].concat();
             let owner = name_hash::owner(hash, signer.apex);
-            let signatures = signer.sign(&owner, (rtype::NSEC3, ttl), &[&rdata])?;
+            let signatures = signer.sign(&owner, rtype::NSEC3, ttl, &[&rdata])?;
             list.push(Denial { name, owner: Cow::Owned(owner), rdata, signatures });
             hashes.push(*hash);
         }
@@ -185,8 +185,11 @@ impl<'a> Denials<'a> {
         };
         let mut laid = Vec::with_capacity(self.list.len());
         for of in self.list.iter().filter(|of| is_due(of.name)) {
-            let signed = (&body(of, &of.signatures)?, Proof::Whole);
-            laid.push((of.name, builder.bodies.add_signed(&body(of, &[])?, signed)?));
+            let signed = body(of, &of.signatures)?;
+            laid.push((
+                of.name,
+                builder.bodies.add_signed(&body(of, &[])?, &signed, Proof::Whole)?,
+            ));
         }
         Ok(laid)
     }

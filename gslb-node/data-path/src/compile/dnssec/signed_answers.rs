@@ -110,8 +110,8 @@ impl AnswerSignatures {
     ) -> Result<Self, ZoneFault> {
         let (mut records, mut count) = (Vec::new(), 0);
         if let Some((_, (rtype, ttl), rdatas)) = bodies.rrset(answer) {
-            for rdata in signer.sign(owner, (rtype, ttl), &rdatas)? {
-                put_record(&mut records, &[0xc0, 0x0c], (rtype::RRSIG, ttl), &rdata);
+            for rdata in signer.sign(owner, rtype, ttl, &rdatas)? {
+                put_record(&mut records, &[0xc0, 0x0c], rtype::RRSIG, ttl, &rdata);
                 count += 1;
             }
         }

@@ -160,24 +160,30 @@ impl<'a> Signer<'a> {
     pub(in crate::compile) fn sign<D: AsRef<[u8]>>(
         &self,
         owner: &[u8],
-        set: (u16, u32),
+        rtype: u16,
+        ttl: u32,
         rdatas: &[D],
     ) -> Result<Vec<Vec<u8>>, ZoneFault> {
         geo::checkpoint::step();
-        let tells_of_keys = KEYS.contains(&set.0);
+        let tells_of_keys = KEYS.contains(&rtype);
         let of_zone = (&*self.key.dnskey, &*self.key.signer);
         let by = |key: &'a OtherKey| (&*key.dnskey, &*key.signer);
         let first = self.key.for_records.as_ref().filter(|_| !tells_of_keys).map_or(of_zone, by);
         let second = self.key.second.as_ref().filter(|of| of.signs_all || tells_of_keys);
         let all = [Some(first), second.map(|of| by(&of.key))];
-        all.into_iter().flatten().map(|by| self.sign_by(by, owner, set, rdatas)).collect()
+        all.into_iter()
+            .flatten()
+            .map(|(dnskey, signer)| self.sign_by(dnskey, signer, owner, rtype, ttl, rdatas))
+            .collect()
     }
 
     fn sign_by<D: AsRef<[u8]>>(
         &self,
-        (dnskey, signer): (&[u8], &dyn Sign),
+        dnskey: &[u8],
+        signer: &dyn Sign,
         owner: &[u8],
-        (rtype, ttl): (u16, u32),
+        rtype: u16,
+        ttl: u32,
         rdatas: &[D],
     ) -> Result<Vec<u8>, ZoneFault> {
         let is_wildcard = owner.starts_with(b"\x01*");
@@ -195,7 +201,7 @@ impl<'a> Signer<'a> {
         let mut records: Vec<Cow<'_, [u8]>> = canonical.collect();
         records.sort_unstable();
         records.dedup();
-        records.iter().for_each(|rdata| put_record(&mut data, owner, (rtype, ttl), rdata));
+        records.iter().for_each(|rdata| put_record(&mut data, owner, rtype, ttl, rdata));
         let signature = signer.sign(&data);
         let signature = signature.ok_or_else(|| ZoneFault::Unsigned(text(self.apex)))?;
         data.truncate(head);
@@ -205,12 +211,7 @@ impl<'a> Signer<'a> {
 }
 
 /// Appends a record; the owner is a whole name or a pointer to one.
-pub(super) fn put_record(
-    bytes: &mut Vec<u8>,
-    owner: &[u8],
-    (rtype, ttl): (u16, u32),
-    rdata: &[u8],
-) {
+pub(super) fn put_record(bytes: &mut Vec<u8>, owner: &[u8], rtype: u16, ttl: u32, rdata: &[u8]) {
     bytes.extend(owner);
     bytes.extend(rtype.to_be_bytes());
     bytes.extend(class::IN.to_be_bytes());

@@ -38,7 +38,7 @@ impl Names {
         }
         let wildcard = wildcard.get(..2 + above.len()).unwrap_or_default();
         if self.denials.get(zone as usize).is_some_and(|denials| denials.is_hashed()) {
-            return self.hashed_proofs(zone, (asked, above, wildcard), proof);
+            return self.hashed_proofs(zone, asked, above, wildcard, proof);
         }
         let denial = self.covering(zone, asked);
         if proof == Proof::OtherThanWildcard && denial == self.covering(zone, wildcard) {
@@ -54,7 +54,9 @@ impl Names {
     fn hashed_proofs(
         &self,
         zone: u32,
-        (asked, above, wildcard): (&[u8], &[u8], &[u8]),
+        asked: &[u8],
+        above: &[u8],
+        wildcard: &[u8],
         proof: Proof,
     ) -> Proofs {
         let below = name::ancestry(asked).take_while(|name| name.len() > above.len()).last();

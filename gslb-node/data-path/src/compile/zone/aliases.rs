@@ -21,7 +21,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     pub(in crate::compile) fn alias(
         &self,
         owner: &'a [u8],
-        (ttl, target): (u32, &'a [u8]),
+        ttl: u32,
+        target: &'a [u8],
         builder: &mut NamesBuilder,
     ) -> Result<NameDraft<'a>, ZoneFault> {
         let alias = Alias { owner, ttl, target, chain: cname_chain::follow(self.tree, target) };
@@ -53,8 +54,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
                 rcode::NOERROR
             }
             End::Steered(node) | End::Node(node) => {
-                self.records(&alias, node, (&mut draft, builder))?;
-                if self.steered(&alias, node, (&mut draft, builder))? {
+                self.records(&alias, node, &mut draft, builder)?;
+                if self.steered(&alias, node, &mut draft, builder)? {
                     return Ok(draft);
                 }
                 self.deny(&mut rest)?;
@@ -78,7 +79,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         't: 'b,
     {
         let mut answer = self.answer(base(owner));
-        answer.add(asked((owner, rtype::CNAME), *ttl), &[target])?;
+        answer.add(asked(owner, rtype::CNAME, *ttl), &[target])?;
         for Link { owner, declared, ttl, target } in links {
             let set = Set { rtype: rtype::CNAME, ttl: *ttl, ..linked(owner, declared) };
             answer.add(set, &[target])?;
@@ -91,7 +92,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         alias: &Alias<'t, 'a>,
         node: &Node<'a>,
-        (draft, builder): (&mut NameDraft<'a>, &mut NamesBuilder),
+        draft: &mut NameDraft<'a>,
+        builder: &mut NamesBuilder,
     ) -> Result<(), ZoneFault> {
         let chain = &alias.chain;
         let is_steered = self.tree.steered(node).is_some();
@@ -116,7 +118,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         alias: &Alias<'t, 'a>,
         node: &Node<'a>,
-        (draft, builder): (&mut NameDraft<'a>, &mut NamesBuilder),
+        draft: &mut NameDraft<'a>,
+        builder: &mut NamesBuilder,
     ) -> Result<bool, ZoneFault> {
         let Some(steered) = self.tree.steered(node) else { return Ok(false) };
         let aliases = self.links(alias, &alias.chain.links)?;

@@ -68,7 +68,7 @@ impl<'z> ZoneAnswer<'z> {
     ) -> Result<(), ZoneFault> {
         let Some(Signed { encoder, signer, .. }) = &mut self.signed else { return Ok(()) };
         let Set { section, owner, declared, rtype, ttl } = set;
-        let signatures = signer.sign(declared, (rtype, ttl), rdatas)?;
+        let signatures = signer.sign(declared, rtype, ttl, rdatas)?;
         encoder.rrset(section, owner, rtype, ttl, rdatas);
         for signature in signatures {
             encoder.record(section, owner, rtype::RRSIG, ttl, &signature);
@@ -80,7 +80,8 @@ impl<'z> ZoneAnswer<'z> {
     pub(super) fn add_denial(
         &mut self,
         owner: &[u8],
-        (rtype, ttl): (u16, u32),
+        rtype: u16,
+        ttl: u32,
         rdata: &[u8],
         signatures: &[Vec<u8>],
     ) {
@@ -109,7 +110,7 @@ impl<'z> ZoneAnswer<'z> {
         let mut lacking = denials.proving(asked);
         lacking.retain(|at| proofs.insert(*at));
         for of in lacking.into_iter().filter_map(|at| denials.get(at)) {
-            self.add_denial(&of.owner, (denials.rtype(), denials.ttl), &of.rdata, &of.signatures);
+            self.add_denial(&of.owner, denials.rtype(), denials.ttl, &of.rdata, &of.signatures);
         }
     }
 
@@ -122,15 +123,17 @@ impl<'z> ZoneAnswer<'z> {
         code: u16,
     ) -> Result<BodyId, ZoneFault> {
         let proof = if owner.starts_with(b"\x01*") { Proof::Wildcard } else { Proof::Whole };
-        self.store(builder, (header::AA, code), (owner, proof))
+        self.store(builder, header::AA, code, owner, proof)
     }
 
     /// Stores the answer; `proof` is what the signed one lacks.
     pub(super) fn store(
         self,
         builder: &mut NamesBuilder,
-        (flags, code): (u8, u16),
-        (owner, proof): (&[u8], Proof),
+        flags: u8,
+        code: u16,
+        owner: &[u8],
+        proof: Proof,
     ) -> Result<BodyId, ZoneFault> {
         let too_large = || ZoneFault::TooLarge(text(owner));
         let plain = self.plain.finish(flags, code as u8).ok_or_else(too_large)?;
@@ -138,7 +141,7 @@ impl<'z> ZoneAnswer<'z> {
             None => builder.bodies.add(&plain)?,
             Some(signed) => {
                 let signed = signed.encoder.finish(flags, code as u8).ok_or_else(too_large)?;
-                builder.bodies.add_signed(&plain, (&signed, proof))?
+                builder.bodies.add_signed(&plain, &signed, proof)?
             }
         })
     }

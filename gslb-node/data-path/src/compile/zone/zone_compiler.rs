@@ -75,7 +75,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     fn negative(&self, code: u16, builder: &mut NamesBuilder) -> Result<BodyId, ZoneFault> {
         let mut answer = self.answer(self.tree.apex);
         self.deny(&mut answer)?;
-        answer.store(builder, (header::AA, code), (self.tree.apex, Proof::Negative))
+        answer.store(builder, header::AA, code, self.tree.apex, Proof::Negative)
     }
 
     fn is_due(&self, name: &[u8]) -> bool {
@@ -122,8 +122,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         let mut answer = self.answer(owner);
         self.deny(&mut answer)?;
         answer.prove(owner);
-        let code = (header::AA, rcode::NOERROR);
-        Ok(Slot::Body(answer.store(builder, code, (owner, Proof::Whole))?))
+        Ok(Slot::Body(answer.store(builder, header::AA, rcode::NOERROR, owner, Proof::Whole)?))
     }
 
     /// Looks up what compiling its names does.
@@ -138,8 +137,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     ) -> Result<NameDraft<'a>, ZoneFault> {
         if node.is_cut {
             self.cut(node, builder)
-        } else if let Some(cname) = self.tree.cname(node) {
-            self.alias(node.owner, cname, builder)
+        } else if let Some((ttl, target)) = self.tree.cname(node) {
+            self.alias(node.owner, ttl, target, builder)
         } else {
             self.data(node, builder)
         }
@@ -193,12 +192,12 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         // The names that a wildcard stands for have its record under their own name.
         let nsec = if owner.starts_with(b"\x01*") {
             let mut answer = self.answer(base(owner));
-            answer.add(asked((owner, rtype::NSEC), ttl), &[&denial.rdata])?;
+            answer.add(asked(owner, rtype::NSEC, ttl), &[&denial.rdata])?;
             answer.store_own(builder, owner, rcode::NOERROR)?
         } else {
             nsec
         };
-        let signature = self.signatures(owner, (ttl, &denial.signatures), builder)?;
+        let signature = self.signatures(owner, ttl, &denial.signatures, builder)?;
         Ok(vec![(rtype::NSEC, Slot::Body(nsec)), (rtype::RRSIG, signature)])
     }
 
@@ -211,20 +210,20 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         // That of the SOA record changes with each serial.
         let first = self.tree.rrsets(node).find(|rrset| rrset.rtype() != rtype::SOA);
         let (Some((signer, _)), Some(rrset)) = (self.signing, first) else { return Ok(None) };
-        let set = (rrset.rtype(), rrset.ttl());
-        let signatures = signer.sign(node.owner, set, &rrset.rdatas())?;
-        self.signatures(node.owner, (rrset.ttl(), &signatures), builder).map(Some)
+        let signatures = signer.sign(node.owner, rrset.rtype(), rrset.ttl(), &rrset.rdatas())?;
+        self.signatures(node.owner, rrset.ttl(), &signatures, builder).map(Some)
     }
 
     fn signatures(
         &self,
         owner: &[u8],
-        (ttl, signatures): (u32, &[Vec<u8>]),
+        ttl: u32,
+        signatures: &[Vec<u8>],
         builder: &mut NamesBuilder,
     ) -> Result<Slot, ZoneFault> {
         let mut answer = self.answer(base(owner));
         let rdatas: Vec<&[u8]> = signatures.iter().map(|of| &**of).collect();
-        answer.add_unsigned(asked((owner, rtype::RRSIG), ttl), &rdatas);
+        answer.add_unsigned(asked(owner, rtype::RRSIG, ttl), &rdatas);
         Ok(Slot::Body(answer.store_own(builder, owner, rcode::NOERROR)?))
     }
 
@@ -237,8 +236,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
             return Ok(());
         }
         let owner_length = u8::try_from(node.owner.len()).map_err(|_| ZoneFault::Full)?;
-        let sign =
-            |(signer, _): Signed<'_>| signer.sign(node.owner, (rtype::DNAME, ttl), &[target]);
+        let sign = |(signer, _): Signed<'_>| signer.sign(node.owner, rtype::DNAME, ttl, &[target]);
         let signatures = self.signing.map(sign).transpose()?.unwrap_or_default();
         let signatures = signatures.into_iter().map(Vec::into_boxed_slice).collect();
         let dname = Dname { owner_length, ttl, target: target.into(), signatures };
@@ -300,7 +298,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         self.deny_steered(&mut answer, node)?;
         let is_wildcard = node.owner.starts_with(b"\x01*");
         let proof = if is_wildcard { Proof::OtherThanWildcard } else { Proof::Whole };
-        answer.store(builder, (header::AA, rcode::NOERROR), (node.owner, proof))
+        answer.store(builder, header::AA, rcode::NOERROR, node.owner, proof)
     }
 
     /// Adds that a steered name has no addresses to give.
@@ -313,9 +311,9 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         let own = self.signing.and_then(|(_, denials)| denials.own(node.owner));
         let (Some((signer, denials)), Some(own)) = (self.signing, own) else { return Ok(()) };
         let rdata = denials.without_addresses(self.tree, node);
-        let set = (denials.rtype(), denials.ttl);
-        let signatures = signer.sign(&own.owner, set, &[&rdata])?;
-        answer.add_denial(&own.owner, set, &rdata, &signatures);
+        let (rtype, ttl) = (denials.rtype(), denials.ttl);
+        let signatures = signer.sign(&own.owner, rtype, ttl, &[&rdata])?;
+        answer.add_denial(&own.owner, rtype, ttl, &rdata, &signatures);
         Ok(())
     }
 
@@ -326,7 +324,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         builder: &mut NamesBuilder,
     ) -> Result<BodyId, ZoneFault> {
         let mut answer = self.answer(base(owner));
-        answer.add(asked((owner, rrset.rtype()), rrset.ttl()), &rrset.rdatas())?;
+        answer.add(asked(owner, rrset.rtype(), rrset.ttl()), &rrset.rdatas())?;
         answer.store_own(builder, owner, rcode::NOERROR)
     }
 
@@ -364,7 +362,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
                 }
             }
         }
-        let body = answer.store(builder, (0, rcode::NOERROR), (owner, Proof::Whole))?;
+        let body = answer.store(builder, 0, rcode::NOERROR, owner, Proof::Whole)?;
         draft.default = Slot::Body(body);
         Ok(draft)
     }
@@ -378,7 +376,7 @@ pub(super) fn add_failing(
 ) -> Result<(), ZoneFault> {
     // Nobody gets this answer.
     let body =
-        ZoneAnswer::new(apex, None).store(builder, (0, rcode::SERVFAIL), (apex, Proof::Whole))?;
+        ZoneAnswer::new(apex, None).store(builder, 0, rcode::SERVFAIL, apex, Proof::Whole)?;
     let zone = builder.add_zone(Negative { nodata: body, nxdomain: body }, DenialOrder::default());
     let (kind, types, default) = (Kind::Cut, Vec::new(), failure);
     Ok(builder.add(&NameDraft { owner: apex, kind, zone, types, default })?)
@@ -392,7 +390,7 @@ fn own(denials: &mut Peekable<slice::Iter<'_, (&[u8], BodyId)>>, owner: &[u8]) -
 }
 
 /// An RRset of the asked name.
-pub(in crate::compile) fn asked((declared, rtype): (&[u8], u16), ttl: u32) -> Set<'_> {
+pub(in crate::compile) fn asked(declared: &[u8], rtype: u16, ttl: u32) -> Set<'_> {
     Set { section: Section::Answer, owner: Owner::Question, declared, rtype, ttl }
 }
 

@@ -92,8 +92,7 @@ impl Parts {
             for set in tree.rrsets(node).filter(|set| !node.is_cut || set.rtype() == rtype::DS) {
                 let covered =
                     RecordRef { owner: node.owner, rtype: set.rtype(), ttl: set.ttl(), rdata: &[] };
-                let signatures =
-                    signer.sign(node.owner, (set.rtype(), set.ttl()), &set.rdatas())?;
+                let signatures = signer.sign(node.owner, set.rtype(), set.ttl(), &set.rdatas())?;
                 self.add_signatures(covered, &signatures)?;
             }
         }

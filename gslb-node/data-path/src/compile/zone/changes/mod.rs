@@ -154,7 +154,7 @@ fn soa(zone: &ZoneInputs<'_>) -> Option<Soa> {
     if let Signing::Signed(key) = zone.signing {
         let (apex, soa) = (declared.name.wire(), declared.soa()?);
         for ttl in BTreeSet::from([soa.ttl, soa.negative_ttl()]) {
-            signatures.extend(Signer { apex, key }.sign(apex, (rtype::SOA, ttl), &[rdata]).ok()?);
+            signatures.extend(Signer { apex, key }.sign(apex, rtype::SOA, ttl, &[rdata]).ok()?);
         }
     }
     Some(Soa { serial, signatures })
