@@ -2,9 +2,8 @@
 
 use crate::address::networks::NetworkTable;
 use crate::address::prefix::Prefix;
-use crate::address::private;
 use crate::address::runs::{Key, Runs, last_of_block};
-use crate::address::special::{embedded, shortest_length_outside};
+use crate::address::special::{PRIVATE_V4, PRIVATE_V6, embedded, shortest_length_outside};
 use crate::location::place::Place;
 use crate::overlay::v6_key;
 use crate::places::{PlaceTable, UNKNOWN};
@@ -59,8 +58,7 @@ impl Locator {
     pub fn new(places: Arc<PlaceTable>, networks: [Arc<NetworkTable>; 2]) -> Self {
         // The built-in table is unpacked on first use, which must not be a query.
         let _ = places.ranges();
-        let (private_v4, private_v6) =
-            (Runs::of_blocks(&private::V4), Runs::of_blocks(&private::V6));
+        let (private_v4, private_v6) = (Runs::of_blocks(&PRIVATE_V4), Runs::of_blocks(&PRIVATE_V6));
         Self { places, networks, private_v4, private_v6 }
     }
 

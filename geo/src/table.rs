@@ -2,9 +2,8 @@
 
 use crate::address::networks::NetworkTable;
 use crate::address::prefix::Prefix;
-use crate::address::private;
 use crate::address::runs::{Key, Runs, last_of_block};
-use crate::address::special::{embedded, shortest_length_outside};
+use crate::address::special::{PRIVATE_V4, PRIVATE_V6, embedded, shortest_length_outside};
 use crate::location::place::Place;
 use crate::places::PlaceTable;
 use std::collections::HashMap;
@@ -83,8 +82,8 @@ impl ClassTable {
         let class_of = |place, is_private| {
             if are_told_apart && is_private && place == 0 { NOWHERE } else { class(place) }
         };
-        let v4 = v4.zip(&Runs::of_blocks(&private::V4), class_of);
-        let v6 = v6.zip(&Runs::of_blocks(&private::V6), class_of);
+        let v4 = v4.zip(&Runs::of_blocks(&PRIVATE_V4), class_of);
+        let v6 = v6.zip(&Runs::of_blocks(&PRIVATE_V6), class_of);
         Self {
             unknown: class(0),
             subnet_v4: SplitSubnets::new(&v4),

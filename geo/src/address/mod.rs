@@ -5,6 +5,5 @@
 
 pub mod networks;
 pub mod prefix;
-pub(crate) mod private;
 pub(crate) mod runs;
 pub(crate) mod special;

@@ -1,4 +1,4 @@
-//! The IPv6 spaces whose addresses stand for an IPv4 host.
+//! Special-purpose address ranges: IPv6 ranges that embed an IPv4 address, and private ranges, which have no location.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -52,6 +52,19 @@ pub(crate) fn shortest_length_outside(address: Ipv6Addr) -> u8 {
     let common = |(first, _): &(u128, u8)| (first ^ address.to_bits()).leading_zeros() as u8;
     SPACES.iter().map(common).max().map_or(0, |shared| shared + 1)
 }
+
+/// RFC 1918, shared (RFC 6598), loopback and link-local space: first address and length.
+pub(crate) const PRIVATE_V4: [(u32, u8); 6] = [
+    (0x0A00_0000, 8),
+    (0x6440_0000, 10),
+    (0x7F00_0000, 8),
+    (0xA9FE_0000, 16),
+    (0xAC10_0000, 12),
+    (0xC0A8_0000, 16),
+];
+
+/// Unique local (RFC 4193) and link-local space, by the top 64 bits.
+pub(crate) const PRIVATE_V6: [(u64, u8); 2] = [(0xFC00 << 48, 7), (0xFE80 << 48, 10)];
 
 #[cfg(test)]
 mod tests {
