@@ -1,4 +1,4 @@
-//! Where a node is reached, as it is written: `host:port`.
+//! Node addresses in the form `host:port`, and the default ports.
 
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
@@ -44,6 +44,10 @@ pub fn hosts_of(api: &str, raft: &str) -> Vec<String> {
     let hosts: BTreeSet<String> = [api, raft].map(host_of).into_iter().collect();
     hosts.into_iter().collect()
 }
+
+pub const DNS_PORT: u16 = 53;
+pub const API_PORT: u16 = 8053;
+pub const RAFT_PORT: u16 = 8054;
 
 #[cfg(test)]
 mod tests {

@@ -7,6 +7,5 @@ pub(crate) mod address;
 pub(crate) mod identity;
 pub(crate) mod known_nodes;
 pub(crate) mod node_key;
-pub(crate) mod ports;
 pub(crate) mod starter;
 pub(crate) mod token_file;
