@@ -9,7 +9,6 @@
 //! Every faulty line is told. What is left out without harm is a warning, never silent.
 
 mod directive;
-mod found;
 mod generate;
 mod head;
 mod lexer;

@@ -1,6 +1,5 @@
 //! Reads a zone file entry by entry.
 
-use super::found::Found;
 use super::generate::GenerateBudget;
 use super::head::{ALIAS, Head, head};
 use super::lexer::{Entry, Lexer, Word};
@@ -9,6 +8,7 @@ use crate::dns::record::{RecordRef, rtype};
 use crate::dns::wire_name;
 use crate::encoding::{Encoding, decode};
 use crate::error::{Fault, Faults};
+use crate::limits::FAULTS_MAX;
 use crate::zone::rdata::{self, Input, name, word_of};
 use crate::zone::{RecordsBuilder, Zone};
 use std::collections::{BTreeMap, BTreeSet};
@@ -317,5 +317,27 @@ impl<'a> Reader<'a> {
              keys of their own (gslbctl dnssec). Remove the DS records at the parent before you delegate the zone here"
         );
         self.warn(line, String::new(), what);
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Found {
+    pub(super) faults: Faults,
+    pub(super) warnings: Vec<Fault>,
+}
+
+impl Found {
+    /// Adds a fault; false once there are as many as are told.
+    pub(super) fn fault(&mut self, fault: Fault) -> bool {
+        if self.faults.0.len() < FAULTS_MAX {
+            self.faults.0.push(fault);
+        }
+        self.faults.0.len() < FAULTS_MAX
+    }
+
+    pub(super) fn warn(&mut self, warning: Fault) {
+        if self.warnings.len() < FAULTS_MAX {
+            self.warnings.push(warning);
+        }
     }
 }
