@@ -14,7 +14,7 @@ use syn::{
 const SOURCES: [&str; 9] = [
     "gslb-consensus/state/src/revision.rs",
     "gslb-consensus/state/src/nodes/disk.rs",
-    "gslb-consensus/state/src/nodes/known_node.rs",
+    "gslb-consensus/state/src/nodes/record.rs",
     "gslb-consensus/state/src/trail.rs",
     "gslb-node/api/src",
     "geo/src/location/place.rs",

@@ -1,7 +1,6 @@
 //! From frames to the serving state, on the follower's side.
 
-use super::frame::{Beat, Frame, Hello, Places};
-use super::mark::Mark;
+use super::frame::{Beat, Frame, Hello, Mark, Places};
 use super::serving::Serving;
 use super::sum::Sum;
 use crate::{Revision, State};

@@ -1,7 +1,6 @@
 //! What changed between two states, as far as answers follow from it.
 
-use super::frame::Frame;
-use super::mark::Mark;
+use super::frame::{Frame, Mark};
 use super::object::{Kept, Key, Object, Said, Weight};
 use super::sum::Sum;
 use crate::traffic::weights::Weighed;

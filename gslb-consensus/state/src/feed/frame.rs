@@ -5,8 +5,8 @@
 //! ```
 
 use super::difference::FRAME_BYTES;
-use super::mark::Mark;
 use super::object::{Key, Object};
+use super::sum::Sum;
 use crate::Revision;
 use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
@@ -180,4 +180,14 @@ fn all_but_last(head: &[u8]) -> Option<Vec<Object>> {
         rest = behind;
     }
     (*rest.first()? != POOL_TAG).then_some(put)
+}
+
+/// Where a serving state stands: its revision, and a hash of all that it holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mark {
+    pub revision: Revision,
+    /// Log index at which the configuration last changed.
+    pub config_index: u64,
+    pub time_ms: u64,
+    pub sum: Sum,
 }

@@ -16,7 +16,6 @@
 mod assembly;
 mod difference;
 mod frame;
-mod mark;
 mod object;
 mod serving;
 mod sum;
@@ -24,8 +23,7 @@ mod version;
 
 pub use assembly::{Assembly, FeedFault, Got};
 pub use difference::Difference;
-pub use frame::{Beat, Frame, Frames, Hello, PlaceFile, Places, Station};
-pub use mark::Mark;
+pub use frame::{Beat, Frame, Frames, Hello, Mark, PlaceFile, Places, Station};
 pub use object::{Key, Object};
 pub use serving::Serving;
 pub use sum::Sum;

@@ -1,8 +1,7 @@
 //! The part of the agreed state that answers follow from.
 
 use super::difference::Difference;
-use super::frame::Frame;
-use super::mark::Mark;
+use super::frame::{Frame, Mark};
 use super::object::{Key, Object};
 use super::sum::Sum;
 use crate::State;

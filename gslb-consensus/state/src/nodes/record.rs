@@ -1,4 +1,4 @@
-//! What the cluster knows of a node.
+//! The records of members, of nodes that have yet to join, and of observers (nodes outside Raft that follow the feed).
 
 use crate::State;
 use crate::command::change::or_none;
@@ -26,4 +26,27 @@ impl State {
         };
         or_none(node.or_else(observer))
     }
+}
+
+/// A node, and where it is to be found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownNode {
+    /// Its number.
+    pub id: u64,
+    /// Its name.
+    pub name: String,
+    /// Where the other nodes reach it, `host:port`.
+    pub raft: String,
+    /// Where operators reach its API, `host:port`.
+    pub api: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObserverRecord {
+    /// Its name, unique among all nodes.
+    pub name: String,
+    /// Where other observers may follow it, `host:port`.
+    pub feed: String,
+    /// Where operators reach its API, `host:port`.
+    pub api: String,
 }

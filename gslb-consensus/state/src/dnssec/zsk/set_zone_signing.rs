@@ -1,7 +1,7 @@
 //! Gives a zone a new zone-signing key, or goes back to a single key.
 
 use crate::command::change::{Change, Sender, both};
-use crate::dnssec::ksk::key_plan::check_every;
+use crate::dnssec::ksk::plan_rollovers::check_every;
 use crate::dnssec::sign_zone::check_key;
 use crate::dnssec::{RecordKey, ZoneSigning};
 use crate::{Generation, Reply, State};
