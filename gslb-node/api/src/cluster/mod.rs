@@ -6,19 +6,15 @@
 mod access;
 mod anycast;
 mod audit;
-mod certificate;
-mod feed;
 mod joining;
 mod node;
-mod pending_change;
+mod node_state;
 mod status;
 
 pub use access::*;
 pub use anycast::*;
 pub use audit::*;
-pub use certificate::*;
-pub use feed::*;
 pub use joining::*;
 pub use node::*;
-pub use pending_change::*;
+pub use node_state::*;
 pub use status::*;

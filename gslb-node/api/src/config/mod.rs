@@ -4,14 +4,12 @@
 //! (`removal`). Applied changes appear in the `history`.
 
 mod file;
-mod forecast;
 mod history;
 mod plan;
 mod removal;
 mod rule;
 
 pub use file::*;
-pub use forecast::*;
 pub use history::*;
 pub use plan::*;
 pub use removal::*;

@@ -6,10 +6,8 @@ mod dnssec;
 mod list;
 mod records;
 mod secondaries;
-mod tsig_keys;
 
 pub use dnssec::*;
 pub use list::*;
 pub use records::*;
 pub use secondaries::*;
-pub use tsig_keys::*;
