@@ -197,3 +197,62 @@ pub(super) fn write(wire: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
 fn is_plain(byte: u8) -> bool {
     byte.is_ascii_graphic() && !br#".\";()@$"#.contains(&byte)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::sample::select;
+    use proptest::test_runner::RngSeed;
+
+    /// Generates labels from few bytes, so that they repeat and can look like length bytes.
+    fn some_labels() -> impl Strategy<Value = Vec<Vec<u8>>> {
+        vec(vec(select(vec![0_u8, 1, 2, b'a', 255]), 1..4), 0..4)
+    }
+
+    fn wire_form(labels_from_root: &[Vec<u8>]) -> Vec<u8> {
+        let mut wire = Vec::new();
+        for label in labels_from_root.iter().rev() {
+            wire.push(u8::try_from(label.len()).unwrap());
+            wire.extend(label);
+        }
+        wire.push(0);
+        wire
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            cases: 1_000,
+            rng_seed: RngSeed::Fixed(4_034),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn names_are_ordered_like_their_labels_from_the_root(
+            ancestor in some_labels(),
+            branches in vec(some_labels(), 3),
+            leaf in some_labels(),
+        ) {
+            let mut names = vec![ancestor.clone()];
+            for branch in &branches {
+                names.push([&ancestor[..], &branch[..]].concat());
+                names.push([&ancestor[..], &branch[..], &leaf[..]].concat());
+            }
+            let wires: Vec<Vec<u8>> = names.iter().map(|name| wire_form(name)).collect();
+            for (one, one_wire) in names.iter().zip(&wires) {
+                for (other, other_wire) in names.iter().zip(&wires) {
+                    assert_eq!(compare(one_wire, other_wire), one.cmp(other), "{one:?} {other:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_byte_suffix_inside_a_label_is_not_a_common_ancestor() {
+        // The first name ends with all bytes of the second.
+        assert_eq!(compare(b"\x03\x00\x01a\0", b"\x01a\0"), Ordering::Less);
+        assert_eq!(compare(b"\x01a\0", b"\x03\x00\x01a\0"), Ordering::Greater);
+    }
+}

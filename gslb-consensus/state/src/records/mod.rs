@@ -16,6 +16,9 @@ mod served_zone;
 mod single_records;
 mod update_records;
 
+#[cfg(test)]
+mod reference_tests;
+
 pub use condition::Condition;
 pub use served::SingleRecord;
 pub use served_zone::{Beside, ServedZone};

@@ -20,6 +20,8 @@ mod set_rule;
 mod stuck_names;
 
 #[cfg(test)]
+mod judge_tests;
+#[cfg(test)]
 mod remaining_tests;
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,168 @@
+//! Compares [`State::judge_what_is_left`] with a reference that evaluates every region of every pool.
+//!
+//! Released nodes use the algorithm of the reference, and all nodes must refuse the same log entries with the same text.
+
+use super::Remaining;
+use crate::bench::{overriding, put, region, say, weigh};
+use crate::{EndpointState, Generation, Health, OverrideKind, Proposal, RefusalCode, Reply, State};
+use gslb_model::{Pool, PoolId, RegionId};
+use proptest::collection::vec;
+use proptest::option;
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::{RngSeed, TestRunner};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+const REGIONS: [&str; 2] = ["fra", "iad"];
+
+/// The settings and the regions of the endpoints of the pool `web`.
+const LAYOUTS: [(&str, &str); 5] = [
+    ("monitor = \"m\"", "fra iad"),
+    ("monitor = \"m\"", "iad fra iad"),
+    ("monitor = \"m\"\nmin_healthy = 2", "fra iad fra iad"),
+    ("monitor = \"m\"", "fra fra"),
+    ("", "fra iad"),
+];
+
+/// Returns a traffic file with the pool `web`, and with a pool that no name uses.
+fn traffic_file(settings: &str, regions: &str) -> String {
+    let mut text = r#"
+        regions = [{ id = "fra" }, { id = "iad" }]
+        monitors = [{ id = "m", kind = "icmp" }]
+        names = [{ name = "www.g.example", pool = "web" }]
+        [[zones]]
+        name = "g.example"
+        records = "@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
+    "#
+    .to_owned();
+    for (pool, settings, regions) in [("unused", "", "fra iad"), ("web", settings, regions)] {
+        text += &format!("[[pools]]\nid = \"{pool}\"\n{settings}\nendpoints = [\n");
+        for (number, region) in (1..).zip(regions.split(' ')) {
+            text += &format!(
+                "{{ id = \"{pool}{number}\", region = \"{region}\", address = \"192.0.2.{number}\" }},\n"
+            );
+        }
+        text += "]\n";
+    }
+    text
+}
+
+#[derive(Clone, Debug)]
+struct Scenario {
+    layout: usize,
+    /// The probe result of each endpoint of `web`.
+    health: Vec<bool>,
+    /// The override of each region, and whether its weight is 0.
+    regions: Vec<(Option<OverrideKind>, bool)>,
+}
+
+impl Scenario {
+    fn state(&self, layouts: &[State]) -> State {
+        let mut state = layouts[self.layout].clone();
+        for (id, (kind, has_no_weight)) in REGIONS.into_iter().zip(&self.regions) {
+            let commands = [
+                kind.map(|kind| say(region(id), kind, 60_000)),
+                has_no_weight.then(|| weigh(id, 0)),
+            ];
+            for command in commands.into_iter().flatten() {
+                // A command for a region without endpoints may be refused.
+                if let Ok(next) = state.tried(overriding("INC-1", command)) {
+                    state = next;
+                }
+            }
+        }
+        let agreed = &mut Arc::make_mut(&mut state.health).agreed;
+        for (number, up) in (1..).zip(&self.health) {
+            agreed.insert(format!("web{number}").parse().unwrap(), Health { up: *up, since_ms: 1 });
+        }
+        state
+    }
+}
+
+fn any_scenario() -> impl Strategy<Value = Scenario> {
+    let kinds = vec![OverrideKind::Drain, OverrideKind::ForceDown, OverrideKind::ForceUp];
+    let regions = vec((option::weighted(0.4, select(kinds)), prop::bool::weighted(0.25)), 2);
+    (0..LAYOUTS.len(), vec(prop::bool::weighted(0.6), 4), regions)
+        .prop_map(|(layout, health, regions)| Scenario { layout, health, regions })
+}
+
+fn reference_remaining(state: &State, pool: &Pool) -> Remaining {
+    let of_region = |region: &RegionId| {
+        let endpoints = || pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+        let up = endpoints().filter(|endpoint| {
+            state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+                && (state.generation >= Generation::THIRTEENTH || state.health.is_up(&endpoint.id))
+        });
+        match (up.count() >= pool.needs(endpoints().count()), state.share(pool, region)) {
+            (false, _) => Remaining::Down,
+            (true, 0) => Remaining::WithoutWeight,
+            (true, _) => Remaining::Region,
+        }
+    };
+    pool.regions().into_iter().map(of_region).max().unwrap()
+}
+
+/// Returns the first pool in use that had several regions and is worse off than `before`.
+fn reference_worse_pool(before: &State, after: &State) -> Option<(PoolId, Remaining)> {
+    after.config.pools.values().find_map(|pool| {
+        let previous = before.config.pools.get(&pool.id)?;
+        let remaining = reference_remaining(after, pool);
+        let is_worse = remaining < reference_remaining(before, previous);
+        let is_used = after.config.names.values().any(|name| name.pool == pool.id);
+        (is_worse && is_used && previous.regions().len() > 1).then(|| (pool.id.clone(), remaining))
+    })
+}
+
+fn reference_message(before: &State, after: &State) -> Option<String> {
+    let (pool, remaining) = reference_worse_pool(before, after)?;
+    let has_new_wording = after.generation >= Generation::THIRTEENTH;
+    let cause = match (remaining, has_new_wording) {
+        (Remaining::Down, true) => format!(
+            "pool {pool} would have no region left that is up, and its clients would be sent to endpoints that are down"
+        ),
+        (Remaining::Down, false) => format!(
+            "no region of pool {pool} would be left up, and its clients would be led to what is down"
+        ),
+        (_, true) => format!(
+            "pool {pool} would have only regions of weight 0 left, and they would get all of its clients"
+        ),
+        (_, false) => format!(
+            "of pool {pool} only regions of weight 0 would be left up, and they would get all clients"
+        ),
+    };
+    let hint =
+        if has_new_wording { "intended, an admin can use" } else { "meant, an admin goes on with" };
+    Some(format!("{cause}. If that is {hint} --override-safety --reason"))
+}
+
+#[test]
+fn every_generation_refuses_the_same_changes_as_the_reference() {
+    let empty = State { generation: Generation::NEWEST, ..State::default() };
+    let commands = LAYOUTS.map(|(settings, regions)| put(&traffic_file(settings, regions)));
+    let layouts: Vec<State> = commands.iter().map(|put| empty.tried(put).unwrap()).collect();
+    // A new configuration is judged in all pools.
+    let proposal: Proposal = commands[0].clone().into();
+    let (rng_seed, failure_persistence) = (RngSeed::Fixed(13), None);
+    let config = ProptestConfig { cases: 60, rng_seed, failure_persistence, ..Default::default() };
+    let outcomes = RefCell::new(BTreeSet::new());
+    let result = TestRunner::new(config).run(&vec(any_scenario(), 5), |scenarios| {
+        let mut states: Vec<State> = scenarios.iter().map(|one| one.state(&layouts)).collect();
+        for generation in [Generation::SECOND, Generation::THIRTEENTH, Generation::NEWEST] {
+            states.iter_mut().for_each(|state| state.generation = generation);
+            for before in &states {
+                for after in &states {
+                    let message = reference_message(before, after);
+                    let refusal = |message| Reply::refused(RefusalCode::SafetyRule, message);
+                    let expected = message.clone().map(refusal);
+                    assert_eq!(after.judge_what_is_left(before, &proposal).err(), expected);
+                    outcomes.borrow_mut().insert(message);
+                }
+            }
+        }
+        Ok(())
+    });
+    result.unwrap();
+    assert_eq!(outcomes.into_inner().len(), 5, "acceptance, and two refusals in two wordings");
+}
