@@ -158,3 +158,71 @@ pub(super) async fn aside<T: Send + 'static>(
 ) -> Result<T, String> {
     on_thread(Priority::Low, work).await.map_err(|error| error.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::probe::declared;
+    use gslb_budget::Limits;
+    use gslb_model::latency::{ByClients, Clients, Extra, Measured, Row};
+
+    const TRAFFIC: &str = r#"
+        regions = [
+            { id = "fra", location = { lat = 50.11, lon = 8.68 } },
+            { id = "iad", location = { lat = 39.04, lon = -77.49 } },
+        ]
+        policies = [{ id = "fast", filters = [{ kind = "latency" }] }]
+        names = [{ name = "www.g.example", pool = "web", policy = "fast" }]
+        [[pools]]
+        id = "web"
+        endpoints = [
+            { id = "f1", region = "fra", address = "192.0.2.1" },
+            { id = "i1", region = "iad", address = "192.0.2.2" },
+        ]
+        [[zones]]
+        name = "g.example"
+        records = "@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
+    "#;
+
+    fn latency_table() -> Measured {
+        let row = Row {
+            clients: Clients::Prefix("198.51.100.0/24".parse().unwrap()),
+            region: 0,
+            value: Extra { tenths: 200, connections: 100, hour: 1 },
+        };
+        let extra = ByClients::new(vec!["fra".parse().unwrap()], vec![row]);
+        Measured { extra, ..Measured::default() }
+    }
+
+    #[test]
+    fn builds_reuse_the_trial_of_a_latency_table_but_another_trial_does_not() {
+        let compiling = Compiling::new(0, Keyring::default());
+        let places = Arc::new(PlaceTable::empty());
+        let mut state = State { config: declared(TRAFFIC), ..State::default() };
+        let active = compiling.with_active(|active| compile(active, &state, &places)).unwrap();
+        let map_of = |mut compiler: Compiler, state: &State| {
+            Arc::clone(&compile(&mut compiler, state, &places).unwrap().maps[0])
+        };
+        let tried_map = |state: &State| {
+            let tried = compiling.tried.lock().unwrap().clone();
+            map_of(tried.unwrap(), state)
+        };
+        let run_trial = |state: &State| {
+            let trial = gslb_budget::run(Limits::NONE, || compiling.try_next(state, &places));
+            assert!(matches!(trial.result, Ok(Ok(()))));
+            tried_map(state)
+        };
+
+        Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table());
+        let (first, second) = (run_trial(&state), run_trial(&state));
+        assert!(!Arc::ptr_eq(&first, &active.maps[0]), "the new table needs a new map");
+        assert!(!Arc::ptr_eq(&first, &second), "a trial must measure the whole cost");
+
+        // The pending table is decoded from the log, so it equals the tried one without being the same allocation.
+        Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table());
+        compiling.try_next(&state, &places).unwrap();
+        assert!(Arc::ptr_eq(&tried_map(&state), &second), "the pending table was built again");
+        let activated = map_of(compiling.for_next_build(), &state);
+        assert!(Arc::ptr_eq(&activated, &second), "the activated table was built again");
+    }
+}

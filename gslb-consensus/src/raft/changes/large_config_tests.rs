@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::raft::test_cluster::{SOON, TestCluster, founded, until, write};
+use crate::raft::test_cluster::{SOON, TestCluster, founded, has, shutdown, until, write};
+use crate::raft::types::LogData;
 use crate::raft::*;
 use gslb_model::limits::CHUNK_BYTES_MAX;
 use gslb_model::{Config, zone};
 use gslb_state::command::{PutConfig, StageChunk};
-use gslb_state::{Command, Reply};
+use gslb_state::{Command, Envelope, Reply};
 
 /// A configuration of one zone with these records.
 pub(in crate::raft) fn one_zone(records: impl Iterator<Item = String>) -> PutConfig {
@@ -146,4 +147,54 @@ async fn what_the_trial_refuses_is_never_staged() {
     assert!(matches!(reply, Reply::Refused { .. }), "{reply:?}");
     assert_eq!(write(&one).await, before + 1);
     one.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_applies_the_prepared_configuration_and_reaches_the_same_state() {
+    let lab = TestCluster::new();
+    let [leader, prepared, unprepared] = lab.three().await;
+    founded(&leader).await;
+    let next = config(100, 1);
+    let cut = leader.state().cut(&next);
+    for bytes in cut.chunks {
+        let stage = Command::StageChunk(StageChunk { bytes });
+        leader.propose(stage, Origin::new("node node-1")).await.unwrap();
+    }
+    let index = write(&leader).await;
+    has(&prepared, index).await;
+    let envelope = Envelope {
+        client: 7,
+        seq: 1,
+        actor: "ann".to_owned(),
+        caller: None,
+        stamp_ms: prepared.state().time_ms,
+        proposal: Command::PutStaged(cut.put).into(),
+    };
+    prepared.core.prepare_at(index, envelope.proposal.clone()).await;
+
+    // Only states that are applied with this preparation share the allocation of its configuration.
+    let preparation = prepared.core.view.set_prepared(None).expect("the follower has prepared it");
+    let mut expected = prepared.state().as_ref().clone();
+    let reply = expected.apply_prepared(expected.index + 1, &envelope, Some(&preparation));
+    assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+    prepared.core.view.set_prepared(Some(preparation));
+
+    // `propose` would let all members prepare the command again.
+    let raft = leader.core.raft().unwrap();
+    raft.client_write(LogData(envelope.encode().into())).await.unwrap();
+    let mut index = write(&leader).await;
+    let (with, without) = loop {
+        has(&prepared, index).await;
+        has(&unprepared, index).await;
+        let (with, without) = (prepared.state(), unprepared.state());
+        if with.index == without.index {
+            break (with, without);
+        }
+        index = with.index.max(without.index);
+    };
+    assert!(Arc::ptr_eq(&with.config, &expected.config), "the preparation was not used");
+    assert!(prepared.core.view.set_prepared(None).is_none(), "the preparation was not freed");
+    assert_eq!(with.config, next.config);
+    assert_eq!(with, without);
+    shutdown([leader, prepared, unprepared]).await;
 }

@@ -2,6 +2,7 @@
 
 use super::Compiler;
 use super::published::{Published, Steered};
+use super::signing::{Cds, Sign, ZoneKey};
 use super::table::Answers;
 use crate::tests::{TWO_REGIONS, agree, explained, state};
 use geo::PlaceTable;
@@ -9,6 +10,7 @@ use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 struct Bench {
     state: State,
@@ -289,4 +291,51 @@ fn each_address_family_is_answered_from_the_regions_that_serve_it() {
     // No region has one that is up: the types of a name do not vary.
     bench.vote("i6", false);
     assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
+}
+
+/// Counts its signatures, and cancels pre-signing after `cancel_after` of them.
+#[derive(Debug)]
+struct CancellingSigner {
+    cancel_after: usize,
+    signatures: AtomicUsize,
+    is_cancelled: AtomicBool,
+}
+
+impl Sign for CancellingSigner {
+    fn sign(&self, _: &[u8]) -> Option<Arc<[u8]>> {
+        let signatures = self.signatures.fetch_add(1, Ordering::Relaxed) + 1;
+        self.is_cancelled.store(signatures >= self.cancel_after, Ordering::Relaxed);
+        Some(Arc::from([0_u8; 64].as_slice()))
+    }
+}
+
+#[test]
+fn cancelled_presigning_stops_after_the_current_name() {
+    let mut bench = Bench::new(TWO_REGIONS);
+    bench.compile();
+    let mut count_signatures = |cancel_after: usize| {
+        let signer = Arc::new(CancellingSigner {
+            cancel_after,
+            signatures: AtomicUsize::new(0),
+            is_cancelled: AtomicBool::new(cancel_after == 0),
+        });
+        let key = ZoneKey {
+            dnskey: Arc::from([1_u8, 1, 3, 15].as_slice()),
+            inception: 0,
+            expiration: 1,
+            cds: Cds::None,
+            hashes_names: false,
+            signer: signer.clone(),
+            second: None,
+            for_records: None,
+            published: None,
+        };
+        bench.compiler.set_keys(Arc::new([("g.example".parse().unwrap(), Some(key))].into()));
+        bench.compiler.sign_ahead(&bench.state, &signer.is_cancelled);
+        signer.signatures.load(Ordering::Relaxed)
+    };
+    assert_eq!(count_signatures(0), 0);
+    let (first_name, all_names) = (count_signatures(1), count_signatures(usize::MAX));
+    assert!(first_name > 0);
+    assert!(2 * first_name < all_names, "{first_name} of {all_names} signatures for three names");
 }
