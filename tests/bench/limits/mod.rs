@@ -4,7 +4,9 @@
 //! LIMITS -> workload(lab, size) -> lab: CPU time and peak memory of the node and of gslbctl -> ratio
 //! ```
 
+mod audit;
 mod files;
+mod imports;
 mod lab;
 mod primary;
 mod runtime;
@@ -40,7 +42,7 @@ const fn limit(name: &'static str, size: usize, workload: fn(&mut Lab, usize)) -
     Limit { name, size, workload }
 }
 
-const LIMITS: [Limit; 26] = [
+const LIMITS: [Limit; 34] = [
     limit("regions", REGIONS_MAX, files::regions),
     limit("regions-of-one-pool", REGIONS_MAX, files::regions_of_one_pool),
     limit("endpoints", ENDPOINTS_MAX, files::endpoints),
@@ -53,6 +55,13 @@ const LIMITS: [Limit; 26] = [
     // Each resource has two endpoints.
     limit("import-resources", ENDPOINTS_MAX / 2, files::import_resources),
     limit("import-zones", ZONES_MAX, files::import_zones),
+    limit("import-table", ENDPOINTS_MAX / 2, imports::table),
+    limit("import-f5", ENDPOINTS_MAX / 2, imports::f5),
+    // The default value of a dynamic record becomes a third endpoint.
+    limit("import-octodns", ENDPOINTS_MAX / 3, imports::octodns),
+    limit("import-k8gb", ENDPOINTS_MAX / 2, imports::k8gb),
+    limit("import-knot", ENDPOINTS_MAX / 2, imports::knot),
+    limit("import-powerdns", ENDPOINTS_MAX / 2, imports::powerdns),
     limit("replay-names", 100_000, files::replay_names),
     limit("dynamic-names", SINGLE_NAMES_MAX, runtime::dynamic_names),
     limit("names-below-wildcard", BELOW_WILDCARD_MAX, runtime::names_below_wildcard),
@@ -62,6 +71,8 @@ const LIMITS: [Limit; 26] = [
     limit("records-of-one-name", 1_024, runtime::records_of_one_name),
     limit("tsig-keys", TOKENS_MAX, runtime::tsig_keys),
     limit("measured-networks", 200_000, runtime::measured_networks),
+    limit("audit-records", 100_000, audit::records),
+    limit("audit-retention", 100_000, audit::records_with_retention),
     limit("secondary-servers", SECONDARIES_MAX, transfers::secondary_servers),
     limit("zones-sent", ZONES_MAX, transfers::zones_sent),
     limit("secondary-zones", ZONES_MAX, transfers::secondary_zones),
