@@ -17,6 +17,9 @@ mod single_records;
 mod update_rcode;
 mod update_records;
 
+#[cfg(test)]
+mod reference_tests;
+
 pub use condition::Condition;
 pub use served::SingleRecord;
 pub use served_zone::{Beside, ServedZone};
