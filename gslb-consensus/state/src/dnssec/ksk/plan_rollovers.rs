@@ -1,7 +1,6 @@
 //! Sets how often the key of a signed zone is replaced.
 
 use crate::command::change::{Change, Sender, both};
-use crate::dnssec::KeyPlan;
 use crate::{Command, Generation, Reply, State};
 use gslb_model::DnsName;
 use gslb_model::document::units::format_ms;
