@@ -16,6 +16,8 @@
 //!
 //! When only records differ, the names that they touch are compiled again and laid over the others: see `changes`.
 //!
+//! `zone` compiles the names, `pool` derives the state of each pool, `decision` builds the tables, and `dnssec` signs.
+//!
 //! Nothing here reads a clock, a file or a random source.
 
 pub mod bodies;
