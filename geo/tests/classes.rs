@@ -8,6 +8,7 @@
 )]
 
 use geo::{ClassTable, OverlayError, Place, PlacePatch, PlaceTable, Prefix};
+use gslb_test_geoip::Database;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -402,10 +403,10 @@ proptest! {
 }
 
 #[test]
-fn the_compiled_table_equals_the_place_table_on_real_files() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/place/maxmind");
-    for name in ["GeoLite2-City-Test", "GeoIP2-Enterprise-Test", "GeoLite2-ASN-Test"] {
-        let places = PlaceTable::load(&[folder.join(format!("{name}.mmdb"))]).unwrap();
+fn the_compiled_table_equals_the_place_table_on_generated_files() {
+    for database in [Database::City, Database::Enterprise, Database::Asn] {
+        let name = format!("{database:?}");
+        let places = PlaceTable::from_bytes(&[(&name, &database.bytes())]).unwrap();
         let number =
             |place: &Place| places.places().iter().position(|p| p == place).unwrap() as u16;
         let table = ClassTable::build(&places, number);

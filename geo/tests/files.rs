@@ -1,4 +1,4 @@
-//! Files of place data against what other readers say of them, and broken ones.
+//! Loads GeoIP databases of every supported schema, and rejects corrupt ones.
 
 #![allow(
     clippy::unwrap_used,
@@ -8,9 +8,8 @@
 )]
 
 use geo::{LoadFault, Place, PlaceTable, Point};
-use mmdb_writer::ipnet::IpNet;
-use mmdb_writer::{IpVersion, Value, Writer};
-use std::collections::BTreeMap;
+use gslb_test_geoip::{Database, Network, corrupt_files, file, minimal_file};
+use mmdb_writer::{IpVersion, Value};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
@@ -27,60 +26,50 @@ fn at(address: &str) -> IpAddr {
     address.parse().unwrap()
 }
 
-fn file(version: IpVersion, entries: &[(&str, Value)]) -> Vec<u8> {
-    let mut writer = Writer::builder("Made for a test").ip_version(version).build();
-    for (net, value) in entries {
-        writer.insert_value(net.parse::<IpNet>().unwrap(), value.clone()).unwrap();
-    }
-    writer.to_bytes().unwrap()
-}
-
-/// The place that a golden row expects, with the loader's declared rules applied.
-fn expected(row: &BTreeMap<String, String>) -> Place {
-    let field = |name: &str| Some(row[name].as_str()).filter(|text| !text.is_empty());
-    let code = |name: &str| field(name).and_then(|text| text.parse().ok());
-    let number = |name: &str| field(name).map(|text| text.parse::<f64>().unwrap());
-    let radius = number("accuracy_radius_km").unwrap_or(0.0);
-    let point = number("lat").zip(number("lon")).filter(|_| radius <= 500.0);
+/// Returns the location that the loader should derive from the record of a network.
+fn expected(network: &Network) -> Place {
+    let point = network.location.filter(|_| network.radius_km <= 500);
     Place {
-        continent: field("continent").and_then(|text| text.parse().ok()),
-        country: code("country").or_else(|| code("registered_country")),
-        subdivision: field("subdivision1").and_then(|text| text.parse().ok()),
-        city: field("city_en").map(Into::into),
+        continent: network.continent.map(|code| code.parse().unwrap()),
+        country: network.country.or(network.registered_country).map(|code| code.parse().unwrap()),
+        subdivision: network.subdivision.map(|code| code.parse().unwrap()),
+        city: network.city.map(Into::into),
         location: point.and_then(|(lat, lon)| Point::from_degrees(lat, lon)),
-        radius_km: if point.is_some() { radius as u16 } else { 0 },
-        asn: field("asn").map(|text| text.parse().unwrap()),
+        radius_km: if point.is_some() { network.radius_km } else { 0 },
+        asn: network.asn,
     }
 }
 
 #[test]
-fn golden_lookups_give_the_same_places_as_other_readers() {
-    let mut reader = csv::Reader::from_path(data("maxmind/golden-lookups.csv")).unwrap();
-    let mut tables: BTreeMap<String, PlaceTable> = BTreeMap::new();
+fn lookups_return_the_written_records_in_every_nested_schema() {
     let mut compared = 0;
-    for row in reader.deserialize::<BTreeMap<String, String>>() {
-        let row = row.unwrap();
-        let name = &row["db"];
-        let table =
-            tables.entry(name.clone()).or_insert_with(|| load(&[&format!("maxmind/{name}.mmdb")]));
-        let (address, length) = (at(&row["ip"]), row["prefix_len"].parse::<u8>().unwrap());
-        let (place, prefix) = table.place_of(address);
-        let mut wanted = expected(&row);
-        // Filled in from the country where the file is silent; what is filled in has its own test.
-        if wanted.location.is_none() && wanted.country.is_some() {
-            (wanted.location, wanted.radius_km) = (place.location, place.radius_km);
+    for database in Database::ALL {
+        let table = PlaceTable::from_bytes(&[("generated", &database.bytes())]).unwrap();
+        for network in database.networks() {
+            for address in [network.prefix.network(), network.prefix.broadcast()] {
+                let (place, prefix) = table.place_of(address);
+                let mut wanted = expected(&network);
+                // The loader derives missing fields from the country, which has its own test.
+                if wanted.location.is_none() && wanted.country.is_some() {
+                    (wanted.location, wanted.radius_km) = (place.location, place.radius_km);
+                }
+                if wanted.continent.is_none() && wanted.country.is_some() {
+                    wanted.continent = place.continent;
+                }
+                assert_eq!(*place, wanted, "{database:?} {address}");
+                assert!(prefix.contains(address));
+                assert!(prefix.length() <= network.prefix.prefix_len(), "{prefix} {network:?}");
+                compared += 1;
+            }
         }
-        if wanted.continent.is_none() && wanted.country.is_some() {
-            wanted.continent = place.continent;
+        for address in ["0.0.0.0", "10.1.2.3", "127.0.0.1", "::1", "2001:db8::1", "2a01::"].map(at)
+        {
+            let (place, prefix) = table.place_of(address);
+            assert_eq!(*place, Place::default(), "{database:?} {address}");
+            assert!(prefix.contains(address));
         }
-        assert_eq!(*place, wanted, "{name} {address}");
-        assert!(prefix.contains(address));
-        let coarsest = if address.is_ipv4() { length } else { length.min(64) };
-        let plain = address != at("::1");
-        assert!(!plain || prefix.length() <= coarsest, "{name} {address}: {prefix} past /{length}");
-        compared += 1;
     }
-    assert_eq!(compared, 1085);
+    assert_eq!(compared, 10_000);
 }
 
 #[test]
@@ -125,34 +114,31 @@ fn an_address_that_stands_for_an_ipv4_host_has_the_hosts_place() {
 
 #[test]
 fn broken_files_end_in_an_error_that_names_the_file() {
-    let mut broken: Vec<PathBuf> = Vec::new();
-    for folder in ["maxmind-bad", "maxmind"] {
-        for entry in std::fs::read_dir(data(folder)).unwrap() {
-            let path = entry.unwrap().path();
-            let name = path.file_name().unwrap().to_string_lossy().into_owned();
-            let suspect = ["roken", "nvalid"].iter().any(|word| name.contains(word));
-            if name.ends_with(".mmdb") && (folder == "maxmind-bad" || suspect) {
-                broken.push(path);
-            }
-        }
-    }
-    assert_eq!(broken.len(), 25);
-    for path in broken {
-        let name = path.file_name().unwrap().to_string_lossy().into_owned();
-        let error = PlaceTable::load(&[&path]).expect_err(&name);
-        assert!(error.to_string().contains(&name), "{error}");
+    let valid = PlaceTable::from_bytes(&[("minimal", &minimal_file())]).unwrap();
+    assert_eq!(valid.place_of(at("1.2.3.4")).0.country.unwrap().as_str(), "NL");
+    let files = corrupt_files();
+    assert_eq!(files.len(), 26);
+    for (name, bytes) in files {
+        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.mmdb"));
+        std::fs::write(&path, bytes).unwrap();
+        let error = PlaceTable::load(&[&path]).expect_err(name);
+        assert!(error.to_string().contains(name), "{error}");
+        let has_no_locations = matches!(error.fault, LoadFault::NoPlaces(_));
+        assert_eq!(has_no_locations, name.starts_with("no-records"), "{error}");
     }
 }
 
 #[test]
 fn a_sound_file_that_says_nothing_of_places_is_refused() {
-    for name in ["GeoIP2-Connection-Type-Test", "MaxMind-DB-string-value-entries"] {
-        let error = PlaceTable::load(&[data(&format!("maxmind/{name}.mmdb"))]).unwrap_err();
+    let unknown_fields = Value::map([("connection_type", "Cellular")]);
+    for (record, is_map) in [(unknown_fields, true), (Value::from("a string"), false)] {
+        let bytes = file(IpVersion::V6, &[("192.0.2.0/24", record)]);
+        let error = PlaceTable::from_bytes(&[("other.mmdb", &bytes)]).unwrap_err();
         assert!(matches!(error.fault, LoadFault::NoPlaces(_)), "{error}");
         let has_fields = error.to_string().contains("its fields are connection_type");
-        assert_eq!(has_fields, name.contains("Connection"), "{error}");
+        assert_eq!(has_fields, is_map, "{error}");
     }
-    let error = PlaceTable::load(&[data("maxmind/none.mmdb")]).unwrap_err();
+    let error = PlaceTable::load(&[data("lab/none.mmdb")]).unwrap_err();
     assert!(matches!(error.fault, LoadFault::Read(_)), "{error}");
 }
 

@@ -1,25 +1,22 @@
 //! A restored cluster steers by the rolled-out GeoIP files, or reports that it lacks them.
 
 use crate::traffic::{self, REGIONS, gives};
+use gslb_test_geoip::Database;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Said, list};
 use gslb_tests::{tree, wait};
 use serde_json::{Value, json};
 use std::fs;
-
-const LAB: &str = "place/lab/lab-city.mmdb";
-const OTHER: &str = "place/maxmind/GeoLite2-City-Test.mmdb";
+use std::path::Path;
 
 /// The nodes' own data is the built-in table, which has no location for the clients of these tests.
 fn setup() -> Setup {
     Setup { nodes: 1, places: Vec::new(), ..Setup::default() }
 }
 
-fn roll_out(cluster: &Cluster, files: &[&str]) -> Said {
-    let paths: Vec<String> =
-        files.iter().map(|file| tree::data(file).display().to_string()).collect();
-    let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
+fn roll_out(cluster: &Cluster, files: &[&Path]) -> Said {
+    let paths: Vec<&str> = files.iter().map(|file| file.to_str().unwrap()).collect();
     cluster.operator.attempt("geo rollout --wait --timeout 30s", &paths)
 }
 
@@ -51,11 +48,14 @@ fn warns_of_missing_files(cluster: &Cluster) -> bool {
 
 #[test]
 fn a_restore_brings_back_the_rolled_out_files_or_lets_a_rollout_repair_the_cluster() {
+    let directory = tempfile::tempdir().unwrap();
+    let lab = tree::data("place/lab/lab-city.mmdb");
+    let other = Database::City.write_to(directory.path());
     let mut old = Cluster::form(&setup());
     old.apply(&traffic::file(&[]));
-    assert_eq!(roll_out(&old, &[OTHER]).code, 0);
+    assert_eq!(roll_out(&old, &[&other]).code, 0);
     let previous = editions(&old).remove(0);
-    assert_eq!(roll_out(&old, &[LAB]).code, 0);
+    assert_eq!(roll_out(&old, &[&lab]).code, 0);
     let active = editions(&old).remove(0);
     let file = old.folder().join("lab.gslb");
     let saved = old.operator.run("snapshot save --json", &[file.to_str().unwrap()]).json();
@@ -77,8 +77,8 @@ fn a_restore_brings_back_the_rolled_out_files_or_lets_a_rollout_repair_the_clust
     // Format 3 wraps a backup of an earlier format, which has no GeoIP files.
     let length = u64::from_le_bytes(backup[8..16].try_into().unwrap()) as usize;
     let without_files = &backup[16..16 + length];
-    a_rollout_repairs_the_cluster(without_files, &["m1", "m2"], &[LAB]);
-    a_rollout_repairs_the_cluster(without_files, &["m1"], &[OTHER, LAB]);
+    a_rollout_repairs_the_cluster(without_files, &["m1", "m2"], &[&lab]);
+    a_rollout_repairs_the_cluster(without_files, &["m1"], &[&other, &lab]);
 }
 
 fn scheduled_backups_have_the_same_files(cluster: &mut Cluster, saved: &Value) {
@@ -93,7 +93,7 @@ fn scheduled_backups_have_the_same_files(cluster: &mut Cluster, saved: &Value) {
     });
 }
 
-fn a_rollout_repairs_the_cluster(backup: &[u8], names: &[&str], files: &[&str]) {
+fn a_rollout_repairs_the_cluster(backup: &[u8], names: &[&str], files: &[&Path]) {
     let (cluster, output) = restore(backup, names);
     assert!(output.contains("lacks these rolled-out GeoIP files: lab-city.mmdb"), "{output}");
     for node in &cluster.nodes {

@@ -2,6 +2,7 @@
 
 use crate::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use crate::traffic::{self, gives};
+use gslb_test_geoip::Database;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::name_server::{Maker, NameServer};
@@ -107,11 +108,11 @@ fn a_geoip_rollout_is_tried_and_its_rollback_is_not() {
     let mut cluster = traffic::cluster(1);
     shrink_budget(&mut cluster, 0);
     let operator = &cluster.operator;
-    let [small, city, isp] =
-        ["lab/lab-city", "maxmind/GeoIP2-City-Test", "maxmind/GeoIP2-ISP-Test"]
-            .map(|name| tree::data(&format!("place/{name}.mmdb")).display().to_string());
+    let small = tree::data("place/lab/lab-city.mmdb").display().to_string();
+    let [city, isp] = [Database::City, Database::Isp]
+        .map(|database| database.write_to(cluster.folder()).display().to_string());
     let refused = operator.attempt("geo rollout", &[&city, &isp]);
-    assert_refused(&refused, &["this GeoIP data", "file GeoIP2-ISP-Test.mmdb ("]);
+    assert_refused(&refused, &["this GeoIP data", "file Test-Isp.mmdb ("]);
     assert!(operator.json("geo status")["next"].is_null());
     operator.run(&format!("geo rollout --wait {FORCE}"), &[&city, &isp]);
     operator.run("geo rollout --wait", &[&small]);

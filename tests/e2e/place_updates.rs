@@ -2,6 +2,7 @@
 
 use crate::samples::verify_by_systemd;
 use crate::traffic;
+use gslb_test_geoip::Database;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, Said, list};
@@ -12,8 +13,6 @@ use std::path::Path;
 use std::process::Command;
 
 const LAB: &str = "place/lab/lab-city.mmdb";
-/// It knows nothing of the lab.
-const OTHER: &str = "place/maxmind/GeoLite2-City-Test.mmdb";
 
 /// Stands in for geoipupdate, which is not in Debian's main archive: it fetches what lies in a folder.
 pub(crate) fn write_geoipupdate(program: &Path, from: &Path) {
@@ -39,31 +38,33 @@ fn new_files_are_judged_by_the_clients_of_all_nodes_and_handed_over_once() {
         pool = "web"
         policy = "by-country""#;
     cluster.apply(&(traffic::file(&[]) + more));
-    addresses_are_looked_up_at_a_node_or_in_a_file(&cluster.operator);
-    the_diff_says_who_would_move_from_where_to_where(&cluster);
-    the_service_rolls_out_what_is_new_and_moves_few(&cluster);
+    // This database has no record for the networks of the lab.
+    let other = Database::City.write_to(cluster.folder());
+    addresses_are_looked_up_at_a_node_or_in_a_file(&cluster.operator, &other);
+    the_diff_says_who_would_move_from_where_to_where(&cluster, &other);
+    the_service_rolls_out_what_is_new_and_moves_few(&cluster, &other);
 }
 
-fn addresses_are_looked_up_at_a_node_or_in_a_file(operator: &Operator) {
+fn addresses_are_looked_up_at_a_node_or_in_a_file(operator: &Operator, other: &Path) {
     let found = &operator.json("geo lookup 10.11.3.4 10.1.7.9/24 203.0.113.7")["addresses"];
     assert_eq!([&found[0]["place"]["city"], &found[0]["prefix"]], ["Ashburn", "10.11.0.0/16"]);
     assert_eq!(
         [&found[1]["declared"], &found[2]["place"]["country"]],
         [&json!("10.1.7.0/24"), &json!(null)]
     );
-    let (nobody, file) = (Operator::new(Path::new("none.toml")), tree::data(OTHER));
-    let said = nobody.run("geo lookup 81.2.69.142 --places", &[file.to_str().unwrap()]).out;
+    let nobody = Operator::new(Path::new("none.toml"));
+    let said = nobody.run("geo lookup 198.51.100.7 --places", &[other.to_str().unwrap()]).out;
     assert!(said.contains("EU GB ENG London"), "{said}");
 }
 
-fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster) {
+fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster, other: &Path) {
     // The first node is asked from Frankfurt, the second from where the traffic file places clients.
     let ask = || {
         for (node, subnet) in cluster.nodes.iter().zip(["10.1.1.0/24", "10.1.7.0/24"]) {
             Query::new("geo.shop.example.", "A").subnet(subnet).ask(node.dns());
         }
     };
-    let line = format!("geo diff {}", tree::data(OTHER).display());
+    let line = format!("geo diff {}", other.display());
     let diff = cluster.operator.until("both nodes to have sampled", &line, |diff| {
         ask();
         let regions = &diff["forecast"]["regions"];
@@ -86,7 +87,7 @@ fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster) {
 }
 
 /// The commands of the unit as a shell would have them; the test of the package has systemd run them.
-fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster) {
+fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster, other: &Path) {
     let units = ["gslb-geoip.service", "gslb-geoip.timer"];
     let [service, timer] = units.map(|unit| tree::root().join("deploy/systemd").join(unit));
     verify_by_systemd(&timer);
@@ -95,8 +96,8 @@ fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster) {
     let (published, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     write_geoipupdate(&published.path().join("geoipupdate"), published.path());
     let programs = programs::gslbctl().with_file_name("");
-    let run = |file: &str, max_moved: &str| {
-        std::fs::copy(tree::data(file), published.path().join("GeoLite2-City.mmdb")).unwrap();
+    let run = |file: &Path, max_moved: &str| {
+        std::fs::copy(file, published.path().join("GeoLite2-City.mmdb")).unwrap();
         let mut shell = Command::new("sh");
         shell.args(["-c", &commands.join(" && ")]).current_dir(state.path());
         shell.env(
@@ -107,18 +108,18 @@ fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster) {
         let said = Said::of(&shell.output().unwrap());
         (said, list(&cluster.operator.json("geo status")["active"]["files"]).len())
     };
-    let (said, files) = run(OTHER, "5%");
+    let (said, files) = run(other, "5%");
     assert!(
         files == 0 && said.code == 1 && said.err.contains("more than --max-moved 5%"),
         "{said:?}"
     );
-    let (said, files) = run(LAB, "5%");
+    let (said, files) = run(&tree::data(LAB), "5%");
     assert!(files == 1 && said.code == 0, "{said:?}");
 
     std::fs::remove_file(state.path().join("handed-over")).unwrap();
-    let (said, _) = run(LAB, "5%");
+    let (said, _) = run(&tree::data(LAB), "5%");
     assert!(said.code == 0 && said.out.contains("use this place data already"), "{said:?}");
     cluster.operator.run("geo rollback --reason test --wait", &[]);
-    let (said, files) = run(LAB, "5%");
+    let (said, files) = run(&tree::data(LAB), "5%");
     assert!(files == 0 && said.code == 0, "{said:?}");
 }

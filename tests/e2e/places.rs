@@ -1,6 +1,7 @@
 //! Who is sent where, by the place data, against the data itself.
 
 use crate::traffic::{self, REGIONS, Region, gives};
+use gslb_test_geoip::{Database, LONDON, corrupt_files};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::{tree, wait};
@@ -134,20 +135,20 @@ fn place_data_is_replaced_while_the_node_answers_and_a_corrupt_file_is_refused(
     };
     let first = edition();
 
-    for bad in tree::files("tests/data/place/maxmind-bad", ".mmdb").iter().step_by(6) {
+    for (name, bytes) in corrupt_files().into_iter().step_by(6) {
         let refusals = || cluster.nodes[0].log().matches("rejected").count();
         let before = refusals();
-        replace(file, bad);
+        replace(file, Path::new(&cluster.write(name, bytes)));
         wait::until_true("the node to refuse a corrupt file", || refusals() > before);
-        assert_eq!(jakarta.ask(server).data(), [REGIONS[2].v4()], "{}", bad.display());
+        assert_eq!(jakarta.ask(server).data(), [REGIONS[2].v4()], "{name}");
         assert_eq!(edition(), first);
     }
 
     // Data that knows nothing of the lab: the client is nowhere, and every region ties.
-    replace(file, &tree::data("place/maxmind/GeoLite2-City-Test.mmdb"));
+    replace(file, &Database::City.write_to(cluster.folder()));
     wait::until_true("the node to use the new data", || edition() != first);
     // All of it is there, so no other region ties.
-    let london = Query::new("near.shop.example.", "A").subnet("2.125.160.216/29");
+    let london = Query::new("near.shop.example.", "A").subnet(LONDON);
     cluster.wait_for_answer(&[0], &london, gives(0));
     replace(file, &tree::data("place/lab/lab-city.mmdb"));
     wait::until_true("the node to use the old data again", || edition() == first);
@@ -166,7 +167,7 @@ fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command(
         file.display().to_string()
     };
     let lab = file("lab (1).mmdb", "place/lab/lab-city.mmdb");
-    let other = file("other.mmdb", "place/maxmind/GeoLite2-City-Test.mmdb");
+    let other = Database::City.write_to(folder.path()).display().to_string();
     let none = file("places.csv", "place/lab/lab-locations.csv");
     let refused = cluster.operator.attempt("geo rollout", &[&none]);
     assert!(refused.err.contains("is not a valid MaxMind DB file"), "{refused:?}");
@@ -185,7 +186,7 @@ fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command(
         let ids = told["nodes"].as_array().unwrap().iter().map(|node| node["id"].to_string());
         ids.collect()
     };
-    let london = Query::new("near.shop.example.", "A").subnet("2.125.160.216/29");
+    let london = Query::new("near.shop.example.", "A").subnet(LONDON);
     cluster.wait_for_answer(&[0, 1], &london, gives(0));
     cluster.nodes[2].start();
     let first = london.until(cluster.nodes[2].dns(), |_| true);

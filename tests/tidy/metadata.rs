@@ -53,6 +53,8 @@ fn shipped() -> BTreeSet<String> {
         "--exclude",
         "gslb-tests",
         "--exclude",
+        "gslb-test-geoip",
+        "--exclude",
         "gslb-tools",
         "--edges",
         "normal,build",
