@@ -6,6 +6,7 @@ use crate::scenario::Scenario;
 use crate::servers::Server;
 use crate::side::Side;
 use crate::{cpu, endpoints, report, world};
+use gslb_slowdown::scaled;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::load::quartiles::Quartiles;
@@ -133,7 +134,7 @@ impl Kept {
         let query = Query::new(&format!("s1.{}", world::ZONE), "A").dnssec();
         let query = query.within(Duration::from_millis(100));
         while query.send(node.dns()).map_or(true, |answer| answer.rcode != "NOERROR") {
-            assert!(start.elapsed() < HUNG, "no answer {HUNG:?} after the start");
+            assert!(start.elapsed() < scaled(HUNG), "no answer {:?} after the start", scaled(HUNG));
             std::thread::park_timeout(Duration::from_millis(1));
         }
         start.elapsed().as_secs_f64()

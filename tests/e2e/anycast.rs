@@ -2,6 +2,7 @@
 //! the node's own machine.
 
 use crate::traffic;
+use gslb_slowdown::scaled;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::hosts::Hosts;
 use gslb_tests::node::Node;
@@ -37,7 +38,7 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn start() -> Self {
         let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-        socket.set_read_timeout(Some(LOST)).unwrap();
+        socket.set_read_timeout(Some(scaled(LOST))).unwrap();
         let client = Self { seen: Arc::default(), ends: Arc::default() };
         let (seen, ends) = (Arc::clone(&client.seen), Arc::clone(&client.ends));
         let reader = socket.try_clone().unwrap();
@@ -96,7 +97,7 @@ impl Client {
             let seen = self.seen.lock().unwrap();
             seen.iter().filter(|(at, answer)| *at > since && *at < now && answer.is_none()).count()
         };
-        wait::until_true("the last answers", || lost() == 0 || now.elapsed() > LOST);
+        wait::until_true("the last answers", || lost() == 0 || now.elapsed() > scaled(LOST));
         lost()
     }
 }

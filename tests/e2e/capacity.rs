@@ -57,7 +57,14 @@ fn a_file_that_overloads_is_refused_unless_it_is_meant(cluster: &Cluster, file: 
     cluster.apply(file);
 }
 
-#[test]
+/// Tests that need a steady query rate. `cargo verify` runs them while no other test runs.
+mod run_alone {
+    #[test]
+    fn overload_is_refused_or_shed() {
+        super::what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies();
+    }
+}
+
 fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());

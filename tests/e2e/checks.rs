@@ -1,5 +1,6 @@
 //! Every kind of check against a real server, and each way in which that can fail.
 
+use gslb_slowdown::scaled;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
@@ -64,7 +65,7 @@ impl Greeter {
                 let word = if switch.load(Ordering::Relaxed) { Some(well) } else { ill };
                 match word {
                     Some(word) => {
-                        let _ = stream.set_read_timeout(Some(Duration::from_millis(200)));
+                        let _ = stream.set_read_timeout(Some(scaled(Duration::from_millis(200))));
                         let _ = stream.read(&mut [0; 512]);
                         let _ = stream.write_all(word.as_bytes());
                     }

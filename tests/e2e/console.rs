@@ -1,6 +1,7 @@
 //! `gslbctl console`, as a browser uses it.
 
 use crate::traffic;
+use gslb_slowdown::scaled_count;
 use gslb_tests::browser::Browser;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::Cluster;
@@ -41,7 +42,13 @@ impl Visitor {
     /// What comes of a request, redirects followed: the status, then the page.
     fn request(&self, address: &str, more: &[&str]) -> (u16, String) {
         let mut curl = Command::new("curl");
-        curl.args(["--silent", "--insecure", "--location", "--max-time", "20"]);
+        curl.args([
+            "--silent",
+            "--insecure",
+            "--location",
+            "--max-time",
+            &scaled_count(20).to_string(),
+        ]);
         curl.args(["--write-out", "\n%{http_code}"]);
         curl.arg("--cookie").arg(&self.cookies).arg("--cookie-jar").arg(&self.cookies);
         let out = curl.args(more).arg(address).output().unwrap();
@@ -227,7 +234,9 @@ fn each_person_of_a_team_signs_in_with_a_token_and_has_its_role(cluster: &Cluste
 fn a_revoked_token_ends_what_it_opened(cluster: &Cluster, wall: &Visitor) {
     let head = cluster.folder().join("head");
     let mut follow = Command::new("curl");
-    follow.args(["--silent", "--insecure", "--max-time", "60", "--cookie"]).arg(&wall.cookies);
+    follow
+        .args(["--silent", "--insecure", "--max-time", &scaled_count(60).to_string(), "--cookie"])
+        .arg(&wall.cookies);
     follow.arg("--dump-header").arg(&head).arg(format!("{}/live", wall.site));
     let stream = std::thread::spawn(move || follow.output().unwrap());
     let is_open = || std::fs::read_to_string(&head).is_ok_and(|text| text.contains("event-stream"));

@@ -1,5 +1,6 @@
 //! DNS cookies that nodes share with servers of other makers behind the same address.
 
+use gslb_slowdown::scaled_count;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::process::Process;
 use gslb_tests::{loopback, programs, wait};
@@ -10,7 +11,14 @@ use std::process::Command;
 fn given(server: SocketAddr, sent: &str) -> Result<String, String> {
     let mut dig = Command::new("dig");
     dig.arg(format!("@{}", server.ip())).args(["-p", &server.port().to_string()]);
-    dig.args(["-b", "127.0.0.1", "+tries=1", "+time=2", "shop.example", "SOA"]);
+    dig.args([
+        "-b",
+        "127.0.0.1",
+        "+tries=1",
+        &format!("+time={}", scaled_count(2)),
+        "shop.example",
+        "SOA",
+    ]);
     let output = dig.arg(format!("+cookie={sent}")).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let cookie = text.lines().find_map(|line| line.strip_prefix("; COOKIE: "));

@@ -1,6 +1,7 @@
 //! Forged queries: what a node sends to somebody who never asked.
 
 use crate::traffic;
+use gslb_slowdown::scaled;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
@@ -23,7 +24,7 @@ fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
     let (mut whole, mut short, mut bytes) = (0, 0, 0);
     let mut buffer = [0; 2_048];
     let mut take = |patience: u64| {
-        socket.set_read_timeout(Some(Duration::from_millis(patience))).unwrap();
+        socket.set_read_timeout(Some(scaled(Duration::from_millis(patience)))).unwrap();
         let Ok(length) = socket.recv(&mut buffer) else { return false };
         if buffer[2] & 0x02 == 0 {
             whole += 1
@@ -75,7 +76,7 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
     let edge = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
     cluster.nodes[1].restart_with_dns("rate_limit = 20");
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+    socket.set_read_timeout(Some(scaled(Duration::from_secs(1)))).unwrap();
     let get = |node: &Node, sent: &[u8]| {
         wait::until("a cookie", || exchange(&socket, node.dns(), sent).ok_or("none came"))
     };

@@ -1,6 +1,7 @@
 //! A real Prometheus over a node: every alert fires for its fault and no other, and every panel has something to show.
 
 use crate::traffic;
+use gslb_slowdown::scaled_count;
 use gslb_tests::client::Query;
 use gslb_tests::process::Process;
 use gslb_tests::{loopback, programs, tree, wait};
@@ -183,7 +184,13 @@ fn prometheus_reads_a_node_and_every_panel_shows_something() {
     let _prometheus = Process::start("prometheus", &mut command, &folder.path().join("log"));
     let ask = |query: &str| -> Result<Vec<Value>, String> {
         let mut curl = Command::new("curl");
-        curl.args(["--silent", "--max-time", "10", "--get", "--data-urlencode"]);
+        curl.args([
+            "--silent",
+            "--max-time",
+            &scaled_count(10).to_string(),
+            "--get",
+            "--data-urlencode",
+        ]);
         curl.arg(format!("query={query}")).arg(format!("http://{at}/api/v1/query"));
         let out = curl.output().unwrap();
         let reply: Value =

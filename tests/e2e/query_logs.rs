@@ -1,6 +1,7 @@
 //! The query log, `gslbctl queries`, and dnstap with the readers of others.
 
 use crate::traffic;
+use gslb_slowdown::scaled;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
@@ -89,7 +90,7 @@ fn ask_until_some_are_dropped(node: &Node) {
     let (query, before) =
         ([&question[..], opt, &[0; 1_280]].concat(), counted(node, "log_dropped"));
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.set_read_timeout(Some(wait::PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(scaled(wait::PATIENCE))).unwrap();
     wait::until_true("queries to be dropped", || {
         for _ in 0..500 {
             socket.send_to(&query, node.dns()).unwrap();

@@ -1,5 +1,6 @@
 //! Queries to all live nodes at a fixed rate, each asked once more if no answer came.
 
+use gslb_slowdown::scaled;
 use gslb_tests::load::pacer::Pacer;
 use gslb_tests::load::question;
 use gslb_tests::load::random::Random;
@@ -226,7 +227,7 @@ impl Asker {
 
     /// Asks once more what has no answer yet, or gives it up.
     fn sweep(&mut self) {
-        let late = |p: &Pending| p.sent.elapsed() > PATIENCE;
+        let late = |p: &Pending| p.sent.elapsed() > scaled(PATIENCE);
         let keys: Vec<(usize, u16)> =
             self.pending.iter().filter(|(_, p)| late(p)).map(|(key, _)| *key).collect();
         for key in keys {

@@ -5,6 +5,7 @@ use crate::load::Load;
 use crate::options::Options;
 use crate::overlap::{LANES, Overlap};
 use crate::report::{Report, Row};
+use gslb_slowdown::scaled;
 use gslb_state::Generation;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::hosts::Hosts;
@@ -157,7 +158,7 @@ impl Scene<'_> {
             fault: fault.name,
             queries,
             gap,
-            too_late: gap > resume * LENIENCE,
+            too_late: gap > scaled(resume * LENIENCE),
             took: begin.elapsed(),
             said: std::mem::take(&mut self.said),
         };

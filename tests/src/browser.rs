@@ -2,6 +2,7 @@
 
 use crate::process::Process;
 use crate::wait;
+use gslb_slowdown::scaled_count;
 use serde_json::{Value, json};
 use std::net::TcpListener;
 use std::path::Path;
@@ -60,7 +61,7 @@ impl Browser {
 
     fn try_ask(&self, method: &str, path: &str, body: &Value) -> Option<Value> {
         let mut curl = Command::new("curl");
-        curl.args(["--silent", "--max-time", "60", "--request", method]);
+        curl.args(["--silent", "--max-time", &scaled_count(60).to_string(), "--request", method]);
         if !body.is_null() {
             curl.args(["--header", "Content-Type: application/json", "--data", &body.to_string()]);
         }

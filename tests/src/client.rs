@@ -1,6 +1,7 @@
 //! A DNS client over UDP and TCP.
 
 use crate::wait;
+use gslb_slowdown::scaled;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query as Question, ResponseCode};
 use hickory_proto::rr::rdata::opt::{ClientSubnet, EdnsCode, EdnsOption};
 use hickory_proto::rr::{Name, RData, Record, RecordType};
@@ -157,7 +158,7 @@ impl Query {
         let any = if server.is_ipv4() { "0.0.0.0" } else { "::" };
         let source = self.source.unwrap_or_else(|| any.parse().expect("an address"));
         let socket = UdpSocket::bind((source, 0))?;
-        socket.set_read_timeout(Some(self.patience))?;
+        socket.set_read_timeout(Some(scaled(self.patience)))?;
         socket.connect(server)?;
         socket.send(bytes)?;
         let mut reply = vec![0; 65_535];
@@ -167,8 +168,8 @@ impl Query {
     }
 
     fn over_tcp(&self, server: SocketAddr, bytes: &[u8]) -> io::Result<Vec<u8>> {
-        let mut stream = TcpStream::connect_timeout(&server, self.patience)?;
-        stream.set_read_timeout(Some(self.patience))?;
+        let mut stream = TcpStream::connect_timeout(&server, scaled(self.patience))?;
+        stream.set_read_timeout(Some(scaled(self.patience)))?;
         let mut framed =
             u16::try_from(bytes.len()).map_err(io::Error::other)?.to_be_bytes().to_vec();
         framed.extend(bytes);

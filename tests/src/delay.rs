@@ -5,6 +5,7 @@
 //!         <--- bytes --- [ write | wait out the delay | read ] <--- bytes ---
 //! ```
 
+use gslb_slowdown::scaled;
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -62,7 +63,7 @@ fn join(
     delay: Duration,
     streams: &Mutex<Vec<TcpStream>>,
 ) -> io::Result<()> {
-    let server = TcpStream::connect_timeout(&target, Duration::from_secs(2))?;
+    let server = TcpStream::connect_timeout(&target, scaled(Duration::from_secs(2)))?;
     for (from, to) in [(&client, &server), (&server, &client)] {
         from.set_nodelay(true)?;
         let (from, to) = (from.try_clone()?, to.try_clone()?);

@@ -1,5 +1,6 @@
 //! An endpoint of a region: a small HTTP server with a switch.
 
+use gslb_slowdown::scaled;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
@@ -70,7 +71,7 @@ impl Endpoint {
 
 impl Shared {
     fn answer(&self, stream: &TcpStream) {
-        let _ = stream.set_read_timeout(Some(Duration::from_secs(5)));
+        let _ = stream.set_read_timeout(Some(scaled(Duration::from_secs(5))));
         let mut lines = BufReader::new(stream).lines();
         if !lines.by_ref().map_while(Result::ok).any(|line| line.is_empty()) {
             return;

@@ -4,6 +4,7 @@ use crate::client::Query;
 use crate::operator::Said;
 use crate::process::Process;
 use crate::{loopback, programs, wait};
+use gslb_slowdown::scaled_count;
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -26,7 +27,7 @@ pub fn dig(server: SocketAddr, words: &str) -> String {
         "-p",
         &server.port().to_string(),
         "+tries=1",
-        "+time=60",
+        &format!("+time={}", scaled_count(60)),
     ]);
     let words = words.replace("+key", &format!("-y hmac-sha256:{KEY}:{SECRET}"));
     Said::of(&dig.args(words.split(' ')).output().expect("dig can be started")).out

@@ -1,9 +1,13 @@
 //! The operator at the command line.
 
 use crate::{programs, wait};
+use gslb_slowdown::factor;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+
+/// The default of `--timeout`, except for the `geo` commands, which wait for minutes.
+const DEFAULT_TIMEOUT_S: u32 = 10;
 
 /// `gslbctl` with a context.
 #[derive(Clone, Debug)]
@@ -48,8 +52,7 @@ impl Operator {
         let output = Command::new(&self.program)
             .arg("--context")
             .arg(&self.context)
-            .args(line.split_whitespace())
-            .args(more)
+            .args(scale_timeout(line.split_whitespace().chain(more.iter().copied()), factor()))
             .output()
             .expect("gslbctl can be started");
         Said::of(&output)
@@ -101,6 +104,21 @@ impl Operator {
     }
 }
 
+/// Returns the arguments of `gslbctl` with the explicit or default timeout multiplied by `factor`.
+fn scale_timeout<'a>(arguments: impl Iterator<Item = &'a str>, factor: u32) -> Vec<String> {
+    let mut arguments: Vec<String> = arguments.map(str::to_owned).collect();
+    let position = |wanted: &str| arguments.iter().position(|argument| argument == wanted);
+    let (timeout, wait, geo) = (position("--timeout"), position("--wait"), position("geo"));
+    if let Some(value) = timeout.and_then(|index| arguments.get_mut(index + 1)) {
+        if let Some(seconds) = value.strip_suffix('s').and_then(|text| text.parse::<u32>().ok()) {
+            *value = format!("{}s", seconds * factor);
+        }
+    } else if let Some(index) = wait.filter(|_| factor > 1 && geo != Some(0)) {
+        arguments.insert(index, format!("--timeout={}s", DEFAULT_TIMEOUT_S * factor));
+    }
+    arguments
+}
+
 /// What a list in JSON holds; nothing if there is no list.
 pub fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -109,4 +127,19 @@ pub fn list(value: &Value) -> &[Value] {
 /// The object of a list in JSON that has this text in this field; null if there is none.
 pub fn find<'v>(value: &'v Value, field: &str, text: &str) -> &'v Value {
     list(value).iter().find(|of| of[field] == text).unwrap_or(&Value::Null)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn explicit_and_default_timeouts_are_scaled() {
+        let scale = |line: &str, factor| scale_timeout(line.split(' '), factor).join(" ");
+        assert_eq!(scale("undo --wait --timeout 30s", 3), "undo --wait --timeout 90s");
+        assert_eq!(scale("undo --wait", 3), "undo --timeout=30s --wait");
+        assert_eq!(scale("undo --wait", 1), "undo --wait");
+        assert_eq!(scale("geo rollback --wait", 3), "geo rollback --wait");
+        assert_eq!(scale("status", 3), "status");
+    }
 }

@@ -1,5 +1,6 @@
-//! Polls a condition until a deadline.
+//! Polls a condition until a deadline. Every function multiplies its timeout by the slowdown factor.
 
+use gslb_slowdown::scaled;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
@@ -29,7 +30,7 @@ pub fn until_within<T, E: Debug>(
     what: &str,
     mut probe: impl FnMut() -> Result<T, E>,
 ) -> T {
-    let start = Instant::now();
+    let (start, patience) = (Instant::now(), scaled(patience));
     loop {
         let look = Instant::now();
         match probe() {

@@ -4,6 +4,7 @@ use crate::board::{Board, Out};
 use crate::plan::{Act, Plan, is_tls, region_of};
 use crate::revision::Revision;
 use crate::stage::{REGIONS, Stage, address_of, addresses, id_of};
+use gslb_slowdown::scaled_count;
 use gslb_tests::operator::Said;
 use gslb_tests::wait;
 use serde_json::Value;
@@ -163,7 +164,8 @@ fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u
     let [start, end] =
         [&ended["started_ms"], &ended["ended"]["at_ms"]].map(|ms| ms.as_u64().unwrap_or(0));
     let took = end.saturating_sub(start);
-    let on_time = how != "completed" || (for_ms..for_ms + DRILL_LATE_MS).contains(&took);
+    let on_time =
+        how != "completed" || (for_ms..for_ms + scaled_count(DRILL_LATE_MS)).contains(&took);
     if !on_time {
         board.breaks(format!("a drill of {for_ms} ms was over after {took}: {ended}"));
     }

@@ -1,6 +1,7 @@
 //! One client of a node's API.
 
 use gslb_identity::AdminIdentity;
+use gslb_slowdown::scaled;
 use gslb_tests::node::Node;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
@@ -26,8 +27,8 @@ impl Api {
             .http2_prior_knowledge()
             .no_proxy()
             .tcp_nodelay(true)
-            .connect_timeout(Duration::from_secs(1))
-            .timeout(WITHIN)
+            .connect_timeout(scaled(Duration::from_secs(1)))
+            .timeout(scaled(WITHIN))
             .build()
             .expect("a client");
         Self { runtime: runtime.clone(), client, base: format!("https://{}", node.api()) }

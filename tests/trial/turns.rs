@@ -3,6 +3,7 @@
 use crate::board::{Board, Cause, Span, lock};
 use crate::plan::Kind;
 use crate::stage::{COOLDOWN_MS, ENDPOINTS, HOLD_MS, Stage, id_of};
+use gslb_slowdown::scaled_count;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -79,9 +80,9 @@ impl Turns {
                 && cause.by_all
                 && cause.kind != Kind::Slower
                 && cause.span.from_ms <= known.at_ms
-                && cause.span.to_ms.is_none_or(|to| known.at_ms <= to + LATE_MS)
+                && cause.span.to_ms.is_none_or(|to| known.at_ms <= to + scaled_count(LATE_MS))
         };
-        let stood_still = |at: &u64| (*at..=at + LATE_MS).contains(&known.at_ms);
+        let stood_still = |at: &u64| (*at..=at + scaled_count(LATE_MS)).contains(&known.at_ms);
         let by_stall = lock(&board.stalls_ms).iter().any(stood_still);
         if !known.up && !by_stall && !lock(&board.causes).iter().any(explains) {
             board.breaks(format!("{id} turned down, and no fault explains it: {turn}"));
@@ -114,7 +115,7 @@ impl Turns {
 fn was_noticed(board: &Board, cause: &Cause, turns: &[&Turn]) {
     let Span { from_ms, to_ms: Some(to_ms) } = cause.span else { return };
     let is_plain = cause.by_all && !matches!(cause.kind, Kind::Slower | Kind::Flapping);
-    let seen = from_ms..=to_ms + LATE_MS;
+    let seen = from_ms..=to_ms + scaled_count(LATE_MS);
     // Frozen verdicts do not turn down.
     let braked = lock(&board.frozen_ms).iter().any(|at| seen.contains(at));
     if !is_plain || braked || to_ms - from_ms < NOTICED_MS {

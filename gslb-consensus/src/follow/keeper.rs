@@ -118,7 +118,11 @@ mod tests {
         let since = Instant::now();
         while stored(folder) != Some(index) {
             sleep(Duration::from_millis(5)).await;
-            assert!(since.elapsed() < Duration::from_secs(20), "{:?}", stored(folder));
+            assert!(
+                since.elapsed() < gslb_slowdown::scaled(Duration::from_secs(20)),
+                "{:?}",
+                stored(folder)
+            );
         }
     }
 

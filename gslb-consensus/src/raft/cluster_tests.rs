@@ -11,6 +11,7 @@ use super::*;
 use crate::raft::disk::log::Folder;
 use crate::raft::transport::tests::large;
 use gslb_identity::{Authority, save_founders, save_members};
+use gslb_slowdown::scaled;
 use gslb_state::KnownNode;
 use gslb_state::command::{PassTime, RemoveUser};
 use gslb_state::{Command, NodeRecord, RefusalCode, Reply};
@@ -130,13 +131,13 @@ async fn a_node_cut_off_from_the_quorum_refuses_writes_and_keeps_its_state() {
     let index = write(&one).await;
     has(&three, index).await;
     shutdown([one, two]).await;
-    let error = pass_time(&three, SOON).await.unwrap_err();
+    let error = pass_time(&three, scaled(SOON)).await.unwrap_err();
     assert!(
         matches!(error, ProposeError::NoQuorum { .. } | ProposeError::Unknown { .. }),
         "{error:?}"
     );
     // Now it knows: refused at once.
-    let error = pass_time(&three, SOON).await.unwrap_err();
+    let error = pass_time(&three, scaled(SOON)).await.unwrap_err();
     assert!(matches!(error, ProposeError::NoQuorum { .. }), "{error:?}");
     assert!(three.linearizable().await.is_err());
     assert!(three.state().index >= index);
@@ -169,7 +170,7 @@ async fn a_large_command_leaves_the_log_once_a_snapshot_holds_it() {
     let lab = TestCluster::new();
     let one = lab.start(1);
     write(&one).await;
-    let reply = one.propose_within(large(150), Origin::new("test"), SOON).await.unwrap();
+    let reply = one.propose_within(large(150), Origin::new("test"), scaled(SOON)).await.unwrap();
     let Reply::Done { revision, .. } = reply else { panic!("{reply:?}") };
     one.purged_for_test(revision.index).await;
     // It is there after a start from the snapshot, and for who comes later.
@@ -206,8 +207,10 @@ async fn a_wiped_node_never_comes_back_under_its_number() {
     assert_eq!(three.state().index, 0);
     assert_eq!(three.status().term, 0);
     let mut status = three.status_changes();
-    let told =
-        timeout(Duration::from_secs(20), status.wait_for(|status| status.has_wrong_data_folder));
+    let told = timeout(
+        scaled(Duration::from_secs(20)),
+        status.wait_for(|status| status.has_wrong_data_folder),
+    );
     drop(told.await.expect("it learns that it is not what joined").unwrap());
     assert!(!one.status().has_wrong_data_folder);
     shutdown([one, two, three]).await;
@@ -250,7 +253,7 @@ async fn a_closed_node_leaves_port_and_folder_to_the_next() {
     assert!(matches!(Folder::open(&lab.data(1), &lab.identity(1)), Err(OpenError::Locked { .. })));
     one.shutdown().await;
     assert_eq!(one.status().role, Role::Stopped);
-    let error = pass_time(&one, SOON).await.unwrap_err();
+    let error = pass_time(&one, scaled(SOON)).await.unwrap_err();
     assert!(matches!(error, ProposeError::Stopped { .. }), "{error:?}");
     lab.start(1).shutdown().await;
 }
@@ -434,7 +437,7 @@ async fn a_leader_whose_clock_is_400_days_off_expires_nothing_and_hands_over() {
 
 async fn until_any(nodes: &[&Cluster], what: &str, done: impl Fn(&RaftStatus) -> bool) {
     let mut changes = nodes[0].status_changes();
-    let waited = timeout(SOON, async {
+    let waited = timeout(scaled(SOON), async {
         while !nodes.iter().any(|node| done(&node.status())) {
             let _ = timeout(Duration::from_millis(100), changes.changed()).await;
         }

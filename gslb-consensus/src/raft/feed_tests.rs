@@ -14,6 +14,7 @@ use crate::follow::PlaceFileStore;
 use crate::raft::disk::tests::identity;
 use axum::Router;
 use gslb_identity::{Authority, Identity};
+use gslb_slowdown::scaled;
 use gslb_state::command::{PutConfig, RemoveNode};
 use gslb_state::{Command, ObserverRecord, Reply, State};
 
@@ -96,7 +97,7 @@ impl TestCluster {
 async fn has(observer: &Cluster, state: &State) {
     let mut states = observer.watch();
     let at = state.revision();
-    let there = timeout(LONG, states.wait_for(|now| now.revision() == at)).await;
+    let there = timeout(scaled(LONG), states.wait_for(|now| now.revision() == at)).await;
     let now = observer.state();
     assert!(there.is_ok(), "at {}, wanted {at}: {:?}", now.revision(), observer.feed_status());
     assert_eq!((&now.config, &now.serials), (&state.config, &state.serials));
@@ -114,7 +115,7 @@ async fn until_refused(observer: &Cluster, reason: &str) -> FeedStatus {
             let _ = timeout(Duration::from_millis(50), changes.changed()).await;
         }
     };
-    timeout(LONG, refused).await.unwrap_or_else(|_| panic!("{:?}", observer.feed_status()))
+    timeout(scaled(LONG), refused).await.unwrap_or_else(|_| panic!("{:?}", observer.feed_status()))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -225,7 +226,8 @@ async fn place_files_come_by_their_hash_through_a_relay_and_go_on_where_they_sto
     shelf.offer("edition", "label", &[file]).unwrap();
     let far = lab.start_observer("far", far, &near);
     let mut places = far.fed_places().unwrap();
-    let told = timeout(LONG, places.wait_for(|places| !places.files.is_empty())).await.unwrap();
+    let told =
+        timeout(scaled(LONG), places.wait_for(|places| !places.files.is_empty())).await.unwrap();
     let files = told.unwrap().files.clone();
     far.is_fed().await;
     // A part is there already: it goes on behind it.

@@ -15,6 +15,7 @@ use super::core::Metrics;
 use super::*;
 use crate::raft::disk::tests::identity;
 use gslb_identity::{Authority, Identity, Peer};
+use gslb_slowdown::scaled;
 use gslb_state::command::PassTime;
 use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 
@@ -138,7 +139,7 @@ impl TestCluster {
                 matches!(&configs[..], [all] if all.len() == 3)
             };
             let raft = cluster.core.raft().unwrap();
-            raft.wait(Some(SOON)).metrics(is_over, "the change to be over").await.unwrap();
+            raft.wait(Some(scaled(SOON))).metrics(is_over, "the change to be over").await.unwrap();
         }
         [one, two, three]
     }
@@ -155,7 +156,7 @@ pub(super) async fn until(
 ) {
     let mut status = cluster.status_changes();
     let mut state = cluster.watch();
-    let waited = timeout(SOON, async {
+    let waited = timeout(scaled(SOON), async {
         loop {
             if done(&cluster.status(), &state.borrow_and_update().clone()) {
                 return;
@@ -173,7 +174,7 @@ pub(super) async fn until(
 /// a node waits before it refuses: then it is asked again, as a caller would.
 pub(super) async fn write(cluster: &Cluster) -> u64 {
     let mut status = cluster.status_changes();
-    let written = timeout(SOON, async {
+    let written = timeout(scaled(SOON), async {
         loop {
             match cluster.propose(Command::PassTime(PassTime {}), Origin::new("test")).await {
                 Ok(Reply::Done { revision, .. }) => return revision.index,

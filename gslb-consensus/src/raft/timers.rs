@@ -25,26 +25,33 @@ pub(crate) const SNAPSHOT_BYTES: u64 = 8 << 20;
 
 impl Timers {
     /// Heartbeat interval, and the least and most time without one before a node campaigns, ms.
-    const fn ms(self) -> (u64, u64, u64) {
+    fn ms(self) -> (u64, u64, u64) {
         match self {
             Self::Region => (100, 500, 900),
             Self::Continent => (400, 1_200, 2_000),
             Self::Global => (1_200, 3_600, 5_000),
-            Self::Patient => (200, 1_000, 2_000),
+            Self::Patient => Self::patient_ms(gslb_slowdown::factor().into()),
         }
     }
 
-    pub(crate) const fn heartbeat(self) -> Duration {
+    /// Returns the `Patient` timers for a slowdown factor. They never exceed the `Global` timers, because the fixed
+    /// timeouts of requests do not allow for slower elections.
+    fn patient_ms(factor: u64) -> (u64, u64, u64) {
+        let (heartbeat, min, max) = Self::Global.ms();
+        (heartbeat.min(200 * factor), min.min(1_000 * factor), max.min(2_000 * factor))
+    }
+
+    pub(crate) fn heartbeat(self) -> Duration {
         Duration::from_millis(self.ms().0)
     }
 
     /// How long a node waits for the clocks of the others.
-    pub(crate) const fn clock_reading(self) -> Duration {
+    pub(crate) fn clock_reading(self) -> Duration {
         Duration::from_millis(self.ms().0 * 2)
     }
 
     /// When it has read them, or will not get them.
-    pub const fn clocks_read(self) -> Duration {
+    pub fn clocks_read(self) -> Duration {
         Duration::from_millis(self.ms().0 * 2 + 200)
     }
 
@@ -64,12 +71,12 @@ impl Timers {
     }
 
     /// The longest round trip between two nodes with which a connection can be made in time.
-    pub const fn longest_round_trip(self) -> Duration {
+    pub fn longest_round_trip(self) -> Duration {
         Duration::from_millis(self.ms().0 / 4)
     }
 
     /// The longest time without the leader after which a node campaigns.
-    pub(crate) const fn election(self) -> Duration {
+    pub(crate) fn election(self) -> Duration {
         Duration::from_millis(self.ms().2)
     }
 
@@ -86,7 +93,7 @@ impl Timers {
     ///
     /// A node campaigns after up to two of the longest times without the leader; if the votes are split, once
     /// more after up to another one.
-    pub const fn patience(self) -> Duration {
+    pub fn patience(self) -> Duration {
         Duration::from_millis(self.ms().2 * 4)
     }
 
@@ -127,6 +134,13 @@ impl Timers {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn patient_timers_scale_up_to_the_global_timers() {
+        assert_eq!(Timers::patient_ms(1), (200, 1_000, 2_000));
+        assert_eq!(Timers::patient_ms(2), (400, 2_000, 4_000));
+        assert_eq!(Timers::patient_ms(10), Timers::Global.ms());
+    }
 
     #[test]
     fn every_profile_is_one_that_openraft_accepts() {

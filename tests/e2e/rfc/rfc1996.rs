@@ -2,6 +2,7 @@
 
 use crate::secondary_zones::with_key;
 use crate::traffic;
+use gslb_slowdown::scaled;
 use gslb_tests::name_server::dig;
 use gslb_tests::{loopback, programs, wait};
 use hickory_proto::op::{Message, OpCode};
@@ -18,7 +19,7 @@ fn section_3_6_it_is_sent_again_until_it_is_answered_and_3_10_only_a_primary_is_
         format!("[[zones]]\nname = \"other.example\"\nprimaries = \"{primary}\"\nkey = \"xfr\"\n");
     cluster.apply(&(traffic::base(traffic::ZONE) + &other));
     let secondary = UdpSocket::bind((loopback::fresh(), 0)).unwrap();
-    secondary.set_read_timeout(Some(wait::PATIENCE)).unwrap();
+    secondary.set_read_timeout(Some(scaled(wait::PATIENCE))).unwrap();
     let address = secondary.local_addr().unwrap();
     operator.run(&format!("secondary add ns2 --from {} --notify {address}", address.ip()), &[]);
     let receive = || {

@@ -1,6 +1,7 @@
 //! DNS over TLS, with `dig` as the client. What needs no node is in `gslb-node/serve/tests/sockets`.
 
 use crate::traffic;
+use gslb_slowdown::scaled_count;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::Said;
 use gslb_tests::{programs, wait};
@@ -35,7 +36,12 @@ fn section_4_a_client_authenticates_the_node_by_a_certificate_that_is_replaced_w
 
     let dig = |trusted: &str, words: &str| {
         let mut dig = Command::new("dig");
-        dig.arg(format!("@{address}")).args(["-p", "8853", "+tries=1", "+time=20"]);
+        dig.arg(format!("@{address}")).args([
+            "-p",
+            "8853",
+            "+tries=1",
+            &format!("+time={}", scaled_count(20)),
+        ]);
         dig.args([&format!("+tls-ca={trusted}"), "+tls-hostname=ns1.shop.example"]);
         Said::of(&dig.args(words.split(' ')).output().unwrap()).out
     };

@@ -4,6 +4,7 @@ use aws_lc_rs::hmac;
 use data_encoding::BASE64;
 use gslb_model::DnsName;
 use gslb_model::zone::{data_of, type_number};
+use gslb_slowdown::scaled;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::wait::PATIENCE;
 use hickory_proto::rr::Record;
@@ -219,7 +220,7 @@ fn read_frame(stream: &mut TcpStream) -> Vec<u8> {
 impl Signed {
     fn connect(&self, server: SocketAddr) -> TcpStream {
         let mut stream = TcpStream::connect(server).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
         stream.write_all(&with_length(&self.bytes)).unwrap();
         stream
     }
@@ -230,7 +231,7 @@ impl Signed {
 
     pub(crate) fn over_udp(&self, server: SocketAddr) -> Answer {
         let (socket, mut bytes) = (UdpSocket::bind("127.0.0.1:0").unwrap(), vec![0; 4_096]);
-        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
         socket.send_to(&self.bytes, server).unwrap();
         let length = socket.recv(&mut bytes).unwrap();
         self.read(bytes[..length].to_vec(), None)

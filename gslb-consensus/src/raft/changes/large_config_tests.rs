@@ -7,6 +7,7 @@ use crate::raft::test_cluster::{SOON, TestCluster, founded, until, write};
 use crate::raft::*;
 use gslb_model::limits::CHUNK_BYTES_MAX;
 use gslb_model::{Config, zone};
+use gslb_slowdown::scaled;
 use gslb_state::command::{PutConfig, StageChunk};
 use gslb_state::{Command, Reply};
 
@@ -27,7 +28,7 @@ fn config(records: u32, first: u8) -> PutConfig {
 
 async fn put(cluster: &Cluster, put: &PutConfig) -> u64 {
     let command = Command::PutConfig(put.clone());
-    match cluster.propose_within(command, Origin::new("ann"), SOON).await {
+    match cluster.propose_within(command, Origin::new("ann"), scaled(SOON)).await {
         Ok(Reply::Done { revision, .. }) => revision.index,
         other => panic!("{other:?}"),
     }
@@ -142,7 +143,7 @@ async fn what_the_trial_refuses_is_never_staged() {
     founded(&one).await;
     let before = write(&one).await;
     let command = Command::PutConfig(config(30_000, 1));
-    let reply = one.propose_within(command, Origin::new("ann"), SOON).await.unwrap();
+    let reply = one.propose_within(command, Origin::new("ann"), scaled(SOON)).await.unwrap();
     assert!(matches!(reply, Reply::Refused { .. }), "{reply:?}");
     assert_eq!(write(&one).await, before + 1);
     one.shutdown().await;

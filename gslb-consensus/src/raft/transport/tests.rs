@@ -8,6 +8,7 @@ use crate::raft::changes::large_config_tests::one_zone;
 use crate::raft::test_cluster::{SOON, TestCluster, shutdown, until, voters, write};
 use crate::raft::*;
 use gslb_model::limits::PROPOSALS_MAX;
+use gslb_slowdown::scaled;
 use gslb_state::command::PassTime;
 use gslb_state::{Command, Proof, Reply};
 
@@ -24,7 +25,7 @@ async fn joining(lab: &mut TestCluster, records: usize, pace: Pace) -> ([Cluster
     write(&one).await;
     one.add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
     until(&one, "two vote", |s, _| voters(s) == [1, 2]).await;
-    let put = one.propose_within(large(records), Origin::new("test"), SOON).await.unwrap();
+    let put = one.propose_within(large(records), Origin::new("test"), scaled(SOON)).await.unwrap();
     assert!(matches!(put, Reply::Done { .. }), "{put:?}");
     one.purge_for_test().await;
     let link = SlowLink::to(lab.address(3).parse().unwrap(), pace).await;
@@ -57,7 +58,7 @@ async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
     let mut lab = TestCluster::new();
     let ([one, two, three], link) = joining(&mut lab, 20, Pace::StallsAfter(256 << 10)).await;
     until(&three, "it hears the leader", |s, _| s.leader == Some(1)).await;
-    let waited = tokio::time::timeout(SOON, async {
+    let waited = tokio::time::timeout(scaled(SOON), async {
         while link.stalled() == 0 {
             write(&one).await;
         }
@@ -67,7 +68,7 @@ async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
     // A machine that is busy with something else may spoil some windows, and not all.
     while let Err(why) = calm(&one, &three).await {
         println!("{why}");
-        assert!(stalled_at.elapsed() < SOON, "{why}");
+        assert!(stalled_at.elapsed() < scaled(SOON), "{why}");
     }
     assert!(three.state().config.zones.is_empty(), "the snapshot is not there yet");
     link.release();
@@ -108,12 +109,12 @@ async fn more_commands_than_a_node_takes_at_once_are_refused_and_nothing_is_chan
         origin.caller.proof = proof;
         let cluster = cluster.clone();
         let command = Command::PassTime(PassTime {});
-        tokio::spawn(async move { cluster.propose_within(command, origin, SOON).await })
+        tokio::spawn(async move { cluster.propose_within(command, origin, scaled(SOON)).await })
     };
     let operator = Proof::AdminCertificate;
     until(&one, "it leads", |s, _| s.role == Role::Leader).await;
     let waiting: Vec<_> = (0..PROPOSALS_MAX).map(|_| send(&one, operator)).collect();
-    let refused = tokio::time::timeout(SOON, async {
+    let refused = tokio::time::timeout(scaled(SOON), async {
         // Those above may not have begun yet.
         loop {
             let asked = tokio::time::timeout(Duration::from_millis(100), send(&one, operator));

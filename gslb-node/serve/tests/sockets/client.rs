@@ -5,6 +5,7 @@ use crate::world;
 use gslb_data_path::answer::Identity;
 use gslb_data_path::wire::code::rtype;
 use gslb_serve::{Answering, Operations, Publication, Running, ServeConfig, SignAnswer, Tls};
+use gslb_slowdown::scaled;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
@@ -27,7 +28,8 @@ pub(crate) fn start(change: impl FnOnce(&mut ServeConfig)) -> (Running, Arc<Publ
     let publication = Publication::new(Arc::new(world::published()));
     let mut config = ServeConfig::new(vec!["127.0.0.1:0".parse().unwrap()]);
     config.identity = Identity::new(Some("loopback"), None);
-    (config.tcp.idle_timeout, config.tcp.handshake_timeout) = (10 * PATIENCE, 10 * PATIENCE);
+    (config.tcp.idle_timeout, config.tcp.handshake_timeout) =
+        (10 * scaled(PATIENCE), 10 * scaled(PATIENCE));
     change(&mut config);
     (Running::start(config, Arc::clone(&publication)).unwrap(), publication)
 }
@@ -50,7 +52,7 @@ pub(crate) fn udp(to: SocketAddr, query: &Ask) -> Reply {
 pub(crate) fn udp_socket(local: &str, to: SocketAddr) -> UdpSocket {
     let socket = UdpSocket::bind(local).unwrap();
     socket.connect(to).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
     socket
 }
 
@@ -62,7 +64,7 @@ pub(crate) fn receive_udp(socket: &UdpSocket, query: &Ask) -> Reply {
 
 pub(crate) fn connect(to: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(to).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
     stream.set_nodelay(true).unwrap();
     stream
 }
@@ -99,7 +101,7 @@ pub(crate) fn ended(stream: &mut impl Read) -> bool {
 pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let start = Instant::now();
     while !holds() {
-        assert!(start.elapsed() < PATIENCE, "waited for {what}");
+        assert!(start.elapsed() < scaled(PATIENCE), "waited for {what}");
         std::thread::park_timeout(Duration::from_millis(10));
     }
 }

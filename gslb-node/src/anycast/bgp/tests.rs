@@ -11,6 +11,7 @@ use super::message::{
 use super::{Level, Session, SessionState, options};
 use crate::anycast::levels::Levels;
 use crate::config::{Family, read};
+use gslb_slowdown::scaled;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsFd;
 use std::path::Path;
@@ -70,7 +71,8 @@ impl Router {
     }
 
     async fn accept(&self) -> Neighbour {
-        let stream = timeout(LONG, self.listener.accept()).await.expect("the node connects");
+        let stream =
+            timeout(scaled(LONG), self.listener.accept()).await.expect("the node connects");
         Neighbour(stream.unwrap().0)
     }
 
@@ -79,7 +81,7 @@ impl Router {
         let said = |state: &SessionState| {
             state.problem.as_ref().is_some_and(|problem| problem.contains(wanted))
         };
-        let is_said = matches!(timeout(LONG, self.state.wait_for(said)).await, Ok(Ok(_)));
+        let is_said = matches!(timeout(scaled(LONG), self.state.wait_for(said)).await, Ok(Ok(_)));
         assert!(is_said, "{wanted}: {:?}", self.state.borrow());
     }
 }
@@ -93,7 +95,7 @@ impl Neighbour {
 
     async fn next(&mut self) -> (u8, Vec<u8>) {
         let mut head = [0; HEADER];
-        timeout(LONG, self.0.read_exact(&mut head)).await.expect("a message").unwrap();
+        timeout(scaled(LONG), self.0.read_exact(&mut head)).await.expect("a message").unwrap();
         let length = usize::from(u16::from_be_bytes([head[16], head[17]]));
         let mut body = vec![0; length - HEADER];
         self.0.read_exact(&mut body).await.unwrap();

@@ -22,6 +22,7 @@ use gslb_data_path::compile::{OwnVerdicts, Steered};
 use gslb_data_path::demand::{ClientPrefix, Sample, SampledQuery};
 use gslb_identity::{Authority, Identity, Peer};
 use gslb_model::{DnsName, EndpointId, document};
+use gslb_slowdown::scaled;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Generation, Revision, State as Agreed};
 use serde_json::Value;
@@ -252,13 +253,13 @@ impl TestNode {
         let cluster = start.await.unwrap().unwrap();
         let mut status = cluster.status_changes();
         let leads = status.wait_for(|status| status.role == Role::Leader);
-        timeout(SOON, leads).await.unwrap().unwrap();
+        timeout(scaled(SOON), leads).await.unwrap().unwrap();
         let mut state = cluster.watch();
         let is_settled = |state: &Arc<Agreed>| {
             state.nodes.contains_key(&1) && state.generation == Generation::NEWEST
         };
         let recorded = state.wait_for(is_settled);
-        timeout(SOON, recorded).await.unwrap().unwrap();
+        timeout(scaled(SOON), recorded).await.unwrap().unwrap();
         let dns = Arc::new(AtomicBool::new(true));
         let trail = Trail::open(&dir.path().join("audit")).unwrap();
         let api = Api::since(
@@ -325,7 +326,8 @@ impl TestNode {
         if let Some(peer) = peer {
             request.extensions_mut().insert(peer);
         }
-        let answer = timeout(SOON, self.routes.clone().oneshot(request)).await.unwrap().unwrap();
+        let answer =
+            timeout(scaled(SOON), self.routes.clone().oneshot(request)).await.unwrap().unwrap();
         let status = answer.status();
         let bytes = axum::body::to_bytes(answer.into_body(), 64 << 20).await.unwrap();
         let text = String::from_utf8(bytes.to_vec()).unwrap();

@@ -130,7 +130,7 @@ async fn who_guesses_tokens_is_slowed_down_and_nobody_else_is() {
     assert_eq!(ask_with_token(&lab, other, &secret).await.0, 200);
     // It comes back by itself.
     let mut replies = Vec::new();
-    let soon = Instant::now() + Duration::from_secs(20);
+    let soon = Instant::now() + gslb_slowdown::scaled(Duration::from_secs(20));
     while Instant::now() < soon && !replies.contains(&401) {
         replies.push(ask_with_token(&lab, guesser, "gslb_n2_no").await.0);
         tokio::task::yield_now().await;

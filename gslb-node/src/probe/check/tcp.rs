@@ -124,6 +124,7 @@ async fn read_more(stream: &mut TcpStream, read: &mut Vec<u8>) -> Result<(), Fai
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_slowdown::scaled;
     use tokio::net::TcpListener;
 
     const LIMIT: Duration = Duration::from_secs(5);
@@ -148,9 +149,12 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (send, expect) = (send.map(str::to_owned), expect.map(str::to_owned));
         let address = listener.local_addr().unwrap();
-        let tcp =
-            TcpProbe::new(&TcpCheck { port: 1, send, expect, steps: Vec::new() }, address, LIMIT)
-                .unwrap();
+        let tcp = TcpProbe::new(
+            &TcpCheck { port: 1, send, expect, steps: Vec::new() },
+            address,
+            scaled(LIMIT),
+        )
+        .unwrap();
         let check = async {
             let done = tcp.check().await;
             drop(tcp);
@@ -168,14 +172,17 @@ mod tests {
         };
         let steps = vec![step(None, "220 "), step(Some("EHLO probe\r\n"), "250 ")];
         let check = TcpCheck { port: 1, send: None, expect: None, steps };
-        let tcp = TcpProbe::new(&check, listener.local_addr().unwrap(), LIMIT).unwrap();
+        let tcp = TcpProbe::new(&check, listener.local_addr().unwrap(), scaled(LIMIT)).unwrap();
         let (done, said) = tokio::join!(tcp.check(), smtp(listener));
         assert_eq!(done.unwrap().reason, "connected, expected text received");
         assert_eq!(said, "EHLO probe\r\n");
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let steps = vec![step(None, "220 "), step(Some("NOOP\r\n"), "220 ")];
-        let tcp =
-            TcpProbe::new(&TcpCheck { steps, ..check }, listener.local_addr().unwrap(), LIMIT);
+        let tcp = TcpProbe::new(
+            &TcpCheck { steps, ..check },
+            listener.local_addr().unwrap(),
+            scaled(LIMIT),
+        );
         let tcp = tcp.unwrap();
         let (done, _) = tokio::join!(tcp.check(), smtp(listener));
         assert!(done.is_err());
@@ -183,7 +190,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_without_a_complete_greeting_gets_the_command_within_the_timeout() {
-        let limit = Duration::from_secs(2);
+        let limit = scaled(Duration::from_secs(2));
         let probe = async |greeting: &str, expect: Option<&str>| {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let (send, expect) = (Some("EHLO probe\r\n".to_owned()), expect.map(str::to_owned));

@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "a program for the terminal of a developer")]
 
+mod calibration;
 mod disk;
 mod documentation;
 mod packages;
@@ -17,7 +18,7 @@ use run::Runner;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::thread;
-use steps::{BACKGROUND, BUILD, FIXES, FOREGROUND, QUICK, RELEASE};
+use steps::{ALONE, BACKGROUND, BUILD, FIXES, FOREGROUND, QUICK, RELEASE};
 
 /// Runs every check of the project, each with its heading and time. It never writes to the tree.
 #[derive(Parser)]
@@ -48,8 +49,16 @@ fn main() -> ExitCode {
         return code;
     }
     let arguments = Arguments::parse();
+    let configured_slowdown = match gslb_slowdown::configured() {
+        Ok(factor) => factor,
+        Err(error) => {
+            println!("{error}");
+            return ExitCode::FAILURE;
+        }
+    };
     let mut runner = Runner::default();
     if arguments.fix || arguments.quick {
+        runner.slowdown = Some(calibration::choose_slowdown(configured_slowdown));
         let steps = if arguments.fix { &FIXES } else { &QUICK };
         steps.iter().for_each(|step| runner.run(step));
         return runner.summary();
@@ -69,7 +78,16 @@ fn main() -> ExitCode {
     let _ = installing.map(thread::JoinHandle::join);
     runner.are_built = true;
     runner.temporary = disk::in_memory();
-    runner.run_together(&FOREGROUND, &BACKGROUND);
+    let slowdown = calibration::choose_slowdown(configured_slowdown);
+    runner.slowdown = Some(slowdown);
+    if slowdown == 1 {
+        runner.run_together(&FOREGROUND, &BACKGROUND);
+    } else {
+        // With the lowest priority, these steps would get almost no CPU while other processes are busy.
+        runner.run_together(&FOREGROUND, &[]);
+        runner.run_together(&BACKGROUND, &[]);
+    }
+    runner.run_together(&[&ALONE], &[]);
     if arguments.release {
         runner.are_built = false;
         runner.temporary = None;

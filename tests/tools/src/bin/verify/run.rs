@@ -16,6 +16,8 @@ pub(crate) struct Runner {
     pub(crate) are_built: bool,
     /// Where tests make their folders, if not where the system says.
     pub(crate) temporary: Option<&'static str>,
+    /// The factor for the deadlines of tests, or `None` before it is chosen.
+    pub(crate) slowdown: Option<u32>,
     table: Vec<Took>,
 }
 
@@ -127,6 +129,7 @@ impl Runner {
         }
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
         command.envs(self.temporary.map(|folder| ("TMPDIR", folder)));
+        command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
         // Tests of nodes wait for them much of the time: with three for each core they take half as long as with one.
         if std::env::var_os("RUST_TEST_THREADS").is_none() {
             let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);

@@ -21,7 +21,7 @@ pub(crate) const BUILD: Step = step("build and lints", "build --locked --workspa
 pub(crate) const FOREGROUND: [&[Step]; 2] = [
     &[
         step("faults", "test --locked --workspace --test faults"),
-        step("tests", "test --locked --workspace --tests --no-fail-fast"),
+        step("tests", "test --locked --workspace --tests --no-fail-fast -- --skip run_alone::"),
     ],
     &[
         step("trial", "test --locked --workspace --test trial"),
@@ -30,11 +30,6 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
             "instruction counts",
             "bench --locked --workspace --profile dev --bench answer \
              --config gslb-node/data-path/benches/answer/profile.toml -- --check",
-        ),
-        // With the programs that the build has made; `--release` looks at a million with optimised ones.
-        step(
-            "many names",
-            "bench --locked --workspace --profile dev --bench load -- --size --many 50000 --seconds 2",
         ),
     ],
 ];
@@ -47,6 +42,18 @@ pub(crate) const BACKGROUND: [&[Step]; 2] = [
         step("doc tests", DOC_TESTS),
         step("format", "fmt --all --check"),
     ],
+];
+
+/// Steps that measure a rate or a start time. They run one at a time, after all other steps.
+///
+/// An end-to-end test belongs here if it is in a module named `run_alone`.
+pub(crate) const ALONE: [Step; 2] = [
+    step("rates", "test --locked --workspace --test e2e -- run_alone:: --test-threads 1"),
+    // With the programs that the build has made; `--release` looks at a million with optimised ones.
+    step(
+        "many names",
+        "bench --locked --workspace --profile dev --bench load -- --size --many 50000 --seconds 2",
+    ),
 ];
 
 const DOC_TESTS: &str = "test --locked --workspace --doc";
