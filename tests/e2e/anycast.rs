@@ -77,6 +77,16 @@ impl Client {
         });
     }
 
+    /// Waits until `node` has answered `count` further queries.
+    pub(crate) fn wait_for_answers(&self, node: &str, count: usize) {
+        let first = self.seen.lock().unwrap().len();
+        let answered = || {
+            let seen = self.seen.lock().unwrap();
+            seen[first..].iter().filter(|(_, answer)| answer.as_deref() == Some(node)).count()
+        };
+        wait::until_fits(&format!("{count} answers from {node}"), answered, |seen| *seen >= count);
+    }
+
     /// Waits for an answer of another node than this; gives which, and how long after `since` it was asked for.
     fn moved_from(&self, node: &str, since: Instant) -> (String, Duration) {
         wait::until(&format!("another node than {node} to answer"), || {

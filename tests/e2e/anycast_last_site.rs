@@ -85,10 +85,8 @@ fn the_last_site_stays_while_it_answers_over_udp(
     };
     let is_failing = |report: &Value| report["condition"] == "failing";
     wait::until_fits("the last site to find that it fails", || report(cluster), is_failing);
-    // It decides within half a second.
-    let failed = Instant::now();
-    wait::until_true("the last site to decide", || failed.elapsed() > Duration::from_secs(2));
-    client.wait_for("n3");
+    // The site decides within half a second whether to withdraw. The client needs two seconds for 200 queries.
+    client.wait_for_answers("n3", 200 * gslb_slowdown::factor() as usize);
     assert_eq!(report(cluster)["route"], "announced");
     assert_eq!(client.lost_since(since), 0, "queries to the last site were lost");
     let said = || cluster.operator.run("anycast status", &[]).out;

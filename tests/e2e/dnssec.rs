@@ -10,7 +10,7 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
 use gslb_tests::{programs, wait};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[test]
 fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes() {
@@ -284,8 +284,7 @@ fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
     cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
     std::fs::write(&clock, "+20d").unwrap();
     // They look at that file every second, by a clock of whole seconds.
-    let stopped = Instant::now();
-    wait::until_true("the file to be due", || stopped.elapsed() > Duration::from_secs(3));
+    wait::let_time_pass(Duration::from_secs(3));
     for (node, old) in cluster.nodes.iter_mut().zip(old) {
         node.process().signal("CONT");
         let new = wait::until("a signature", || signature(node));

@@ -61,3 +61,12 @@ pub fn until_fits<T: Debug>(
 pub fn until_true(what: &str, mut holds: impl FnMut() -> bool) {
     until(what, || if holds() { Ok(()) } else { Err("not yet") });
 }
+
+/// Blocks for `duration`, which is not scaled. Use it only where elapsed time is itself the condition and nothing can
+/// be observed, such as a cache that expires in a stopped process.
+pub fn let_time_pass(duration: Duration) {
+    let end = Instant::now() + duration;
+    while let Some(left) = end.checked_duration_since(Instant::now()) {
+        std::thread::park_timeout(left);
+    }
+}
