@@ -77,6 +77,7 @@ fn main() -> ExitCode {
     runner.run_together(&[&[BUILD]], &[]);
     let _ = installing.map(thread::JoinHandle::join);
     runner.are_built = true;
+    runner.all_releases = arguments.released.is_some();
     runner.temporary = disk::in_memory();
     let slowdown = calibration::choose_slowdown(configured_slowdown);
     runner.slowdown = Some(slowdown);

@@ -3,7 +3,7 @@
 use super::documentation;
 use super::panics::Panics;
 use super::steps::Step;
-use gslb_tools::{programs, tree};
+use gslb_tools::{old, programs, tree};
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, ExitCode};
 use std::sync::mpsc;
@@ -18,6 +18,8 @@ pub(crate) struct Runner {
     pub(crate) temporary: Option<&'static str>,
     /// The factor for the deadlines of tests, or `None` before it is chosen.
     pub(crate) slowdown: Option<u32>,
+    /// Whether tests upgrade a cluster from every release, not only from the newest.
+    pub(crate) all_releases: bool,
     table: Vec<Took>,
 }
 
@@ -130,6 +132,7 @@ impl Runner {
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
         command.envs(self.temporary.map(|folder| ("TMPDIR", folder)));
         command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
+        command.envs(self.all_releases.then_some((old::ALL_RELEASES, "1")));
         // Tests of nodes wait for them much of the time: with three for each core they take half as long as with one.
         if std::env::var_os("RUST_TEST_THREADS").is_none() {
             let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
