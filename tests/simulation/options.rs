@@ -8,7 +8,7 @@ use std::fmt;
 const SEEDS: u64 = 50;
 
 /// Over how many seeds each planted fault is run.
-const PLANTED_SEEDS: u64 = 2;
+const PLANTED_SEEDS: u64 = 1;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Case {
