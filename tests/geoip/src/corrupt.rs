@@ -97,7 +97,8 @@ fn corrupt_records() -> Vec<(&'static str, Vec<u8>)> {
     let city = |value: &[u8]| record(&map(&[("country", string("NL")), ("city", value.to_vec())]));
     let nested = |level: &[u8]| city(&[level.repeat(600), string("x")].concat());
     vec![
-        ("pointer-cycle", city(&[POINTER, 0])),
+        // The value of `city` starts at offset 17.
+        ("pointer-cycle", city(&[POINTER, 17])),
         ("pointer-past-the-end", city(&[POINTER | 7, 0xff])),
         ("pointer-overflow", city(&[POINTER | 0x18, 0xff, 0xff, 0xff, 0xff])),
         ("deeply-nested-maps", nested(&[vec![MAP | 1], string("city")].concat())),
@@ -124,9 +125,9 @@ fn corrupt_metadata() -> Vec<(&'static str, Vec<u8>)> {
         ("string-past-the-end", field("database_type", &[STRING | 20, b'x'])),
         ("bytes-past-the-end", field("description", &[BYTES | 31, 0xff, 0xff, 0xff])),
         ("unknown-record-size", field("record_size", &[UINT16 | 1, 25])),
+        ("epoch-too-large", field("build_epoch", &largest_epoch)),
         ("no-records-empty-map-last", empty("description", &[MAP])),
         ("no-records-empty-array-last", empty("languages", &[0, EXTENDED_ARRAY])),
-        ("no-records-largest-epoch", empty("build_epoch", &largest_epoch)),
     ]
 }
 
