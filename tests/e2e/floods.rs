@@ -1,7 +1,7 @@
 //! Forged queries: what a node sends to somebody who never asked.
 
 use crate::traffic;
-use gslb_slowdown::scaled;
+use gslb_slowdown::{scaled, scaled_count};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
@@ -24,7 +24,7 @@ fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
     let (mut whole, mut short, mut bytes) = (0, 0, 0);
     let mut buffer = [0; 2_048];
     let mut take = |patience: u64| {
-        socket.set_read_timeout(Some(scaled(Duration::from_millis(patience)))).unwrap();
+        socket.set_read_timeout(Some(Duration::from_millis(patience))).unwrap();
         let Ok(length) = socket.recv(&mut buffer) else { return false };
         if buffer[2] & 0x02 == 0 {
             whole += 1
@@ -39,11 +39,11 @@ fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
             socket.send_to(QUERY, server).unwrap();
         }
         for _ in 0..waited_for {
-            assert!(take(10_000), "the node answers nothing any more");
+            assert!(take(scaled_count(10_000)), "the node answers nothing any more");
         }
         while take(2) {}
     }
-    while take(500) {}
+    while take(scaled_count(500)) {}
     (whole, short, bytes)
 }
 
