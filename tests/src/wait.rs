@@ -1,5 +1,6 @@
-//! Polls a condition until a deadline.
+//! Polls a condition until a deadline. Every function multiplies its timeout by the slowdown factor.
 
+use gslb_slowdown::scaled;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
@@ -29,7 +30,7 @@ pub fn until_within<T, E: Debug>(
     what: &str,
     mut probe: impl FnMut() -> Result<T, E>,
 ) -> T {
-    let start = Instant::now();
+    let (start, patience) = (Instant::now(), scaled(patience));
     loop {
         let look = Instant::now();
         match probe() {
@@ -59,4 +60,13 @@ pub fn until_fits<T: Debug>(
 #[track_caller]
 pub fn until_true(what: &str, mut holds: impl FnMut() -> bool) {
     until(what, || if holds() { Ok(()) } else { Err("not yet") });
+}
+
+/// Blocks for `duration`, which is not scaled. Use it only where elapsed time is itself the condition and nothing can
+/// be observed, such as a cache that expires in a stopped process.
+pub fn let_time_pass(duration: Duration) {
+    let end = Instant::now() + duration;
+    while let Some(left) = end.checked_duration_since(Instant::now()) {
+        std::thread::park_timeout(left);
+    }
 }

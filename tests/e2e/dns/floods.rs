@@ -1,6 +1,7 @@
 //! Forged queries: what a node sends to somebody who never asked.
 
 use crate::traffic;
+use gslb_slowdown::{scaled, scaled_count};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
@@ -38,11 +39,11 @@ fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
             socket.send_to(QUERY, server).unwrap();
         }
         for _ in 0..waited_for {
-            assert!(take(10_000), "the node answers nothing any more");
+            assert!(take(scaled_count(10_000)), "the node answers nothing any more");
         }
         while take(2) {}
     }
-    while take(500) {}
+    while take(scaled_count(500)) {}
     (whole, short, bytes)
 }
 
@@ -75,7 +76,7 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
     let edge = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
     cluster.nodes[1].restart_with_dns("rate_limit = 20");
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+    socket.set_read_timeout(Some(scaled(Duration::from_secs(1)))).unwrap();
     let get = |node: &Node, sent: &[u8]| {
         wait::until("a cookie", || exchange(&socket, node.dns(), sent).ok_or("none came"))
     };
