@@ -50,6 +50,10 @@ impl Inputs {
             Some((Arc::clone(&earlier.config), earlier.updated_secondary_zones(state)?))
         });
         let (config, secondary) = updated.unwrap_or_else(|| served_zones(state));
+        // This runs for every health change, and finding the names visits every endpoint.
+        let resolves_no_name = earlier.is_some_and(|earlier| {
+            earlier.resolved.is_empty() && Arc::ptr_eq(&earlier.declared, &state.config)
+        });
         Self {
             config,
             secondary,
@@ -58,7 +62,7 @@ impl Inputs {
             single: Arc::clone(&state.single_records),
             serials: Arc::clone(&state.serials),
             keys: Arc::clone(keys),
-            resolved: resolved(state),
+            resolved: if resolves_no_name { BTreeMap::new() } else { resolved(state) },
         }
     }
 

@@ -4,8 +4,8 @@
 //! state* only changes decision tables: health, overrides, weights, drills and load shedding. While a new structure is
 //! being built, a node serves the previous structure with the latest traffic state.
 
-use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, RegionId};
-use gslb_state::{OverrideKind, OverrideTarget, State};
+use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, RegionId, differing};
+use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -94,9 +94,9 @@ fn keep<K: Ord + Clone, V: Clone>(
     }
 }
 
-/// Lists the pools of `active` that `pending` changes or removes.
-fn changed_pools<'c>(active: &'c Config, pending: &Config) -> impl Iterator<Item = &'c Arc<Pool>> {
-    active.pools.values().filter(|pool| pending.pools.get(&pool.id) != Some(pool))
+/// Returns whether `pending` changes or removes a pool of the active configuration.
+fn is_changed(pool: &Arc<Pool>, pending: &Config) -> bool {
+    pending.pools.get(&pool.id) != Some(pool)
 }
 
 fn keep_endpoint_states(state: &mut State, active: &State, pending: &Config) {
@@ -105,14 +105,17 @@ fn keep_endpoint_states(state: &mut State, active: &State, pending: &Config) {
             pool.monitor.is_some() && new.target == endpoint.target && new.probe == endpoint.probe
         })
     };
-    let endpoints = changed_pools(&active.config, pending).flat_map(|pool| &pool.endpoints);
-    for Endpoint { id, .. } in endpoints.filter(|endpoint| !is_still_probed(endpoint)) {
-        if state.health.agreed.get(id) != active.health.agreed.get(id) {
-            copy_entry(&mut Arc::make_mut(&mut state.health).agreed, &active.health.agreed, id);
-        }
-        if state.server_shares.get(id) != active.server_shares.get(id) {
-            copy_entry(Arc::make_mut(&mut state.server_shares), &active.server_shares, id);
-        }
+    let keeps_state = |id: &&EndpointId| {
+        let found = active.config.endpoint(id);
+        found
+            .is_some_and(|(pool, endpoint)| !is_still_probed(endpoint) && is_changed(pool, pending))
+    };
+    let (health, shares) = (Arc::clone(&state.health), Arc::clone(&state.server_shares));
+    for id in differing(&active.health.agreed, &health.agreed).into_iter().filter(keeps_state) {
+        copy_entry(&mut Arc::make_mut(&mut state.health).agreed, &active.health.agreed, id);
+    }
+    for id in differing(&active.server_shares, &shares).into_iter().filter(keeps_state) {
+        copy_entry(Arc::make_mut(&mut state.server_shares), &active.server_shares, id);
     }
 }
 
@@ -160,12 +163,18 @@ fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
             && is_up(active, pool)
     };
     let config = &active.config;
-    let stranded = changed_pools(config, &latest.config).filter(is_stranded);
-    let stranded: BTreeSet<&PoolId> = stranded.map(|pool| &pool.id).collect();
-    let mut is_deferred = false;
-    for (target, set) in latest.overrides.iter() {
+    let is_new = |(target, set): &(&OverrideTarget, &Override)| {
         let was_out =
-            active.overrides.get(target).is_some_and(|old| old.kind != OverrideKind::ForceUp);
+            active.overrides.get(*target).is_some_and(|old| old.kind != OverrideKind::ForceUp);
+        !was_out && set.kind != OverrideKind::ForceUp
+    };
+    let new: Vec<_> = latest.overrides.iter().filter(is_new).collect();
+    let affected = new.iter().flat_map(|(target, _)| affected_pools(config, target));
+    let affected: BTreeMap<&PoolId, &Arc<Pool>> = affected.map(|pool| (&pool.id, pool)).collect();
+    let changed = affected.into_values().filter(|pool| is_changed(pool, &latest.config));
+    let stranded: BTreeSet<&PoolId> = changed.filter(is_stranded).map(|pool| &pool.id).collect();
+    let mut is_deferred = false;
+    for (target, set) in new {
         let strands = match target {
             OverrideTarget::Region(region) => {
                 stranded.iter().any(|pool| config.pool_reaches(pool, region))
@@ -175,7 +184,7 @@ fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
                 config.endpoint(id).is_some_and(|(pool, _)| stranded.contains(&pool.id))
             }
         };
-        if !strands || was_out || set.kind == OverrideKind::ForceUp {
+        if !strands {
             continue;
         }
         is_deferred = true;
@@ -190,6 +199,19 @@ fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
         }
     }
     is_deferred
+}
+
+/// Returns the pools whose endpoints an override applies to.
+fn affected_pools<'c>(config: &'c Config, target: &OverrideTarget) -> Vec<&'c Arc<Pool>> {
+    match target {
+        OverrideTarget::Region(region) => {
+            config.pools.values().filter(|pool| config.pool_reaches(&pool.id, region)).collect()
+        }
+        OverrideTarget::Pool(pool, _) => config.pools.get(pool).into_iter().collect(),
+        OverrideTarget::Endpoint(id) => {
+            config.endpoint(id).map(|(pool, _)| pool).into_iter().collect()
+        }
+    }
 }
 
 #[cfg(test)]
