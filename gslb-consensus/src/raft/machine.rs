@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::simulation::FaultInjector;
 use super::types::{LogData, LogId, Outcome, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use super::view::View;
-use crate::background::{in_background, in_place};
+use crate::background::{in_background, in_low_priority, in_place};
 use crate::raft::disk::snapshots::{SnapshotFile, SnapshotFolder, check_owner};
 use gslb_state::{Command, Envelope, State};
 
@@ -230,7 +230,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let (snapshots, meta, state) =
             (Arc::clone(&self.snapshots), self.meta.clone(), self.state.clone());
         self.view.saved();
-        let file = in_background(move || snapshots.write(&meta, &state)).await?;
+        let file = in_low_priority(move || snapshots.write(&meta, &state)).await??;
         let built = Snapshot { meta: self.meta.clone(), snapshot: file };
         let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
         // One that was installed meanwhile may be newer.
