@@ -55,6 +55,8 @@ fn shipped() -> BTreeSet<String> {
         "--exclude",
         "gslb-test-geoip",
         "--exclude",
+        "gslb-test-traffic",
+        "--exclude",
         "gslb-tools",
         "--edges",
         "normal,build",
