@@ -2,9 +2,9 @@
 
 use crate::cpu;
 use crate::size::Figure;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::list;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Endpoints of the small and of the large configuration: ten times as many.
@@ -58,24 +58,18 @@ fn cost(cluster: &mut Cluster, look: &str, count: usize) -> Cost {
 
 /// So many endpoints on loopback where nobody listens: each is probed once, and down from then on.
 fn traffic(count: usize) -> String {
-    let mut text =
-        "[[monitors]]\nid = \"tcp\"\nkind = \"tcp\"\nport = 1\ninterval = \"1h\"\nfall = 1\n"
-            .to_owned();
-    for region in ["fra", "iad"] {
-        let _ = writeln!(text, "[[regions]]\nid = \"{region}\"");
-    }
+    let mut file = TrafficFile::default();
+    file.monitor("tcp", "tcp").value("port", 1).interval("1h").fall(1);
+    file.region("fra");
+    file.region("iad");
     for pool in 0..count / TOGETHER / 2 {
-        let _ = writeln!(text, "[[pools]]\nid = \"pool-{pool}\"\nmonitor = \"tcp\"\nendpoints = [");
+        file.pool(format!("pool-{pool}")).monitor("tcp");
         for (net, region) in ["fra", "iad"].into_iter().enumerate() {
             for host in 0..TOGETHER {
                 let address = format!("127.{}.{pool}.{host}", 10 + net);
-                let _ = writeln!(
-                    text,
-                    "{{ id = \"{region}-{pool}-{host}\", region = \"{region}\", address = \"{address}\" }},"
-                );
+                file.endpoint(format!("{region}-{pool}-{host}"), region).address(address);
             }
         }
-        text.push_str("]\n");
     }
-    text
+    file.finish()
 }

@@ -1,5 +1,6 @@
 //! The traffic file and zones that the nodes serve.
 
+use gslb_test_traffic::TrafficFile;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 
@@ -47,59 +48,41 @@ kind = "failover"
 order = ["eu", "us", "ap", "sa"]
 "#;
 
-/// Probes that notice in a fifth of a second.
-const MONITOR: &str = r#"
-[[monitors]]
-id = "http"
-kind = "http"
-path = "/health"
-interval = "200ms"
-recheck = "200ms"
-timeout = "2s"
-fall = 1
-rise = 1
-cooldown = "0ms"
-"#;
-
 /// The traffic file: `names` static names, a wildcard, and [`STEERED`] names of each kind.
 ///
 /// `probes` stand for the endpoints of a pool of their own, whose names are `flip-N`; none: no
 /// such pool.
 pub(crate) fn traffic(names: u64, probes: &[SocketAddr]) -> String {
-    let mut text = format!("[[zones]]\nname = {ZONE:?}\nrecords = \"\"\"\n{}", head(1));
-    text.push_str("*.wild 300 A 192.0.2.99\n");
+    let mut records = head(1) + "*.wild 300 A 192.0.2.99\n";
     for n in 0..names {
         let (high, middle, low) = (n / 62_500, n / 250 % 250, n % 250 + 1);
-        let _ = writeln!(text, "s{n} 300 A 10.{high}.{middle}.{low}");
+        let _ = writeln!(records, "s{n} 300 A 10.{high}.{middle}.{low}");
     }
-    text.push_str("\"\"\"\n");
+    let mut file = TrafficFile::default();
+    file.zone(ZONE).records(records);
     for (id, lat, lon, weight) in REGIONS {
-        let location = format!("{{ lat = {lat:?}, lon = {lon:?} }}");
-        let _ =
-            write!(text, "\n[[regions]]\nid = {id:?}\nlocation = {location}\nweight = {weight}\n");
+        file.region(id).location(lat, lon).weight(weight);
     }
-    text.push_str(POLICIES);
-    text.push_str("\n[[pools]]\nid = \"web\"\n");
+    file.raw(POLICIES);
+    file.pool("web");
     for (number, region) in REGIONS.iter().enumerate() {
         for last in [1, 2] {
             let address = format!("198.51.{}.{last}", 100 + number);
-            text.push_str(&endpoint(&format!("web-{}-{last}", region.0), region.0, &address));
+            file.endpoint(format!("web-{}-{last}", region.0), region.0).address(address);
         }
     }
     for (kind, policy) in [("near", "near"), ("fair", "fair"), ("first", "first")] {
-        text.push_str(&steered(kind, "web", policy));
+        steered(&mut file, kind, "web", policy);
     }
     for (n, (country, continent)) in PLACES {
-        let _ = write!(
-            text,
-            "\n[[places]]\nprefix = \"127.{n}.0.0/16\"\ncountry = {country:?}\n\
-             continent = {continent:?}\n"
-        );
+        file.place(format!("127.{n}.0.0/16"))
+            .string("country", country)
+            .string("continent", continent);
     }
     if !probes.is_empty() {
-        text.push_str(&flipping(probes));
+        flipping(&mut file, probes);
     }
-    text
+    file.finish()
 }
 
 /// Second bytes of the client's addresses, and their places.
@@ -116,56 +99,50 @@ const PLACES: [(u8, (&str, &str)); 8] = [
 
 /// The large zone as one more table of the traffic file; its records are in a file beside that.
 pub(crate) fn large_zone(file: &str) -> String {
-    format!("\n[[zones]]\nname = \"large.example.\"\nfile = {file:?}\n")
+    let mut table = TrafficFile::default();
+    table.zone("large.example.").string("file", file);
+    table.finish()
 }
 
 /// So many more steered names as tables of the traffic file, a third by each policy: a pool of
 /// eight endpoints over all regions for each ten.
 pub(crate) fn many_steered(names: usize) -> String {
-    let mut text = String::new();
+    let mut file = TrafficFile::default();
     for pool in 0..names.div_ceil(10) {
-        let id = format!("p{pool}");
-        let _ = write!(text, "\n[[pools]]\nid = {id:?}\n");
+        file.pool(format!("p{pool}"));
         for end in 0..8 {
             let address = format!("10.{}.{}.{}", 200 + end, pool / 250, pool % 250);
-            text.push_str(&endpoint(&format!("{id}-{end}"), REGIONS[end % 4].0, &address));
+            file.endpoint(format!("p{pool}-{end}"), REGIONS[end % 4].0).address(address);
         }
     }
     for n in 0..names {
         let policy = ["near", "fair", "first"][n % 3];
-        let _ = write!(
-            text,
-            "\n[[names]]\nname = \"dyn-{n}.{ZONE}\"\npool = \"p{}\"\npolicy = {policy:?}\n\
-             ttl = 30\n",
-            n / 10
-        );
+        file.name(format!("dyn-{n}.{ZONE}"), format!("p{}", n / 10)).policy(policy).ttl(30);
     }
-    text
+    file.finish()
 }
 
 /// So many pools by one filter, each over eight of 64 regions that no other pool has together, with a name.
 pub(crate) fn region_sets(pools: usize, filter: &str) -> String {
-    let mut text =
-        format!("\n[[policies]]\nid = \"own\"\n[[policies.filters]]\nkind = {filter:?}\n");
+    let mut file = TrafficFile::default();
+    file.policy("own");
+    file.filter(filter);
     for region in 0..64 {
         let (lat, lon) = (region % 8 * 15 - 50, region / 8 * 40 - 160);
-        let location = format!("{{ lat = {lat}.0, lon = {lon}.0 }}");
-        let _ = write!(text, "\n[[regions]]\nid = \"r{region}\"\nlocation = {location}\n");
+        file.region(format!("r{region}")).location(f64::from(lat), f64::from(lon));
     }
     for pool in 0..pools {
-        let _ = write!(text, "\n[[pools]]\nid = \"own-{pool}\"\n");
+        let id = format!("own-{pool}");
+        file.pool(&id);
         for end in 0..8 {
             // Each digit of the pool's number chooses among the eight regions of a column.
             let region = end * 8 + (pool >> (end * 3)) % 8;
             let address = format!("10.{end}.{}.{}", pool / 250, pool % 250);
-            text.push_str(&endpoint(&format!("own-{pool}-{end}"), &format!("r{region}"), &address));
+            file.endpoint(format!("{id}-{end}"), format!("r{region}")).address(address);
         }
-        let _ = write!(
-            text,
-            "\n[[names]]\nname = \"own-{pool}.{ZONE}\"\npool = \"own-{pool}\"\npolicy = \"own\"\n"
-        );
+        file.name(format!("{id}.{ZONE}"), &id).policy("own");
     }
-    text
+    file.finish()
 }
 
 /// Text of the large zone; every record differs between two editions.
@@ -182,22 +159,27 @@ fn head(serial: u32) -> String {
     format!("{soa}\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n")
 }
 
-fn endpoint(id: &str, region: &str, address: &str) -> String {
-    format!("\n[[pools.endpoints]]\nid = {id:?}\nregion = {region:?}\naddress = {address:?}\n")
+fn steered(file: &mut TrafficFile, kind: &str, pool: &str, policy: &str) {
+    for n in 0..STEERED {
+        file.name(format!("{kind}-{n}.{ZONE}"), pool).policy(policy).ttl(30);
+    }
 }
 
-fn steered(kind: &str, pool: &str, policy: &str) -> String {
-    let name = |n| format!("\n[[names]]\nname = \"{kind}-{n}.{ZONE}\"\n");
-    let rest = format!("pool = {pool:?}\npolicy = {policy:?}\nttl = 30\n");
-    (0..STEERED).map(|n| name(n) + &rest).collect()
-}
-
-fn flipping(probes: &[SocketAddr]) -> String {
-    let mut text = format!("{MONITOR}\n[[pools]]\nid = \"flip\"\nmonitor = \"http\"\n");
+fn flipping(file: &mut TrafficFile, probes: &[SocketAddr]) {
+    // Probes that notice in a fifth of a second.
+    file.monitor("http", "http")
+        .path("/health")
+        .interval("200ms")
+        .recheck("200ms")
+        .timeout("2s")
+        .fall(1)
+        .rise(1)
+        .cooldown("0ms");
+    file.pool("flip").monitor("http");
     for (n, probe) in probes.iter().enumerate() {
         let region = REGIONS[n % REGIONS.len()].0;
-        text.push_str(&endpoint(&format!("flip-{n}"), region, &format!("203.0.113.{}", n + 1)));
-        let _ = writeln!(text, "probe = \"{probe}\"");
+        let address = format!("203.0.113.{}", n + 1);
+        file.endpoint(format!("flip-{n}"), region).address(address).probe(probe);
     }
-    text + &steered("flip", "flip", "near")
+    steered(file, "flip", "flip", "near");
 }

@@ -13,6 +13,7 @@ use gslb_identity::Authority;
 use gslb_model::{Config, document};
 use gslb_state::command::{PutConfig, PutNode, SetDesiredRole};
 use gslb_state::{Command, Reply, State};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::tally::Tally;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -25,14 +26,6 @@ use tokio::time::timeout;
 const LOOK: Duration = Duration::from_millis(100);
 
 const FORMED: Duration = Duration::from_secs(60);
-
-/// Four regions: the registers that clients set and read.
-const TRAFFIC: &str = r#"
-
-[[pools]]
-id = "web"
-monitor = "http"
-"#;
 
 /// The regions whose weights clients set and read.
 pub(crate) const REGIONS: [&str; 4] = ["r1", "r2", "r3", "r4"];
@@ -247,22 +240,19 @@ pub(crate) fn seat(
 
 /// The regions, each with an endpoint in one pool.
 fn config(plan: &Plan) -> Config {
-    let mut text = String::new();
+    let mut file = TrafficFile::default();
     for region in REGIONS {
-        text.push_str(&format!("[[regions]]\nid = \"{region}\"\nweight = 1\n\n"));
+        file.region(region).weight(1);
     }
-    text.push_str(&Plant::monitor(plan.plant));
+    let monitor = Plant::monitor(plan.plant, &mut file);
     if let Some(asked) = plan.endpoints.asked {
-        text.push_str(&format!("vantages = {asked}\n"));
+        monitor.value("vantages", asked);
     }
-    text.push_str(TRAFFIC);
+    file.pool("web").monitor("http");
     for (number, region) in REGIONS.iter().enumerate() {
-        text.push_str(&format!(
-            "\n[[pools.endpoints]]\nid = \"{region}-1\"\nregion = \"{region}\"\n\
-             address = \"192.0.2.{}\"\n",
-            number + 1
-        ));
+        file.endpoint(format!("{region}-1"), region).address(format!("192.0.2.{}", number + 1));
     }
+    let text = file.finish();
     document::read(&text, None, &|path| Err(path.to_owned())).unwrap_or_else(|f| panic!("{f}"))
 }
 

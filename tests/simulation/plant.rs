@@ -9,6 +9,7 @@ use crate::fault_injectors::{EndlessOverride, GoesBack, HealthWithoutVotes, Loca
 use crate::lab::Lab;
 use clap::ValueEnum;
 use gslb_consensus::raft::simulation::{FaultInjector, force_voters};
+use gslb_test_traffic::{Monitor, Table, TrafficFile};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -83,7 +84,7 @@ impl Plant {
     }
 
     /// The monitor of all endpoints, which some of them declare in another way.
-    pub(crate) fn monitor(plant: Option<Self>) -> String {
+    pub(crate) fn monitor(plant: Option<Self>, file: &mut TrafficFile) -> Table<'_, Monitor> {
         let (interval, recheck, cooldown, hold, more) = match plant {
             Some(Self::LongHold) => ("2s", "200ms", "1h", "1h", ""),
             Some(Self::RareProbes) => ("10m", "200ms", "2s", "8s", ""),
@@ -91,11 +92,13 @@ impl Plant {
             Some(Self::NoThresholds) => ("200ms", "200ms", "0ms", "0ms", "rise = 1\nfall = 1\n"),
             _ => ("2s", "200ms", "2s", "8s", ""),
         };
-        format!(
-            "[[monitors]]\nid = \"http\"\nkind = \"http\"\ntimeout = \"400ms\"\n\
-             interval = \"{interval}\"\nrecheck = \"{recheck}\"\n\
-             cooldown = \"{cooldown}\"\nhold = \"{hold}\"\n{more}"
-        )
+        file.monitor("http", "http")
+            .timeout("400ms")
+            .interval(interval)
+            .recheck(recheck)
+            .cooldown(cooldown)
+            .string("hold", hold)
+            .raw(more)
     }
 
     /// What breaks a node with it: node 2, or the observer.

@@ -4,7 +4,7 @@ use crate::client::{Query, Response};
 use crate::cluster::{Cluster, Setup};
 use crate::endpoint::Endpoint;
 use crate::loopback;
-use std::fmt::Write as _;
+use gslb_test_traffic::TrafficFile;
 
 /// With a name that is not steered.
 pub const ZONE: &str = r#"
@@ -80,83 +80,46 @@ pub fn file(servers: &[Endpoint]) -> String {
 
 /// The same over another zone table.
 pub fn with_zone(zone: &str, servers: &[Endpoint]) -> String {
-    let (monitor, of_pool) =
-        if servers.is_empty() { ("", "") } else { (MONITOR, "monitor = \"http\"\n") };
-    let mut text = base(zone) + monitor + "\n[[pools]]\nid = \"web\"\n" + of_pool;
+    let mut file = TrafficFile::extending(base(zone));
+    if servers.is_empty() {
+        file.pool("web");
+    } else {
+        // Probes that notice soon.
+        file.monitor("http", "http")
+            .path("/health")
+            .interval("400ms")
+            .recheck("150ms")
+            .timeout("2s")
+            .fall(2)
+            .rise(2)
+            .cooldown("0ms");
+        file.pool("web").monitor("http");
+    }
     for (index, region) in REGIONS.iter().enumerate() {
         for (family, address) in [("4", region.v4()), ("6", region.v6())] {
             let id = region.id;
-            let _ = write!(
-                text,
-                "\n[[pools.endpoints]]\nid = \"web-{id}-{family}\"\nregion = {id:?}\naddress = {address:?}\n"
-            );
+            let endpoint = file.endpoint(format!("web-{id}-{family}"), id).address(address);
             if let Some(server) = servers.get(index) {
-                let _ = writeln!(text, "probe = \"{}\"", server.address());
+                endpoint.probe(server.address());
             }
         }
     }
-    text + NAMES
+    file.name("www.shop.example.", "web").policy("first-fra");
+    file.name("near.shop.example.", "web").policy("nearest");
+    file.name("shares.shop.example.", "web").policy("shares").ttl(10);
+    file.finish()
 }
 
 pub fn base(zone: &str) -> String {
-    let mut text = zone.to_owned();
-    for Region { id, at: (lat, lon), weight, .. } in &REGIONS {
-        let location = format!("{{ lat = {lat:?}, lon = {lon:?} }}");
-        let _ =
-            write!(text, "\n[[regions]]\nid = {id:?}\nlocation = {location}\nweight = {weight}\n");
+    let mut file = TrafficFile::extending(zone);
+    for Region { id, at: (lat, lon), weight, .. } in REGIONS {
+        file.region(id).location(lat, lon).weight(weight);
     }
-    text + POLICIES
+    file.policy("first-fra");
+    file.filter("failover").strings("order", ["fra", "iad", "sin"]);
+    file.policy("nearest");
+    file.filter("proximity");
+    file.policy("shares");
+    file.filter("weighted");
+    file.finish()
 }
-
-/// Probes that notice soon.
-const MONITOR: &str = r#"
-[[monitors]]
-id = "http"
-kind = "http"
-path = "/health"
-interval = "400ms"
-recheck = "150ms"
-timeout = "2s"
-fall = 2
-rise = 2
-cooldown = "0ms"
-"#;
-
-const POLICIES: &str = r#"
-[[policies]]
-id = "first-fra"
-
-[[policies.filters]]
-kind = "failover"
-order = ["fra", "iad", "sin"]
-
-[[policies]]
-id = "nearest"
-
-[[policies.filters]]
-kind = "proximity"
-
-[[policies]]
-id = "shares"
-
-[[policies.filters]]
-kind = "weighted"
-"#;
-
-const NAMES: &str = r#"
-[[names]]
-name = "www.shop.example."
-pool = "web"
-policy = "first-fra"
-
-[[names]]
-name = "near.shop.example."
-pool = "web"
-policy = "nearest"
-
-[[names]]
-name = "shares.shop.example."
-pool = "web"
-policy = "shares"
-ttl = 10
-"#;

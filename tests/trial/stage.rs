@@ -4,12 +4,12 @@ use crate::api::Api;
 use crate::certificates::{Certificates, NAME};
 use crate::plan::{is_tls, region_of};
 use crate::server::Server;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::hosts::Hosts;
 use gslb_tests::operator::{Operator, list};
 use gslb_tests::registers::first;
 use gslb_tests::{traffic, wait};
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -116,34 +116,34 @@ pub(crate) fn addresses(fits: impl Fn(usize) -> bool) -> Vec<String> {
 }
 
 fn file(servers: &[Server], authority: &str) -> String {
-    let mut text = traffic::base(traffic::ZONE);
-    let pace = format!(
-        "interval = \"700ms\"\nrecheck = \"250ms\"\ntimeout = \"1s\"\nfall = 2\nrise = 2\n\
-         cooldown = \"{COOLDOWN_MS}ms\"\nhold = \"{HOLD_MS}ms\"\n"
-    );
-    let _ = write!(
-        text,
-        "[[monitors]]\nid = \"http\"\nkind = \"http\"\npath = \"/health\"\n{pace}\
-         [[monitors]]\nid = \"https\"\nkind = \"https\"\nhost = \"{NAME}\"\nca = '''\n{authority}'''\n\
-         {pace}"
-    );
+    let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
+    for kind in ["http", "https"] {
+        let monitor = file
+            .monitor(kind, kind)
+            .interval("700ms")
+            .recheck("250ms")
+            .timeout("1s")
+            .fall(2)
+            .rise(2)
+            .cooldown(format!("{COOLDOWN_MS}ms"))
+            .string("hold", format!("{HOLD_MS}ms"));
+        if kind == "http" {
+            monitor.path("/health");
+        } else {
+            monitor.string("host", NAME).string("ca", authority);
+        }
+    }
     for (pool, monitor) in POOLS.iter().zip(["http", "https"]) {
-        let _ = write!(text, "[[pools]]\nid = {pool:?}\nmonitor = {monitor:?}\nendpoints = [\n");
+        file.pool(pool).monitor(monitor);
         for (endpoint, server) in servers.iter().enumerate() {
             if POOLS[usize::from(is_tls(endpoint))] == *pool {
                 let (id, region) = (id_of(endpoint), REGIONS[region_of(endpoint)]);
-                let (address, probe) = (address_of(endpoint), server.address());
-                let _ = writeln!(
-                    text,
-                    "{{ id = {id:?}, region = {region:?}, address = {address:?}, probe = \"{probe}\" }},"
-                );
+                file.endpoint(id, region).address(address_of(endpoint)).probe(server.address());
             }
         }
-        text.push_str("]\n");
     }
     for Name { name, pool, policy } in NAMES {
-        let pool = POOLS[pool];
-        let _ = write!(text, "[[names]]\nname = {name:?}\npool = {pool:?}\npolicy = {policy:?}\n");
+        file.name(name, POOLS[pool]).policy(policy);
     }
-    text
+    file.finish()
 }

@@ -9,6 +9,7 @@ use crate::busy_work::{self, Work};
 use crate::figures::{Figures, quantile};
 use crate::lab;
 use crate::options::Options;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::endpoint::Endpoint;
@@ -16,7 +17,6 @@ use gslb_tests::operator::list;
 use gslb_tests::{loopback, traffic};
 use serde_json::json;
 use std::collections::HashMap;
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -136,24 +136,17 @@ fn address(endpoint: usize) -> String {
 }
 
 fn traffic_file(servers: &[Endpoint], healthy: SocketAddr) -> String {
-    let mut text = traffic::base(traffic::ZONE);
-    let interval = PROBE_INTERVAL.as_secs();
-    let _ = write!(
-        text,
-        "[[monitors]]\nid = \"http\"\nkind = \"http\"\npath = \"/health\"\ninterval = \"{interval}s\"\n\
-         timeout = \"3s\"\nfall = 1\n[[pools]]\nid = \"edge\"\nmonitor = \"http\"\nendpoints = [\n"
-    );
+    let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
+    let interval = format!("{}s", PROBE_INTERVAL.as_secs());
+    file.monitor("http", "http").path("/health").interval(interval).timeout("3s").fall(1);
+    file.pool("edge").monitor("http");
     for endpoint in 0..ENDPOINTS {
         let server = servers.get(endpoint / 2).filter(|_| endpoint % 2 == 0);
-        let (address, probe) = (address(endpoint), server.map_or(healthy, Endpoint::address));
-        let _ = writeln!(
-            text,
-            "{{ id = \"e{endpoint}\", region = \"fra\", address = \"{address}\", probe = \"{probe}\" }},"
-        );
+        let probe = server.map_or(healthy, Endpoint::address);
+        file.endpoint(format!("e{endpoint}"), "fra").address(address(endpoint)).probe(probe);
     }
-    text.push_str("]\n");
     for name in 0..NAMES {
-        let _ = writeln!(text, "[[names]]\nname = \"n{name}.shop.example.\"\npool = \"edge\"");
+        file.name(format!("n{name}.shop.example."), "edge");
     }
-    text
+    file.finish()
 }

@@ -4,11 +4,11 @@ use crate::lab;
 use crate::options::Options;
 use crate::primary::{Content, Primary};
 use clap::ValueEnum;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::{tree, wait};
 use serde_json::{Value, json};
-use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
@@ -163,12 +163,11 @@ impl<'b> Worker<'b> {
     fn transfer_zones(&mut self) {
         let primary = Primary::start(Content::Zones { records: 12, text_bytes: 10 }).address;
         let zones = (self.round - 1) * ZONES_PER_ROUND..self.round * ZONES_PER_ROUND;
+        let mut file = TrafficFile::default();
         for zone in zones.clone() {
-            let _ = writeln!(
-                self.file,
-                "[[zones]]\nname = \"z{zone}.example\"\nprimaries = [\"{primary}\"]"
-            );
+            file.zone(format!("z{zone}.example")).strings("primaries", [primary]);
         }
+        self.file += &file.finish();
         self.cluster.apply_within(&self.file, TIMEOUT);
         for zone in zones {
             let query = Query::new(&format!("z{zone}.example."), "SOA");
@@ -186,58 +185,50 @@ fn scatter(seed: usize) -> usize {
 }
 
 fn regions() -> String {
-    let mut text = String::new();
+    let mut file = TrafficFile::default();
     for region in 0..REGIONS {
         let (lat, lon) = (scatter(region) % 60, scatter(region + REGIONS) % 340);
-        let location = format!("{{ lat = {lat}.0, lon = {:.1} }}", lon as f64 - 170.0);
-        let _ = writeln!(text, "[[regions]]\nid = \"r{region}\"\nlocation = {location}");
+        file.region(format!("r{region}")).location(lat as f64, lon as f64 - 170.0);
     }
-    text
+    file.finish()
 }
 
 /// Declares a pool with one endpoint in each of the regions, and a name for it.
-fn pool(text: &mut String, number: usize, regions: impl Iterator<Item = usize>, policy: &str) {
-    let _ = writeln!(text, "[[pools]]\nid = \"p{number}\"\nendpoints = [");
+fn pool(file: &mut TrafficFile, number: usize, regions: impl Iterator<Item = usize>, policy: &str) {
+    file.pool(format!("p{number}"));
     for region in regions {
         let address = format!("192.0.2.{}", region + 1);
-        let _ = writeln!(
-            text,
-            "{{ id = \"p{number}-{region}\", region = \"r{region}\", address = \"{address}\" }},"
-        );
+        file.endpoint(format!("p{number}-{region}"), format!("r{region}")).address(address);
     }
-    let name = format!("p{number}.shop.example.");
-    let _ = writeln!(
-        text,
-        "]\n[[names]]\nname = \"{name}\"\npool = \"p{number}\"\npolicy = \"{policy}\""
-    );
+    file.name(format!("p{number}.shop.example."), format!("p{number}")).policy(policy);
 }
 
 /// Declares 60 pools, each in its own 16 of the regions.
 fn pools(filter: &str) -> String {
-    let mut text = format!("[[policies]]\nid = \"best\"\nfilters = [{{ kind = \"{filter}\" }}]\n");
+    let mut file = TrafficFile::default();
+    file.policy("best");
+    file.filter(filter);
     for number in 0..60 {
         let mut regions: Vec<usize> = (0..REGIONS).collect();
         regions.sort_by_key(|region| scatter(scatter(number * REGIONS + region)));
-        pool(&mut text, number, regions.into_iter().take(16), "best");
+        pool(&mut file, number, regions.into_iter().take(16), "best");
     }
-    text
+    file.finish()
 }
 
 /// Declares names with their own rules for four countries, which differ in each round.
 fn policies(round: usize) -> String {
-    let mut text = String::new();
+    let mut file = TrafficFile::default();
     for number in 0..POLICIES {
-        let _ = writeln!(
-            text,
-            "[[policies]]\nid = \"g{number}\"\nfilters = [{{ kind = \"geo\", rules = ["
-        );
-        for rule in 0..4 {
+        let rules = [0, 1, 2, 3].map(|rule| {
             let draw = scatter(scatter((round * POLICIES + number) * 4 + rule));
             let (country, region) = (COUNTRIES[4 * rule + draw % 4], draw / 4 % 5);
-            let _ = writeln!(text, "{{ country = \"{country}\", regions = [\"r{region}\"] }},");
-        }
-        text.push_str("{ anywhere = true, regions = [\"r0\"] }] }]\n");
-        pool(&mut text, number, 0..5, &format!("g{number}"));
+            format!("{{ country = \"{country}\", regions = [\"r{region}\"] }}, ")
+        });
+        let rules = format!("[{}{{ anywhere = true, regions = [\"r0\"] }}]", rules.concat());
+        file.policy(format!("g{number}"));
+        file.filter("geo").value("rules", rules);
+        pool(&mut file, number, 0..5, &format!("g{number}"));
     }
-    text
+    file.finish()
 }

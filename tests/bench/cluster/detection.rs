@@ -12,12 +12,12 @@
 use crate::figures::{Figures, ms};
 use crate::lab;
 use crate::options::Options;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::list;
 use gslb_tests::{loopback, traffic, wait};
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -106,21 +106,21 @@ fn address(victim: usize) -> String {
 
 /// A name for each victim, and an endpoint of another region behind it.
 fn traffic(victims: &[Endpoint], well: SocketAddr, fall: u8) -> String {
-    let mut text = traffic::base(traffic::ZONE);
-    let _ = write!(
-        text,
-        "[[monitors]]\nid = \"http\"\nkind = \"http\"\npath = \"/health\"\ninterval = \"1s\"\n\
-         recheck = \"1s\"\ntimeout = \"1s\"\nfall = {fall}\nrise = 1\ncooldown = \"0ms\"\n"
-    );
+    let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
+    file.monitor("http", "http")
+        .path("/health")
+        .interval("1s")
+        .recheck("1s")
+        .timeout("1s")
+        .fall(fall)
+        .rise(1)
+        .cooldown("0ms");
     for (victim, endpoint) in victims.iter().enumerate() {
-        let (given, probe) = (address(victim), endpoint.address());
-        let _ = write!(
-            text,
-            "[[pools]]\nid = \"p{victim}\"\nmonitor = \"http\"\nendpoints = [\n\
-             {{ id = \"a{victim}\", region = \"fra\", address = \"{given}\", probe = \"{probe}\" }},\n\
-             {{ id = \"b{victim}\", region = \"iad\", address = \"{OTHER}\", probe = \"{well}\" }},\n]\n\
-             [[names]]\nname = \"n{victim}.shop.example.\"\npool = \"p{victim}\"\npolicy = \"first-fra\"\n"
-        );
+        let (pool, probe) = (format!("p{victim}"), endpoint.address());
+        file.pool(&pool).monitor("http");
+        file.endpoint(format!("a{victim}"), "fra").address(address(victim)).probe(probe);
+        file.endpoint(format!("b{victim}"), "iad").address(OTHER).probe(well);
+        file.name(format!("n{victim}.shop.example."), &pool).policy("first-fra");
     }
-    text
+    file.finish()
 }

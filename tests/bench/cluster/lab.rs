@@ -1,6 +1,7 @@
 //! A cluster of three nodes and the clients beside it.
 
 use crate::api::Api;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::traffic;
 use std::fmt::Write as _;
@@ -19,14 +20,14 @@ pub(crate) fn setup(timers: &'static str) -> Setup {
 }
 
 pub(crate) fn large(records: usize) -> String {
-    let mut text = traffic::file(&[]);
-    text.push_str("[[zones]]\nname = \"large.example.\"\nrecords = \"\"\"\n");
-    text.push_str("@ 300 SOA ns1 host 1 7200 900 86400 60\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n");
+    let mut lines =
+        "@ 300 SOA ns1 host 1 7200 900 86400 60\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n".to_owned();
     for record in 0..records {
-        let _ = writeln!(text, "x{record} 300 A 192.0.2.{}", record % 250);
+        let _ = writeln!(lines, "x{record} 300 A 192.0.2.{}", record % 250);
     }
-    text.push_str("\"\"\"\n");
-    text
+    let mut file = TrafficFile::extending(traffic::file(&[]));
+    file.zone("large.example.").records(lines);
+    file.finish()
 }
 
 pub(crate) fn admin(cluster: &Cluster) -> PathBuf {

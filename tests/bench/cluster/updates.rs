@@ -4,9 +4,9 @@ use crate::figures::{Figures, ms, quantile};
 use crate::options::Options;
 use crate::{lab, time_used, updater, writes};
 use futures::future::join_all;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::traffic;
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
@@ -152,18 +152,13 @@ fn in_file(options: &Options, figures: &mut Figures) {
 
 /// A traffic file with 100,000 steered names over 100 pools.
 fn steered_names() -> String {
-    let mut text = traffic::file(&[]);
+    let mut file = TrafficFile::extending(traffic::file(&[]));
     for pool in 0..100 {
-        let endpoint =
-            format!("id = \"e{pool}\", region = \"iad\", address = \"203.0.113.{pool}\"");
-        let _ = writeln!(text, "[[pools]]\nid = \"p{pool}\"\nendpoints = [{{ {endpoint} }}]");
+        file.pool(format!("p{pool}"));
+        file.endpoint(format!("e{pool}"), "iad").address(format!("203.0.113.{pool}"));
     }
     for name in 0..RECORDS {
-        let pool = name % 100;
-        let _ = writeln!(
-            text,
-            "[[names]]\nname = \"n{name}.shop.example\"\npool = \"p{pool}\"\nttl = 31"
-        );
+        file.name(format!("n{name}.shop.example"), format!("p{}", name % 100)).ttl(31);
     }
-    text
+    file.finish()
 }

@@ -1,6 +1,7 @@
 //! `gslbctl doctor` with real faults: nodes on hosts of their own, behind firewalls.
 
 use crate::traffic;
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::hosts::Hosts;
 use gslb_tests::operator::{Operator, Said, list};
@@ -14,7 +15,9 @@ const SERVERS: &str = "NS ns1.shop.example.\nshop.example. 300 NS ns2.shop.examp
 
 fn zone(name: &str, records: &str) -> String {
     let soa = "@ 300 SOA ns1 host 1 7200 900 86400 60";
-    format!("[[zones]]\nname = \"{name}\"\nrecords = '''\n{soa}\n{records}'''\n")
+    let mut file = TrafficFile::default();
+    file.zone(name).records(format!("{soa}\n{records}"));
+    file.finish()
 }
 
 /// Its findings, each as `level check: finding`.

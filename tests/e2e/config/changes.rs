@@ -1,6 +1,7 @@
 //! What an operator changes is followed by all nodes.
 
 use crate::traffic::{self, REGIONS, gives, www};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
@@ -43,14 +44,12 @@ const LARGE: usize = 5_200;
 fn a_large_file_is_followed_by_what_changed_of_it() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let large = |gone: usize, nearest: usize| {
-        let mut text = traffic::file(&[]);
+        let mut file = TrafficFile::extending(traffic::file(&[]));
         for name in (0..LARGE).filter(|name| *name != gone) {
             let policy = if name == nearest { "nearest" } else { "first-fra" };
-            text.push_str(&format!(
-                "[[names]]\nname = \"n{name}.shop.example.\"\npool = \"web\"\npolicy = {policy:?}\n"
-            ));
+            file.name(format!("n{name}.shop.example."), "web").policy(policy);
         }
-        text
+        file.finish()
     };
     cluster.apply(&large(LARGE, LARGE));
     let applied = cluster.apply(&large(17, 4_000));

@@ -1,6 +1,7 @@
 //! What scripts rely on, and the samples in deploy/pipelines against a node.
 
 use crate::traffic::{self, gives, www};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::operator::{Operator, Said, list};
 use gslb_tests::{programs, tree};
@@ -43,13 +44,14 @@ fn scripts_can_run_twice_and_monitors_get_their_exit_codes() {
     operator.run("drain fra --for 3h --reason x --wait", &[]);
     check("status --check", 1, "GSLB WARNING - ");
     // Nothing listens there.
-    let dead = format!(
-        "[[monitors]]\nid = \"tcp\"\nkind = \"tcp\"\nport = 9\ninterval = \"400ms\"\nfall = 1\n\
-        [[pools]]\nid = \"dead\"\nmonitor = \"tcp\"\nendpoints = [{{ id = \"d\", region = \"iad\", \
-        address = \"192.0.2.1\", probe = \"{}:9\" }}]\n[[names]]\nname = \"dead.shop.example\"\npool = \"dead\"\n",
-        cluster.nodes[0].address()
-    );
-    cluster.apply(&(traffic::file(&[]) + &dead));
+    let mut dead = TrafficFile::extending(traffic::file(&[]));
+    dead.monitor("tcp", "tcp").value("port", 9).interval("400ms").fall(1);
+    dead.pool("dead").monitor("tcp");
+    dead.endpoint("d", "iad")
+        .address("192.0.2.1")
+        .probe(format!("{}:9", cluster.nodes[0].address()));
+    dead.name("dead.shop.example", "dead");
+    cluster.apply(&dead.finish());
     operator.wait_for("status --check", "GSLB CRITICAL - ");
     assert_eq!(operator.attempt("status --check --json", &[]).json()["state"], "critical");
     check("status --check", 2, "GSLB CRITICAL - ");
@@ -217,9 +219,12 @@ fn a_removal_is_applied_once_its_number_is_confirmed(
     runner: &Runner,
     file: &str,
 ) {
-    let name = |n| format!("[[names]]\nname = \"old{n}.shop.example\"\npool = \"web\"\n");
     let few = traffic::file(&[]);
-    runner.write("traffic.toml", &(few.clone() + &(0..12).map(name).collect::<String>()));
+    let mut many = TrafficFile::extending(&few);
+    for n in 0..12 {
+        many.name(format!("old{n}.shop.example"), "web");
+    }
+    runner.write("traffic.toml", &many.finish());
     let has_them = || cluster.operator.export().contains("old11");
     let plan = runner.run(file, "plan", &[]);
     assert!(plan.code == 0 && plan.out.contains("+ names[old11") && !has_them(), "{plan:?}");

@@ -7,6 +7,7 @@
 //! The zone does not lie under `test.`, which resolvers answer themselves.
 
 use crate::traffic::{self, gives};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
@@ -71,17 +72,15 @@ pub(crate) fn unbound(folder: &Path, at: SocketAddr, server: &str, zones: &str) 
 
 /// The traffic file, with the nodes as name servers of the zone, a wildcard, and short TTLs.
 fn traffic(nodes: &[IpAddr], servers: &[Endpoint; 3]) -> String {
-    let mut zone = "[[zones]]\nname = \"shop.example.\"\nrecords = \"\"\"\n\
-        @ 300 SOA ns1 host 1 7200 900 86400 60\n"
-        .to_owned();
+    let mut records = "@ 300 SOA ns1 host 1 7200 900 86400 60\n".to_owned();
     for (node, number) in nodes.iter().zip(1..) {
-        let _ = write!(zone, "@ 300 NS ns{number}\nns{number} 300 A {node}\n");
+        let _ = write!(records, "@ 300 NS ns{number}\nns{number} 300 A {node}\n");
     }
-    zone.push_str("\"\"\"\n");
-    let wildcard =
-        "\n[[names]]\nname = \"*.tenants.shop.example.\"\npool = \"web\"\npolicy = \"first-fra\"\n";
-    let file = traffic::with_zone(&zone, servers) + wildcard;
-    file.replace("policy = \"first-fra\"\n", "policy = \"first-fra\"\nttl = 1\n")
+    let mut zone = TrafficFile::default();
+    zone.zone("shop.example.").records(records);
+    let mut file = TrafficFile::extending(traffic::with_zone(&zone.finish(), servers));
+    file.name("*.tenants.shop.example.", "web").policy("first-fra");
+    file.finish().replace("policy = \"first-fra\"\n", "policy = \"first-fra\"\nttl = 1\n")
 }
 
 #[test]

@@ -1,28 +1,27 @@
 //! Failover during large changes, and the fallback after a change has killed a node.
 
 use crate::traffic::{self, REGIONS, gives, www};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
 use gslb_tests::{programs, wait};
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
 /// Returns the usual traffic file, with names for one region whose endpoints do not fit into one answer.
 fn with_large_pool(names: usize, endpoints: usize) -> String {
-    let mut text = traffic::file(&[]) + "[[pools]]\nid = \"edge\"\nendpoints = [\n";
+    let mut file = TrafficFile::extending(traffic::file(&[]));
+    file.pool("edge");
     for n in 1..=endpoints {
-        let _ = writeln!(text, r#"{{ id = "e{n}", region = "sin", address = "192.0.2.{n}" }},"#);
-        let _ =
-            writeln!(text, r#"{{ id = "f{n}", region = "sin", address = "2001:db8:1::{n}" }},"#);
+        file.endpoint(format!("e{n}"), "sin").address(format!("192.0.2.{n}"));
+        file.endpoint(format!("f{n}"), "sin").address(format!("2001:db8:1::{n}"));
     }
-    text.push_str("]\n");
     for n in 0..names {
-        let _ = writeln!(text, "[[names]]\nname = \"n{n}.shop.example.\"\npool = \"edge\"");
+        file.name(format!("n{n}.shop.example."), "edge");
     }
-    text
+    file.finish()
 }
 
 /// Returns the addresses in signed answers for the first names.

@@ -1,5 +1,6 @@
 //! Load balancers say themselves how many of their servers are up, and clients follow.
 
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
@@ -50,40 +51,19 @@ fn nginx(folder: &Path, at: IpAddr) -> Process {
 }
 
 fn traffic([fra, iad, own]: [IpAddr; 3]) -> String {
-    format!(
-        r#"
-regions = [{{ id = "fra" }}, {{ id = "iad" }}]
-{ZONE}
-[[monitors]]
-id = "haproxy"
-kind = "haproxy"
-backend = "web"
-interval = "500ms"
-cooldown = "0ms"
-[[monitors]]
-id = "nginx"
-kind = "nginx"
-interval = "500ms"
-[[pools]]
-id = "web"
-monitor = "haproxy"
-partial_weight = true
-endpoints = [
-  {{ id = "lb-fra", region = "fra", address = "{fra}" }},
-  {{ id = "lb-iad", region = "iad", address = "{iad}" }},
-]
-[[pools]]
-id = "own"
-monitor = "nginx"
-endpoints = [{{ id = "own-fra", region = "fra", address = "{own}" }}]
-[[names]]
-name = "www.shop.example"
-pool = "web"
-[[names]]
-name = "own.shop.example"
-pool = "own"
-"#
-    )
+    let mut file = TrafficFile::extending(ZONE);
+    file.region("fra");
+    file.region("iad");
+    file.monitor("haproxy", "haproxy").string("backend", "web").interval("500ms").cooldown("0ms");
+    file.monitor("nginx", "nginx").interval("500ms");
+    file.pool("web").monitor("haproxy").value("partial_weight", true);
+    file.endpoint("lb-fra", "fra").address(fra);
+    file.endpoint("lb-iad", "iad").address(iad);
+    file.pool("own").monitor("nginx");
+    file.endpoint("own-fra", "fra").address(own);
+    file.name("www.shop.example", "web");
+    file.name("own.shop.example", "own");
+    file.finish()
 }
 
 #[test]
@@ -131,24 +111,15 @@ fn a_region_whose_balancer_exceeds_its_limits_gives_traffic_away() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let [fra, iad] = [(); 2].map(|()| loopback::fresh());
     let _running = [fra, iad].map(|at| nginx(cluster.folder(), at));
-    cluster.apply(&format!(
-        r#"
-regions = [
-  {{ id = "fra", limits = {{ connections = 10 }} }},
-  {{ id = "iad", limits = {{ connections = 1000 }} }},
-]
-monitors = [{{ id = "nginx", kind = "nginx", interval = "500ms" }}]
-names = [{{ name = "www.shop.example", pool = "web" }}]
-{ZONE}
-[[pools]]
-id = "web"
-monitor = "nginx"
-endpoints = [
-  {{ id = "lb-fra", region = "fra", address = "{fra}" }},
-  {{ id = "lb-iad", region = "iad", address = "{iad}" }},
-]
-"#
-    ));
+    let mut file = TrafficFile::extending(ZONE);
+    file.region("fra").value("limits", "{ connections = 10 }");
+    file.region("iad").value("limits", "{ connections = 1000 }");
+    file.monitor("nginx", "nginx").interval("500ms");
+    file.pool("web").monitor("nginx");
+    file.endpoint("lb-fra", "fra").address(fra);
+    file.endpoint("lb-iad", "iad").address(iad);
+    file.name("www.shop.example", "web");
+    cluster.apply(&file.finish());
     let status = || cluster.operator.json("status");
     let region = |id| find(&status()["regions"], "id", id).clone();
     wait::until_true("NGINX to tell its connections", || region("fra")["limit_percent"] == 10);

@@ -1,6 +1,7 @@
 //! Endpoints that die and come back.
 
 use crate::traffic::{self, gives, www};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, list};
 use gslb_tests::wait;
@@ -111,16 +112,13 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
 fn a_region_with_most_of_the_endpoints_that_dies_is_followed_and_the_brake_stays_off() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
-    let mut text = traffic::file(&servers);
+    let mut file = TrafficFile::extending(traffic::file(&servers));
     for number in 0..12 {
-        text.push_str(&format!(
-            "[[pools.endpoints]]\nid = \"web-fra-big-{number}\"\nregion = \"fra\"\n\
-             address = \"198.51.100.{}\"\nprobe = \"{}\"\n",
-            100 + number,
-            servers[0].address()
-        ));
+        file.endpoint(format!("web-fra-big-{number}"), "fra")
+            .address(format!("198.51.100.{}", 100 + number))
+            .probe(servers[0].address());
     }
-    cluster.apply(&text);
+    cluster.apply(&file.finish());
     let www = www();
     let fra_is = |state: &str| {
         let what = format!("all nodes to find fra {state}");

@@ -1,6 +1,7 @@
 //! How a region comes back whose endpoints were down, on real nodes.
 
 use crate::traffic::{self, REGIONS};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::wait;
@@ -20,10 +21,11 @@ fn a_region_that_comes_back_gets_its_answers_step_by_step_and_for_a_shorter_time
     let cluster = Cluster::form(&Setup::default());
     let file = traffic::file(&servers);
     let slow = file.replace("id = \"web\"\n", "id = \"web\"\nslow_start = \"30s\"\n");
-    let order = "\n[[policies]]\nid = \"order\"\n\
-                 filters = [{ kind = \"failover\", order = [\"fra\", \"iad\", \"sin\"] }]\n\
-                 [[names]]\nname = \"order.shop.example.\"\npool = \"web\"\npolicy = \"order\"\nttl_min = 5\n";
-    cluster.apply(&(slow + order));
+    let mut file = TrafficFile::extending(slow);
+    file.policy("order");
+    file.filter("failover").strings("order", ["fra", "iad", "sin"]);
+    file.name("order.shop.example.", "web").policy("order").value("ttl_min", 5);
+    cluster.apply(&file.finish());
     let asked = Query::new("order.shop.example.", "A");
     // Each keeps its region for a while.
     let clients: Vec<Query> =

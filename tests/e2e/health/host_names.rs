@@ -1,5 +1,6 @@
 //! Endpoints that are known by a host name, as cloud load balancers are: their addresses are looked up, answered and probed.
 
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
@@ -10,52 +11,35 @@ use std::net::{IpAddr, SocketAddr};
 /// The zone of the provider, with these records of its load balancer.
 fn provider(serial: u32, records: &[String]) -> String {
     let records: String = records.iter().map(|of| format!("lb.fra 1 {of}\n")).collect();
-    format!(
-        "[[zones]]\nname = \"cloud.example\"\nrecords = \"\"\"\n@ 300 SOA ns host {serial} 7200 900 86400 1\n\
-         @ 300 NS ns\nns 300 A 192.0.2.53\n{records}\"\"\"\n"
-    )
+    let mut file = TrafficFile::default();
+    file.zone("cloud.example").records(format!(
+        "@ 300 SOA ns host {serial} 7200 900 86400 1\n@ 300 NS ns\nns 300 A 192.0.2.53\n{records}"
+    ));
+    file.finish()
 }
 
 /// At the apex, below it, and beside a region with an address.
 fn shop(port: u16, iad: SocketAddr) -> String {
-    format!(
-        r#"
-regions = [{{ id = "fra" }}, {{ id = "iad" }}]
-{ZONE}
-[[monitors]]
-id = "http"
-kind = "http"
-port = {port}
-interval = "500ms"
-rise = 1
-fall = 2
-cooldown = "0ms"
-[[policies]]
-id = "home"
-filters = [{{ kind = "failover", order = ["fra", "iad"] }}]
-[[pools]]
-id = "lb"
-endpoints = [{{ id = "lb-fra", region = "fra", alias = "lb.fra.cloud.example" }}]
-[[pools]]
-id = "probed"
-monitor = "http"
-brake = "off"
-endpoints = [
-  {{ id = "p-fra", region = "fra", alias = "lb.fra.cloud.example" }},
-  {{ id = "p-iad", region = "iad", address = "198.51.100.2", probe = "{iad}" }},
-]
-[[names]]
-name = "shop.example"
-pool = "lb"
-[[names]]
-name = "www.shop.example"
-pool = "lb"
-[[names]]
-name = "app.shop.example"
-pool = "probed"
-policy = "home"
-"#
-    )
+    let mut file = TrafficFile::extending(ZONE);
+    file.region("fra");
+    file.region("iad");
+    file.monitor("http", "http")
+        .value("port", port)
+        .interval("500ms")
+        .rise(1)
+        .fall(2)
+        .cooldown("0ms");
+    file.policy("home");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.pool("lb");
+    file.endpoint("lb-fra", "fra").string("alias", "lb.fra.cloud.example");
+    file.pool("probed").monitor("http").string("brake", "off");
+    file.endpoint("p-fra", "fra").string("alias", "lb.fra.cloud.example");
+    file.endpoint("p-iad", "iad").address("198.51.100.2").probe(iad);
+    file.name("shop.example", "lb");
+    file.name("www.shop.example", "lb");
+    file.name("app.shop.example", "probed").policy("home");
+    file.finish()
 }
 
 fn gives(address: IpAddr) -> impl Fn(&Response) -> bool {

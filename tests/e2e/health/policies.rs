@@ -2,6 +2,7 @@
 
 use crate::health::endpoints::{wait_for_all, wait_for_brake};
 use crate::traffic::{self, REGIONS};
+use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
@@ -11,14 +12,12 @@ const ALL: [usize; 3] = [0, 1, 2];
 
 /// A name over pool `web` for each of these policies: its id, and what stands in its table.
 fn with_policies(file: &str, policies: &[(&str, &str)]) -> String {
-    let mut text = file.to_owned();
+    let mut file = TrafficFile::extending(file);
     for (id, lines) in policies {
-        text.push_str(&format!(
-            "[[policies]]\nid = \"{id}\"\n{lines}\n[[names]]\nname = \"{id}.shop.example.\"\n\
-             pool = \"web\"\npolicy = \"{id}\"\n"
-        ));
+        file.policy(id).raw(lines);
+        file.name(format!("{id}.shop.example."), "web").policy(id);
     }
-    text
+    file.finish()
 }
 
 fn addresses(region: usize) -> Vec<String> {
@@ -53,11 +52,11 @@ fn all_kinds(servers: &[Endpoint; 3], sorry: &Endpoint) -> String {
         ],
     );
     let at = sorry.address();
-    format!(
-        "{file}\n[[pools]]\nid = \"sorry\"\nmonitor = \"http\"\nendpoints = [\n\
-         {{ id = \"s4\", region = \"sin\", address = \"192.0.2.99\", probe = \"{at}\" }},\n\
-         {{ id = \"s6\", region = \"sin\", address = \"2001:db8::99\", probe = \"{at}\" }},\n]\n"
-    )
+    let mut file = TrafficFile::extending(file);
+    file.pool("sorry").monitor("http");
+    file.endpoint("s4", "sin").address("192.0.2.99").probe(at);
+    file.endpoint("s6", "sin").address("2001:db8::99").probe(at);
+    file.finish()
 }
 
 fn asked(name: &str) -> Query {
@@ -350,11 +349,11 @@ fn a_node_that_is_cut_off_leaves_out_what_its_own_probes_call_down_if_it_is_told
     let file = traffic::file(&servers);
     let file = file.replace("cooldown = \"0ms\"", "cooldown = \"5m\"");
     let at = servers[0].address();
-    cluster.apply(&format!(
-        "{file}\n[[pools]]\nid = \"lone\"\nmonitor = \"http\"\nendpoints = [\n\
-         {{ id = \"lone\", region = \"fra\", address = \"192.0.2.9\", probe = \"{at}\" }},\n]\n\
-         [[names]]\nname = \"lone.shop.example.\"\npool = \"lone\"\n"
-    ));
+    let mut file = TrafficFile::extending(file);
+    file.pool("lone").monitor("http");
+    file.endpoint("lone", "fra").address("192.0.2.9").probe(at);
+    file.name("lone.shop.example.", "lone");
+    cluster.apply(&file.finish());
     tell_when_stale(&mut cluster, "subtract");
     let www = asked("www");
     cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
