@@ -21,10 +21,10 @@ use gslb_model::document;
 use gslb_node::hosts::{Found, HostNames};
 use gslb_node::probe::{Board, Heartbeats, Measures, Outlets, ProbeRates, Scheduler};
 use gslb_state::{Hosts, State};
+use gslb_test_traffic::TrafficFile;
 use hickory_proto::op::Message;
 use hickory_proto::rr::rdata::A;
 use hickory_proto::rr::{RData, Record, RecordType};
-use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Read, Write as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::process::{Child, Command, ExitCode, Stdio};
@@ -133,27 +133,24 @@ fn answer(mut stream: TcpStream) {
 
 /// The configuration: pools of endpoints, each with an address of its own; half of them may have a name instead.
 fn traffic(port: u16, by_name: bool) -> String {
-    let mut text = "[[regions]]\nid = \"here\"\n[[monitors]]\nid = \"http\"\nkind = \"http\"\n\
-                    path = \"/health\"\ninterval = \"10s\"\n"
-        .to_owned();
+    let mut file = TrafficFile::default();
+    file.region("here");
+    file.monitor("http", "http").path("/health").interval("10s");
     let (all, each) = ENDPOINTS;
     for pool in 0..all / each {
-        let _ = write!(text, "[[pools]]\nid = \"p{pool}\"\nmonitor = \"http\"\nendpoints = [\n");
+        file.pool(format!("p{pool}")).monitor("http");
         for number in pool * each..(pool + 1) * each {
             let low = number % 250 + 1;
             let host = match by_name && number % 2 == 1 {
                 true => format!("e{number}.hosts.example"),
                 false => address(number),
             };
-            let _ = writeln!(
-                text,
-                "{{ id = \"e{number}\", region = \"here\", address = \"192.0.2.{low}\", probe = \
-                 \"{host}:{port}\" }},"
-            );
+            file.endpoint(format!("e{number}"), "here")
+                .address(format!("192.0.2.{low}"))
+                .probe(format!("{host}:{port}"));
         }
-        text.push_str("]\n");
     }
-    text
+    file.finish()
 }
 
 fn measure(is_held: bool, by_name: bool) -> ExitCode {

@@ -212,6 +212,7 @@ mod tests {
     use super::*;
     use crate::probe::declared;
     use gslb_state::Health;
+    use gslb_test_traffic::TrafficFile;
     use std::net::TcpListener;
     use std::sync::Mutex;
     use std::sync::atomic::{AtomicUsize, Ordering};
@@ -220,18 +221,14 @@ mod tests {
 
     /// A pool of endpoints on loopback ports; `slow` is accepted by the system but never answers.
     fn config(ports: &[(&str, u16)], interval: &str) -> Arc<Config> {
-        let endpoints: String = ports
-            .iter()
-            .map(|(id, port)| {
-                format!("{{ id = \"{id}\", region = \"eu\", address = \"192.0.2.1\", probe = \"127.0.0.1:{port}\" }},")
-            })
-            .collect();
-        let text = format!(
-            "[[regions]]\nid = \"eu\"\n[[monitors]]\nid = \"m\"\nkind = \"http\"\ntimeout = \"60s\"\n\
-             interval = \"{interval}\"\nrecheck = \"100ms\"\nfall = 1\n\
-             [[pools]]\nid = \"web\"\nmonitor = \"m\"\nendpoints = [{endpoints}]\n"
-        );
-        declared(&text)
+        let mut file = TrafficFile::default();
+        file.region("eu");
+        file.monitor("m", "http").timeout("60s").interval(interval).recheck("100ms").fall(1);
+        file.pool("web").monitor("m");
+        for (id, port) in ports {
+            file.endpoint(id, "eu").address("192.0.2.1").probe(format!("127.0.0.1:{port}"));
+        }
+        declared(&file.finish())
     }
 
     fn scheduler(board: &Arc<Board>, watcher: Watcher) -> Scheduler {

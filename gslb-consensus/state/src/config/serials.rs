@@ -76,21 +76,21 @@ fn names_by_zone(config: &Config) -> BTreeMap<DnsName, Vec<&DnsName>> {
 mod tests {
     use super::*;
     use crate::bench::read;
+    use gslb_test_traffic::TrafficFile;
 
     fn config(zones: &[&str], names: &[(&str, u32)]) -> Arc<Config> {
-        let mut text = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
-                        endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n"
-            .to_owned();
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
         for zone in zones {
-            let records = "@ 60 SOA ns1 host 7 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n";
-            text.push_str(&format!(
-                "[[zones]]\nname = \"{zone}\"\nrecords = \"\"\"\n{records}\"\"\"\n"
-            ));
+            file.zone(zone)
+                .records("@ 60 SOA ns1 host 7 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
         }
         for (name, ttl) in names {
-            text.push_str(&format!("[[names]]\nname = \"{name}\"\npool = \"web\"\nttl = {ttl}\n"));
+            file.name(name, "web").ttl(*ttl);
         }
-        read(&text)
+        read(&file.finish())
     }
 
     #[test]

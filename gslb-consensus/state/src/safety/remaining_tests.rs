@@ -7,6 +7,7 @@ use crate::history::{Past, Revert};
 use crate::{
     Command, Drill, EndpointState, Generation, Health, OverrideKind, RefusalCode, Reply, State,
 };
+use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
 const DOCUMENT: &str = r#"
@@ -28,26 +29,25 @@ ns1 60 A 192.0.2.53
 
 /// Pools by their endpoints: `fra4` is an IPv4 address in fra. Each has a name, `POOL.g.example`.
 fn state(pools: &[(&str, &str)]) -> State {
-    let mut text = DOCUMENT.to_owned();
+    let mut file = TrafficFile::extending(DOCUMENT);
     for (n, (pool, endpoints)) in pools.iter().enumerate() {
+        let name = file.name(format!("{pool}.g.example"), pool);
         // A pool is called after the policy of its name, if it has one.
-        let policy = match *pool {
-            "nodata" | "servfail" | "sorry" => format!("policy = \"{pool}\"\n"),
-            _ => String::new(),
-        };
-        let monitor = if *pool == "unprobed" { "" } else { "monitor = \"m\"\n" };
-        text += &format!("[[names]]\nname = \"{pool}.g.example\"\npool = \"{pool}\"\n{policy}");
-        text += &format!("[[pools]]\nid = \"{pool}\"\n{monitor}endpoints = [\n");
+        if matches!(*pool, "nodata" | "servfail" | "sorry") {
+            name.policy(pool);
+        }
+        let table = file.pool(pool);
+        if *pool != "unprobed" {
+            table.monitor("m");
+        }
         for endpoint in endpoints.split(' ') {
             let (region, family) = endpoint.split_at(endpoint.len() - 1);
             let address =
                 if family == "4" { format!("192.0.2.{n}") } else { format!("2001:db8::{n}") };
-            text += &format!(
-                "{{ id = \"{pool}-{endpoint}\", region = \"{region}\", address = \"{address}\" }},\n"
-            );
+            file.endpoint(format!("{pool}-{endpoint}"), region).address(address);
         }
-        text += "]\n";
     }
+    let text = file.finish();
     State { generation: Generation::NEWEST, ..State::default() }.tried(put(&text)).unwrap()
 }
 

@@ -17,7 +17,7 @@ use gslb_data_path::wire::code::rtype;
 use gslb_data_path::wire::records::request;
 use gslb_state::command::SetOverride;
 use gslb_state::{Command, OverrideKind, State};
-use std::fmt::Write as _;
+use gslb_test_traffic::TrafficFile;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -80,34 +80,26 @@ fn measure(kind: &str, files: &[String]) {
 
 /// Returns a traffic file with a name and a pool for each set, and one policy of this kind.
 fn traffic(kind: &str) -> String {
-    let mut text = format!(
-        "[[zones]]\nname = \"g.example\"\nrecords = \"@ 60 SOA ns h 1 2 3 4 5\\n@ 60 NS ns\\nns 60 A 192.0.2.53\"\n\
-         [[policies]]\nid = \"p\"\nfilters = [{}]\n",
-        filters(kind)
-    );
+    let mut file = TrafficFile::default();
+    file.zone("g.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53");
+    file.policy("p").value("filters", format!("[{}]", filters(kind)));
     for n in 0..i32::from(REGIONS) {
         let (lat, lon) = (n * 37 % 100 - 40, n * 83 % 340 - 170);
-        let _ =
-            writeln!(text, "[[regions]]\nid = \"r{n}\"\nlocation = {{ lat = {lat}, lon = {lon} }}");
+        file.region(format!("r{n}")).location(f64::from(lat), f64::from(lon));
     }
     for set in 0..SETS {
-        let _ = writeln!(
-            text,
-            "[[names]]\nname = \"n{set}.g.example\"\npool = \"p{set:04}\"\npolicy = \"p\""
-        );
-        let _ = writeln!(text, "[[pools]]\nid = \"p{set:04}\"\nendpoints = [");
+        let pool = format!("p{set:04}");
+        file.name(format!("n{set}.g.example"), &pool).policy("p");
+        file.pool(&pool);
         // Each octal digit chooses one of eight regions; an odd factor keeps the sets distinct.
         let digits = set * 0x9e_3779;
         for n in 0..8 {
             let region = n * 8 + (digits >> (n * 3)) % 8;
-            let _ = writeln!(
-                text,
-                "{{ id = \"e{set}-{n}\", region = \"r{region}\", address = \"192.0.2.{region}\" }},"
-            );
+            file.endpoint(format!("e{set}-{n}"), format!("r{region}"))
+                .address(format!("192.0.2.{region}"));
         }
-        text.push_str("]\n");
     }
-    text
+    file.finish()
 }
 
 fn filters(kind: &str) -> String {

@@ -135,41 +135,30 @@ mod tests {
     use geo::PlaceTable;
     use gslb_model::DnsName;
     use gslb_state::OverrideKind;
+    use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     /// Regions a, b and c one after the other; `fixed` knows no region but a.
     fn world(capacities: [Option<u32>; 3]) -> State {
-        let mut text = String::new();
+        let mut file = TrafficFile::default();
         for (id, capacity) in ["a", "b", "c"].iter().zip(capacities) {
-            text += &format!("[[regions]]\nid = \"{id}\"\n");
-            text += &capacity.map_or_else(String::new, |most| format!("capacity = {most}\n"));
+            let region = file.region(id);
+            if let Some(most) = capacity {
+                region.value("capacity", most);
+            }
         }
-        text += r#"
-[[pools]]
-id = "web"
-endpoints = [
-  { id = "a1", region = "a", address = "192.0.2.1" },
-  { id = "b1", region = "b", address = "192.0.2.2" },
-  { id = "c1", region = "c", address = "192.0.2.3" },
-]
-[[pools]]
-id = "fixed"
-endpoints = [{ id = "a2", region = "a", address = "192.0.2.4" }]
-[[policies]]
-id = "order"
-filters = [{ kind = "failover", order = ["a", "b", "c"] }]
-[[names]]
-name = "order.g.example"
-pool = "web"
-policy = "order"
-[[names]]
-name = "even.g.example"
-pool = "web"
-[[names]]
-name = "fixed.g.example"
-pool = "fixed"
-"#;
-        tests::state(&text)
+        file.pool("web");
+        file.endpoint("a1", "a").address("192.0.2.1");
+        file.endpoint("b1", "b").address("192.0.2.2");
+        file.endpoint("c1", "c").address("192.0.2.3");
+        file.pool("fixed");
+        file.endpoint("a2", "a").address("192.0.2.4");
+        file.policy("order");
+        file.filter("failover").strings("order", ["a", "b", "c"]);
+        file.name("order.g.example", "web").policy("order");
+        file.name("even.g.example", "web");
+        file.name("fixed.g.example", "fixed");
+        tests::state(&file.finish())
     }
 
     /// So many queries a second for each name.

@@ -11,6 +11,7 @@ use gslb_data_path::wire::code::rtype;
 use gslb_model::document;
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Health, State};
+use gslb_test_traffic::TrafficFile;
 use hickory_proto::op::ResponseCode::{NoError, ServFail};
 use std::sync::Arc;
 
@@ -82,19 +83,15 @@ all_down = "servfail"
 
 /// Names under both zones, for every policy and one without.
 fn document() -> String {
-    let mut text = DOCUMENT.to_owned();
+    let mut file = TrafficFile::extending(DOCUMENT);
     for zone in ["g.example", "other.example"] {
         for policy in ["all", "last", "addresses", "pool", "nodata", "servfail"] {
-            text.push_str(&format!(
-                "[[names]]\nname = \"{policy}.{zone}\"\npool = \"web\"\npolicy = \"{policy}\"\n"
-            ));
+            file.name(format!("{policy}.{zone}"), "web").policy(policy);
         }
-        text.push_str(&format!("[[names]]\nname = \"none.{zone}\"\npool = \"web\"\n"));
-        text.push_str(&format!(
-            "[[names]]\nname = \"*.alias.{zone}\"\npool = \"alias\"\npolicy = \"nodata\"\n"
-        ));
+        file.name(format!("none.{zone}"), "web");
+        file.name(format!("*.alias.{zone}"), "alias").policy("nodata");
     }
-    text
+    file.finish()
 }
 
 /// A cluster's state in which endpoints fall at their moments, and what is answered by it.

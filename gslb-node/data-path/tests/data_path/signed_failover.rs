@@ -6,9 +6,9 @@ use geo::PlaceTable;
 use gslb_data_path::compile::{Compiler, Sign, SigningBacklog, SigningLimit, Steered, ZoneKeys};
 use gslb_model::{DnsName, document};
 use gslb_state::{Health, State};
+use gslb_test_traffic::TrafficFile;
 use hickory_proto::rr::RData;
 use std::collections::{BTreeSet, HashMap};
-use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -44,32 +44,24 @@ struct Zone {
 
 impl Zone {
     fn new(endpoints_per_region: u8) -> Self {
-        let mut file = String::from(
-            r#"regions = [{ id = "fra" }, { id = "iad" }]
-            monitors = [{ id = "m", kind = "tcp", port = 80 }]
-            policies = [{ id = "p", filters = [{ kind = "failover", order = ["fra", "iad"] }] }]
-            [[zones]]
-            name = "z.example"
-            records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\nalias 60 CNAME n0"
-            [[pools]]
-            id = "web"
-            monitor = "m"
-            endpoints = ["#,
-        );
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "tcp").value("port", 80);
+        file.policy("p");
+        file.filter("failover").strings("order", ["fra", "iad"]);
+        file.zone("z.example")
+            .records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\nalias 60 CNAME n0");
+        file.pool("web").monitor("m");
         for (region, net) in [("fra", 1), ("iad", 2)] {
             for n in 1..=endpoints_per_region {
-                write!(
-                    file,
-                    r#"{{ id = "{region}{n}", region = "{region}", address = "10.0.{net}.{n}" }},"#
-                )
-                .unwrap();
+                file.endpoint(format!("{region}{n}"), region).address(format!("10.0.{net}.{n}"));
             }
         }
-        file.push_str("]\n");
         for n in 0..NAMES {
-            writeln!(file, "[[names]]\nname = \"n{n}.z.example\"\npool = \"web\"\npolicy = \"p\"")
-                .unwrap();
+            file.name(format!("n{n}.z.example"), "web").policy("p");
         }
+        let file = file.finish();
         let config = document::read(&file, None, &|_| Err(String::new()));
         let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
         let recorder = Arc::new(Recorder::default());

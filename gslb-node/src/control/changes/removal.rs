@@ -128,22 +128,21 @@ fn removal(
 mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
+    use gslb_test_traffic::TrafficFile;
 
     fn config(zones: &[(&str, &str)], names: &[&str]) -> Arc<Config> {
-        let mut text =
-            "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [{ id = \"f1\", \
-                        region = \"fra\", address = \"192.0.2.1\" }]\n"
-                .to_owned();
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
         for (zone, records) in zones {
             let soa = "@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n";
-            text.push_str(&format!(
-                "[[zones]]\nname = \"{zone}\"\nrecords = '''\n{soa}{records}'''\n"
-            ));
+            file.zone(zone).records(format!("{soa}{records}"));
         }
         for name in names {
-            text.push_str(&format!("[[names]]\nname = \"{name}\"\npool = \"web\"\n"));
+            file.name(name, "web");
         }
-        declared(&text).config
+        declared(&file.finish()).config
     }
 
     fn told(old: &Config, new: &Config, asked: &[(&str, f64)]) -> Removal {
