@@ -4,8 +4,10 @@ use crate::busy::{Patience, retry_after};
 use crate::change::route;
 use crate::context::Context;
 use crate::print::Output;
-use crate::{CtlError, Result};
-use gslb_api::{ChangeRequest, ErrorBody, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply};
+use crate::{ConnectError, CtlError, Result};
+use gslb_api::{
+    ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
+};
 use gslb_identity::crypto::random;
 use gslb_identity::tls_trouble;
 use jiff::fmt::rfc2822::DateTimeParser;
@@ -142,7 +144,7 @@ impl Client {
         let mut response = self.send(Method::GET, path, params, &None, FILE_WITHIN).await?;
         loop {
             let chunk = tokio::time::timeout(CHUNK_TIMEOUT, response.chunk()).await;
-            let chunk = chunk.map_err(|_| failed("timed out".to_owned()))?;
+            let chunk = chunk.map_err(|_| failed(ConnectError::TimedOut))?;
             match chunk.map_err(|error| failed(why(&error)))? {
                 Some(chunk) => write(&chunk)?,
                 None => return Ok(()),
@@ -250,7 +252,7 @@ impl Client {
                 let pause = retry_after(answer.headers());
                 let (status, body) = refusal(server, answer).await;
                 // This caller asks too often: it would at the next node, too.
-                let is_caller = body.code == "too_many_requests";
+                let is_caller = body.code == ErrorCode::TooManyRequests;
                 match (status, pause) {
                     (429 | 503, Some(pause)) => {
                         busy = busy.filter(|(_, least)| *least <= pause).or(Some((server, pause)));
@@ -315,7 +317,7 @@ fn change_id() -> Result<u128> {
 /// What came of asking one node after the other.
 #[derive(Default)]
 struct Failed {
-    tried: Vec<(String, String)>,
+    tried: Vec<(String, ConnectError)>,
     refused: Option<(u16, ErrorBody)>,
 }
 
@@ -335,7 +337,7 @@ impl Failed {
                  have been made. Check gslbctl audit before you try again",
                 why(error)
             );
-            self.refuse(UNKNOWN, ErrorBody::new("unknown_outcome", message));
+            self.refuse(UNKNOWN, ErrorBody::new(ErrorCode::UnknownOutcome, message));
         }
     }
 
@@ -356,7 +358,7 @@ async fn refusal(server: &str, answer: Response) -> (u16, ErrorBody) {
     let status = answer.status().as_u16();
     let text = answer.text().await.unwrap_or_default();
     let body = serde_json::from_str::<ErrorBody>(&text).unwrap_or_else(|_| {
-        ErrorBody::new("answer", format!("{server} answered {status}: {}", text.trim()))
+        ErrorBody::new(ErrorCode::Answer, format!("{server} answered {status}: {}", text.trim()))
     });
     (status, body)
 }
@@ -400,21 +402,12 @@ async fn json<T: DeserializeOwned>(answer: Response) -> Result<T> {
 }
 
 /// Why a node could not be asked, in a line.
-fn why(error: &reqwest::Error) -> String {
+fn why(error: &reqwest::Error) -> ConnectError {
     match tls_trouble(error) {
-        Some(why) if why.contains("another cluster") => {
-            return format!("{why}: check `ca` in the context file");
-        }
-        Some(why) if why.contains("refuses") => {
-            return format!("{why}: check `certificate` in the context file");
-        }
-        Some(why) => return why.to_owned(),
-        None => {}
+        Some(trouble) => ConnectError::Tls(trouble),
+        None if error.is_timeout() => ConnectError::TimedOut,
+        None => ConnectError::Other(chain(error)),
     }
-    if error.is_timeout() {
-        return "timed out".to_owned();
-    }
-    chain(error)
 }
 
 /// An error and what caused it, the innermost last.
@@ -433,13 +426,13 @@ mod tests {
 
     #[test]
     fn an_unknown_outcome_is_not_covered_by_a_later_refusal() {
-        let body = |code: &str| ErrorBody::new(code, "");
+        let body = |code: &str| ErrorBody::new(code.into(), "");
         let mut failed = Failed::default();
         failed.refuse(503, body("no_leader"));
         failed.refuse(504, body("unknown_outcome"));
         failed.refuse(503, body("no_quorum"));
-        assert_eq!(failed.into_error().body().code, "unknown_outcome");
-        assert_eq!(Failed::default().into_error().body().code, "unreachable");
+        assert_eq!(failed.into_error().body().code, ErrorCode::UnknownOutcome);
+        assert_eq!(Failed::default().into_error().body().code, ErrorCode::Unreachable);
     }
 
     #[test]

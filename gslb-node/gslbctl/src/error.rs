@@ -1,8 +1,8 @@
 //! Why a command failed, and with which exit code.
 
 use crate::print::dated;
-use gslb_api::ErrorBody;
-use gslb_identity::IdentityError;
+use gslb_api::{ErrorBody, ErrorCode};
+use gslb_identity::{IdentityError, TlsTrouble};
 use gslb_model::Fault;
 use gslb_model::fault::lines;
 use gslb_model::limits::FAULTS_MAX;
@@ -28,7 +28,7 @@ pub enum CtlError {
     /// A traffic file is wrong; nothing was sent.
     Faults(Vec<Fault>),
     /// No node could be reached: each with why not.
-    Unreachable(Vec<(String, String)>),
+    Unreachable(Vec<(String, ConnectError)>),
     /// A change is committed, but no node answered until the wait for it timed out.
     Unconfirmed { revision: Revision, cause: Box<Self> },
     /// A node refused, or could not do it.
@@ -45,6 +45,31 @@ pub enum CtlError {
     Ended(u8),
 }
 
+/// The reason why a request got no response from a node.
+#[derive(Debug)]
+pub enum ConnectError {
+    Tls(TlsTrouble),
+    TimedOut,
+    /// Any other failure, with its message.
+    Other(String),
+}
+
+impl fmt::Display for ConnectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tls(trouble @ TlsTrouble::OtherCluster) => {
+                write!(f, "{trouble}: check `ca` in the context file")
+            }
+            Self::Tls(trouble @ TlsTrouble::OwnRejected) => {
+                write!(f, "{trouble}: check `certificate` in the context file")
+            }
+            Self::Tls(trouble) => write!(f, "{trouble}"),
+            Self::TimedOut => f.write_str("timed out"),
+            Self::Other(message) => f.write_str(message),
+        }
+    }
+}
+
 impl CtlError {
     pub fn exit_code(&self) -> u8 {
         match self {
@@ -56,7 +81,7 @@ impl CtlError {
 
     /// Whether a node said that there is no such thing.
     pub(super) fn is_not_found(&self) -> bool {
-        matches!(self, Self::Refused { status: 404, body } if body.code == "not_found")
+        matches!(self, Self::Refused { status: 404, body } if body.code == ErrorCode::NotFound)
     }
 
     /// Returns whether a node that is dying or starting causes this error.
@@ -67,7 +92,7 @@ impl CtlError {
     /// Why nothing new comes, in a few words.
     pub(super) fn in_short(&self) -> String {
         if let Self::Unreachable(tried) = self {
-            let mut why: Vec<&str> = tried.iter().map(|(_, why)| why.as_str()).collect();
+            let mut why: Vec<String> = tried.iter().map(|(_, why)| why.to_string()).collect();
             why.dedup();
             return format!("no node answers ({})", why.join(", "));
         }
@@ -77,19 +102,19 @@ impl CtlError {
     /// The error as the API would say it.
     pub fn body(&self) -> ErrorBody {
         let code = match self {
-            Self::Usage(_) => "usage",
-            Self::Context(_) => "context",
-            Self::File(_) => "file",
-            Self::Faults(_) => "invalid",
-            Self::Unreachable(_) => "unreachable",
+            Self::Usage(_) => ErrorCode::Usage,
+            Self::Context(_) => ErrorCode::Context,
+            Self::File(_) => ErrorCode::File,
+            Self::Faults(_) => ErrorCode::Invalid,
+            Self::Unreachable(_) => ErrorCode::Unreachable,
             Self::Unconfirmed { cause, .. } => {
                 return ErrorBody { message: self.to_string(), ..cause.body() };
             }
             Self::Refused { body, .. } => return body.clone(),
-            Self::Answer(_) => "answer",
-            Self::Identity(_) => "identity",
-            Self::Declined => "declined",
-            Self::Told | Self::Ended(_) => "failed",
+            Self::Answer(_) => ErrorCode::Answer,
+            Self::Identity(_) => ErrorCode::Identity,
+            Self::Declined => ErrorCode::Declined,
+            Self::Told | Self::Ended(_) => ErrorCode::Failed,
         };
         let (message, faults) = match self {
             Self::Faults(faults) => (count(faults.len()), faults.clone()),

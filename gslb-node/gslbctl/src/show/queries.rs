@@ -6,7 +6,9 @@ use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::{StreamExt, stream};
-use gslb_api::{Asker, Askers, LoggedQueries, NodeLine, NodesReply, QueriesParams, QueriesReply};
+use gslb_api::{
+    Asker, Askers, ErrorCode, LoggedQueries, NodeLine, NodesReply, QueriesParams, QueriesReply,
+};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -146,7 +148,7 @@ fn warnings(reply: &Result<QueriesReply>) -> Vec<String> {
     let log = match reply.as_ref().map(|reply| &reply.logged) {
         Ok(Some(log)) => log,
         Ok(None) => return vec!["the query log is off: add [query_log] to node.toml".to_owned()],
-        Err(CtlError::Refused { body, .. }) if body.code == "observer" => {
+        Err(CtlError::Refused { body, .. }) if body.code == ErrorCode::Observer => {
             return vec![
                 "not counted: an observer answers only the certificate of an admin".to_owned(),
             ];
@@ -211,8 +213,13 @@ mod tests {
             &[],
             LoggedQueries { sample: 10, dropped: 1_200, gap, ..whole() },
         ));
-        replies
-            .push(("n4".into(), Err(CtlError::Unreachable(vec![("n4".into(), "refused".into())]))));
+        replies.push((
+            "n4".into(),
+            Err(CtlError::Unreachable(vec![(
+                "n4".into(),
+                crate::ConnectError::Other("refused".into()),
+            )])),
+        ));
         replies.extend(
             ["n5", "n6"]
                 .map(|node| (node.into(), Ok(QueriesReply { node: node.into(), logged: None }))),
