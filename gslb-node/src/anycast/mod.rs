@@ -15,16 +15,20 @@
 //! endpoints are no reason to withdraw: only answers that fail are, and what operators set.
 
 mod announcer;
+mod arrivals;
 mod bgp;
 mod decision;
 mod drain;
 mod health;
+pub(crate) mod leader;
 mod levels;
 mod other_sites;
 mod own_addresses;
 mod own_answers;
 mod reporting;
 mod routing;
+pub(crate) mod status;
+pub(crate) mod warnings;
 
 pub use announcer::{Announcer, Parts};
 pub use health::OwnHealth;

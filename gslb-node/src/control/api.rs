@@ -1,24 +1,24 @@
 //! The parts of a node that the API uses.
 
+use super::status::clients::LastAnswers;
+use crate::audit::repair::AuditRepair;
+use crate::capacity::balancers::LastProbes;
+use crate::capacity::demand::LastWords;
+use crate::capacity::history_files::LoadHistory;
+use crate::capacity::loads::Gathered;
 use crate::config::{Family, WhenStale};
-use crate::control::capacity::balancers::LastProbes;
-use crate::control::capacity::loads::Gathered;
+use crate::context::error::{ApiError, Result};
+use crate::context::peers::Heartbeats;
 use crate::control::changes::effect::Alike;
 use crate::control::changes::summaries::Summaries;
 use crate::control::http::authenticate::Who;
-use crate::control::http::error::{ApiError, Result};
 use crate::control::http::limits::Throttle;
-use crate::control::peers::answer_rates::Rates;
-use crate::control::peers::audit_repair::AuditRepair;
-use crate::control::peers::demand::LastWords;
-use crate::control::peers::heartbeats::Heartbeats;
-use crate::control::peers::round_trips::RoundTrips;
-use crate::control::reads::clients::LastAnswers;
-use crate::control::transfers::Transfers;
-use crate::control::trials::{LargeChange, LatencyOverride, Refusals};
+use crate::dns::answer_rates::Rates;
 use crate::hosts::HostNames;
+use crate::latency::rtt::RoundTrips;
 use crate::query_log::QueryLog;
-use crate::telemetry::LoadHistory;
+use crate::trial::admission::{LargeChange, LatencyOverride, Refusals};
+use crate::zones::Transfers;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use geo::PlaceTable;
@@ -133,36 +133,36 @@ pub struct ApiParts {
 pub struct Api(Arc<Shared>);
 
 /// That of a caller who may look into whole configurations, until it is dropped.
-pub(super) type Turn = (OwnedMutexGuard<()>, OwnedMutexGuard<()>);
+pub(crate) type Turn = (OwnedMutexGuard<()>, OwnedMutexGuard<()>);
 
 /// Where an [`Api`] will be once the node has started: the peers' routes exist before the cluster does.
 pub type ApiSlot = Arc<OnceLock<Api>>;
 
 pub struct Shared {
     pub(crate) parts: ApiParts,
-    pub(super) roll: Heartbeats,
-    pub(super) rates: Rates,
-    pub(super) mending: AuditRepair,
+    pub(crate) roll: Heartbeats,
+    pub(crate) rates: Rates,
+    pub(crate) mending: AuditRepair,
     /// The log index of the active rollout, if this node lacked its files when one was uploaded; otherwise 0.
-    pub(super) rollout_in_repair: AtomicU64,
-    pub(super) gathered: Gathered,
-    pub(super) last_probes: LastProbes,
-    pub(super) alike: Alike,
-    pub(super) summaries: Summaries,
-    pub(super) last_answers: LastAnswers,
-    pub(super) last_words: LastWords,
-    pub(super) round_trips: RoundTrips,
+    pub(crate) rollout_in_repair: AtomicU64,
+    pub(crate) gathered: Gathered,
+    pub(crate) last_probes: LastProbes,
+    pub(crate) alike: Alike,
+    pub(crate) summaries: Summaries,
+    pub(crate) last_answers: LastAnswers,
+    pub(crate) last_words: LastWords,
+    pub(crate) round_trips: RoundTrips,
     pub(crate) host_names: Arc<HostNames>,
     pub(crate) transfers: Transfers,
     pub(crate) refusals: Refusals,
     pub(crate) latency_override: LatencyOverride,
-    pub(super) throttle: Throttle,
+    pub(crate) throttle: Throttle,
     /// For what takes a node long: one of each caller at a time.
-    pub(super) queues: Queues<String>,
+    pub(crate) queues: Queues<String>,
     /// For what takes much memory, too: one at a time.
-    pub(super) large: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) large: Arc<tokio::sync::Mutex<()>>,
     /// By which callers find out what differs of a large configuration.
-    pub(super) sums: Mutex<Sums>,
+    pub(crate) sums: Mutex<Sums>,
     pub(crate) started: Instant,
 }
 
@@ -177,7 +177,7 @@ impl Api {
     }
 
     /// The API of a node that has run since `started`.
-    pub(super) fn since(parts: ApiParts, started: Instant) -> Self {
+    pub(crate) fn since(parts: ApiParts, started: Instant) -> Self {
         Self(Arc::new(Shared {
             parts,
             roll: Heartbeats::default(),
@@ -214,7 +214,7 @@ impl FromRequestParts<Self> for Api {
 
 /// The state of routes that are there before the node has started.
 #[derive(Clone)]
-pub(super) struct Starting(pub(super) ApiSlot);
+pub(crate) struct Starting(pub(crate) ApiSlot);
 
 impl FromRequestParts<Starting> for Api {
     type Rejection = ApiError;
@@ -236,7 +236,7 @@ impl Deref for Api {
 impl Shared {
     /// Waits for a caller's turn: whole configurations are looked into one after the other, so that ten of them take
     /// the memory of one. Of each caller only one is in the line, so that nobody stands behind hundreds of another.
-    pub(super) async fn turn(&self, who: &Who) -> Turn {
+    pub(crate) async fn turn(&self, who: &Who) -> Turn {
         let own = self.queues.turn(who.key()).await;
         (own, Arc::clone(&self.large).lock_owned().await)
     }
@@ -245,7 +245,7 @@ impl Shared {
         self.parts.identity.node_id
     }
 
-    pub(super) fn place_edition(&self) -> PlaceEdition {
+    pub(crate) fn place_edition(&self) -> PlaceEdition {
         let table = self.parts.local.places();
         let edition = table.edition();
         PlaceEdition {

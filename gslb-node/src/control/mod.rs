@@ -15,32 +15,27 @@
 //! Reads are local to the node that is asked, and as old as `age_ms` says; `?consistency=linearizable`
 //! asks the leader first, and fails without a quorum. `/v1/status` and `/v1/wait` ask all nodes.
 
-pub mod api;
-pub mod routes;
-pub mod trials;
-
-pub(crate) mod capacity;
-mod changes;
+pub(crate) mod api;
+pub(crate) mod changes;
 pub(crate) mod cluster;
-mod dns_requests;
-mod http;
-pub(crate) mod peers;
-pub(crate) mod reads;
-pub(crate) mod transfers;
-pub(crate) mod warnings;
+mod config;
+pub(crate) mod http;
+mod routes;
+pub(crate) mod status;
+mod warnings;
 
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use crate::backups::archive::archive_of;
+pub(crate) use crate::context::caller::Operator;
+pub(crate) use crate::context::consistency::now_ms;
+pub(crate) use crate::context::error::{ApiError, Result};
+pub(crate) use crate::context::extract::{Body, Params, Text};
+pub(crate) use crate::context::reports::EVERY as OBSERVER_REPORTS_EVERY;
+pub(crate) use crate::geoip::routes::PEER_PATH as PLACE_DATA_PEER_PATH;
+pub(crate) use crate::zones::requests::DnsRequests;
 pub use api::{Api, ApiParts, ApiSlot, LocalStatus};
-pub(crate) use cluster::place_data::PEER_PATH as PLACE_DATA_PEER_PATH;
-pub use cluster::snapshot::archive_of;
-pub(crate) use dns_requests::DnsRequests;
 pub(crate) use http::authenticate::Who;
-pub(crate) use http::consistency::now_ms;
-pub(crate) use http::error::{ApiError, Result};
-pub(crate) use http::extract::{Body, Params, Text};
 pub use http::listener::{serve_plain, serve_tls};
-pub(crate) use http::operator::Operator;
-pub(crate) use peers::observers::EVERY as OBSERVER_REPORTS_EVERY;
 pub use routes::{operator_routes, peer_routes, probe_routes};

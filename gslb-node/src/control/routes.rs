@@ -1,22 +1,22 @@
 //! Which path leads to which handler.
 
 use super::api::{Api, ApiSlot, Starting};
-use super::capacity::load_record;
-use super::changes::{
-    access, config, drill, drill_schedule, history, make, plan, routes, safety_rule,
-};
-use super::cluster::{dnssec, joining, nodes, place_data, snapshot};
-use super::dns_requests::forward;
-use super::reads::{
-    anycast_status, audit, explain, flows, health, keys, latency, places, probes, queries, ready,
-    records, secondaries, status, wait, zones,
-};
+use super::changes::{make, plan, routes, safety_rule};
+use super::cluster::access;
+use super::cluster::{joining, nodes};
+use super::config::{apply, history};
+use super::status::{endpoints, explain, overview, ready, wait};
+use crate::capacity;
 use crate::control::http::authenticate::{after_dns, identify, slow_down};
 use crate::control::http::removed::mark_removed;
 use crate::control::http::repeats::tell_repeats;
-use crate::control::peers::{demand, host_names, round_trips};
-use crate::control::transfers::{NOTIFIED_PATH, SENT_PATH};
 use crate::control::{ApiError, Result};
+use crate::drills;
+use crate::hosts;
+use crate::zones;
+use crate::zones::{NOTIFIED_PATH, SENT_PATH};
+use crate::{anycast, audit, health, latency, query_log, tsig};
+use crate::{backups, dnssec, geoip};
 use axum::extract::{DefaultBodyLimit, Path, Request};
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
@@ -37,59 +37,59 @@ const JOIN_BODY_MAX: usize = 8 << 10;
 /// `Peer` that [`super::serve_tls`] adds or by a token.
 pub fn operator_routes(api: Api) -> Router {
     let large = Router::new()
-        .route("/v1/config", get(config::export).put(config::apply))
+        .route("/v1/config", get(apply::export).put(apply::apply))
         .layer(from_fn_with_state(api.clone(), tell_repeats))
         .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX));
     let files = Router::new()
-        .route(&format!("{PLACE_FILES_PATH}{{name}}"), put(place_data::upload))
-        .route("/v1/place-data/diff", post(places::diff))
+        .route(&format!("{PLACE_FILES_PATH}{{name}}"), put(geoip::routes::upload))
+        .route("/v1/place-data/diff", post(geoip::lookup::diff))
         .layer(DefaultBodyLimit::disable());
     let small = Router::new()
-        .route("/v1/config/sums", get(config::sums))
+        .route("/v1/config/sums", get(apply::sums))
         .route("/v1/history", get(history::list))
         .route("/v1/history/diff", get(history::compare))
         .route("/v1/history/{revision}/undo", post(history::undo))
         .route("/v1/history/{revision}/restore", post(history::restore))
-        .route("/v1/weights", get(status::weights))
-        .route("/v1/overrides", get(health::overrides))
-        .route("/v1/drills", get(drill::list).post(drill::start))
-        .route("/v1/drill-schedules", get(drill_schedule::list))
+        .route("/v1/weights", get(overview::weights))
+        .route("/v1/overrides", get(endpoints::overrides))
+        .route("/v1/drills", get(drills::reports::list).post(drills::reports::start))
+        .route("/v1/drill-schedules", get(drills::schedules::list))
         .route("/v1/rules", get(safety_rule::list))
-        .route("/v1/anycast", get(anycast_status::sites))
-        .route("/v1/dnssec", get(dnssec::signed_zones))
+        .route("/v1/anycast", get(anycast::status::sites))
+        .route("/v1/dnssec", get(dnssec::routes::signed_zones))
         .route("/v1/changes", post(make::make))
         .route("/v1/plan", post(plan::plan))
-        .route("/v1/status", get(status::status))
-        .route("/v1/traffic", get(flows::traffic_flows))
-        .route("/v1/load", get(load_record::load))
+        .route("/v1/status", get(overview::status))
+        .route("/v1/traffic", get(capacity::flows::traffic_flows))
+        .route("/v1/load", get(capacity::history::load))
         .route("/v1/openapi.json", get(ready::openapi))
         .route("/v1/node", get(wait::node))
         .route("/v1/wait", get(wait::wait))
-        .route("/v1/health", get(health::health))
-        .route("/v1/turns", get(probes::transitions))
-        .route("/v1/pulses/{endpoint}", post(probes::heartbeat))
+        .route("/v1/health", get(endpoints::health))
+        .route("/v1/turns", get(health::routes::transitions))
+        .route("/v1/pulses/{endpoint}", post(health::routes::heartbeat))
         .route("/v1/explain", get(explain::explain))
-        .route("/v1/queries", get(queries::queries))
-        .route("/v1/latency", get(latency::latency))
-        .route("/v1/latency/reports", post(latency::report))
-        .route("/v1/place-data", get(place_data::place_data))
-        .route("/v1/place-data/lookup", get(places::lookup))
-        .route("/v1/records", get(records::records))
-        .route("/v1/keys", get(keys::keys))
-        .route("/v1/zones", get(zones::zones))
-        .route("/v1/secondaries", get(secondaries::secondaries))
+        .route("/v1/queries", get(query_log::routes::queries))
+        .route("/v1/latency", get(latency::routes::latency))
+        .route("/v1/latency/reports", post(latency::routes::report))
+        .route("/v1/place-data", get(geoip::routes::place_data))
+        .route("/v1/place-data/lookup", get(geoip::lookup::lookup))
+        .route("/v1/records", get(zones::records::records))
+        .route("/v1/keys", get(tsig::routes::keys))
+        .route("/v1/zones", get(zones::routes::zones))
+        .route("/v1/secondaries", get(zones::secondaries::secondaries))
         .route("/v1/nodes", get(nodes::list).post(nodes::add))
         .route("/v1/nodes/{node}", delete(nodes::remove))
-        .route("/v1/audit", get(audit::audit))
-        .route("/v1/audit/retention", get(audit::retention))
-        .route("/v1/audit/verify", get(audit::verify))
+        .route("/v1/audit", get(audit::routes::audit))
+        .route("/v1/audit/retention", get(audit::routes::retention))
+        .route("/v1/audit/verify", get(audit::routes::verify))
         .route("/v1/whoami", get(access::whoami))
         .route("/v1/users", get(access::users))
         .route("/v1/tokens", get(access::tokens))
         .route("/v1/invites", get(joining::list).post(joining::put))
         .route("/v1/issuer", put(joining::put_issuer))
         .route("/metrics", get(ready::metrics))
-        .route("/v1/snapshot", get(snapshot::save))
+        .route("/v1/snapshot", get(backups::archive::save))
         .merge(routes::routes())
         .layer(from_fn_with_state(api.clone(), tell_repeats))
         .layer(DefaultBodyLimit::max(BODY_MAX));
@@ -139,10 +139,10 @@ fn liveness_routes(api: Api) -> Router {
 pub fn peer_routes(slot: ApiSlot) -> Router {
     let for_members = Router::new()
         .route("/v1/observers", get(async |api: Api| Json(api.observer_reports())))
-        .route(demand::PEER_PATH, get(async |api: Api| api.told_demands().await))
-        .route(round_trips::PEER_PATH, get(async |api: Api| api.told_round_trips()))
-        .route(host_names::PEER_PATH, get(async |api: Api| api.told_hosts()))
-        .route(&format!("{}{{sha256}}", place_data::PEER_PATH), get(place_data::piece))
+        .route(capacity::demand::PEER_PATH, get(async |api: Api| api.told_demands().await))
+        .route(latency::rtt::PEER_PATH, get(async |api: Api| api.told_round_trips()))
+        .route(hosts::peers::PEER_PATH, get(async |api: Api| api.told_hosts()))
+        .route(&format!("{}{{sha256}}", geoip::routes::PEER_PATH), get(geoip::routes::piece))
         .route(NOTIFIED_PATH, post(async |api: Api, zone: String| api.note_notify(&zone)))
         .route(SENT_PATH, get(async |api: Api| Json(api.transfers_sent())))
         .route("/v1/probes", get(async |api: Api| Json(api.parts.local.probes())))
@@ -151,9 +151,9 @@ pub fn peer_routes(slot: ApiSlot) -> Router {
     Router::new()
         .route("/v1/node", get(wait::node))
         .route("/v1/certificate", post(joining::certificate))
-        .route("/v1/audit/records", get(audit::records))
+        .route("/v1/audit/records", get(audit::routes::records))
         .route(&format!("{STAYS_PATH}{{family}}"), post(peer_stays))
-        .route(forward::PEER_PATH, post(forward::from_observer))
+        .route(zones::update::forward::PEER_PATH, post(zones::update::forward::from_observer))
         .merge(for_members)
         .layer(DefaultBodyLimit::max(BODY_MAX))
         .with_state(Starting(slot))

@@ -8,7 +8,10 @@
 
 mod agree;
 mod found;
+pub(crate) mod leader;
 mod lookup;
+pub(crate) mod peers;
+pub(crate) mod warnings;
 
 pub(crate) use agree::agreed;
 pub use found::{Found, HostNames};

@@ -1,19 +1,7 @@
 //! What only the leader does beside Raft: a file for each duty, and the one place that asks whether this node leads.
 
-mod activation;
-mod drills;
-mod host_names;
-mod latency;
-mod load_limits;
-mod load_shedding;
-mod observer_routes;
-mod place_data;
-mod secondary_zones;
-mod serials;
-mod server_shares;
-mod zone_keys;
-
 use crate::control::Api;
+use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, zones};
 use gslb_consensus::raft::{Origin, Role};
 use gslb_state::{Command, Reply};
 use std::time::Duration;
@@ -28,16 +16,16 @@ pub(crate) async fn lead(api: Api) {
         until_leading(&api, true).await;
         tokio::select! {
             () = until_leading(&api, false) => {}
-            () = drills::watch(&api) => return,
-            () = host_names::follow(&api) => return,
-            () = latency::follow(&api) => return,
-            () = load_shedding::watch(&api) => return,
-            () = observer_routes::follow(&api) => return,
-            () = place_data::follow(&api) => return,
-            () = secondary_zones::follow(&api) => return,
-            () = serials::follow(&api) => return,
-            () = server_shares::follow(&api) => return,
-            () = zone_keys::follow(&api) => return,
+            () = drills::leader::watch(&api) => return,
+            () = hosts::leader::follow(&api) => return,
+            () = latency::leader::follow(&api) => return,
+            () = capacity::leader::load_shedding::watch(&api) => return,
+            () = anycast::leader::follow(&api) => return,
+            () = geoip::leader::follow(&api) => return,
+            () = zones::secondary::leader::follow(&api) => return,
+            () = zones::primary::serials::follow(&api) => return,
+            () = capacity::leader::server_shares::follow(&api) => return,
+            () = dnssec::leader::follow(&api) => return,
         }
     }
 }
@@ -50,7 +38,7 @@ async fn until_leading(api: &Api, leads: bool) {
 
 /// Proposes a change of the leader's own; tells whether it was made. A refusal is no fault: the last leader may have
 /// been faster.
-async fn propose(api: &Api, command: Command) -> bool {
+pub(crate) async fn propose(api: &Api, command: Command) -> bool {
     let what = command.summary();
     match api.parts.cluster.propose(command, Origin::new("leader")).await {
         Ok(Reply::Done { .. }) => return true,

@@ -7,22 +7,22 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
-use super::backups::BackupReport;
-use super::compiling::Compiling;
-use super::demand::Demand;
-use super::dns::Dns;
-use super::fallback::Fallback;
-use super::parent_watch::ParentRecords;
-use super::pending_builds::BuildProgress;
-use super::place_files::PlaceReport;
-use super::place_tables::PlaceTables;
-use super::trial::Trials;
 use crate::anycast::Announcer;
+use crate::backups::schedule::BackupReport;
+use crate::compiling::Compiling;
 use crate::config::Family;
 use crate::control;
-use crate::control::trials::LargeChange;
+use crate::dns::sampler::Demand;
+use crate::dns::server::Dns;
+use crate::dnssec::parent_watch::ParentRecords;
+use crate::fallback::Fallback;
+use crate::geoip::files::PlaceReport;
+use crate::geoip::tables::PlaceTables;
+use crate::latency::builds::BuildProgress;
 use crate::probe::{Board, Heartbeats, Measured, Measures};
 use crate::telemetry::Metrics;
+use crate::trial::Trials;
+use crate::trial::admission::LargeChange;
 use gslb_api::{
     AnycastReport, CertificateReport, CutNetworkLine, PendingBuilds, ProbeLine, SigningReport,
 };
@@ -33,32 +33,32 @@ use gslb_data_path::compile::{OwnVerdicts, Published, ZoneKeys};
 use gslb_data_path::demand::Sample;
 use gslb_serve::{CutNetwork, Publication};
 
-pub(super) struct LocalStatus {
-    pub(super) metrics: Metrics,
-    pub(super) compiling: Compiling,
-    pub(super) trials: Arc<Trials>,
-    pub(super) tables: watch::Receiver<PlaceTables>,
-    pub(super) dns: Arc<Dns>,
-    pub(super) demand: Demand,
-    pub(super) fallback: Fallback,
-    pub(super) publication: Arc<Publication>,
+pub(crate) struct LocalStatus {
+    pub(crate) metrics: Metrics,
+    pub(crate) compiling: Compiling,
+    pub(crate) trials: Arc<Trials>,
+    pub(crate) tables: watch::Receiver<PlaceTables>,
+    pub(crate) dns: Arc<Dns>,
+    pub(crate) demand: Demand,
+    pub(crate) fallback: Fallback,
+    pub(crate) publication: Arc<Publication>,
     /// The place data with the operators' prefixes over it.
-    pub(super) laid: watch::Receiver<Arc<PlaceTable>>,
+    pub(crate) laid: watch::Receiver<Arc<PlaceTable>>,
     /// What is left out by this node's own probes alone.
-    pub(super) subtracted: watch::Receiver<Arc<Subtracted>>,
-    pub(super) places: watch::Receiver<PlaceReport>,
-    pub(super) builds: BuildProgress,
-    pub(super) backups: watch::Receiver<BackupReport>,
-    pub(super) certificates: watch::Receiver<CertificateReport>,
+    pub(crate) subtracted: watch::Receiver<Arc<Subtracted>>,
+    pub(crate) places: watch::Receiver<PlaceReport>,
+    pub(crate) builds: BuildProgress,
+    pub(crate) backups: watch::Receiver<BackupReport>,
+    pub(crate) certificates: watch::Receiver<CertificateReport>,
     /// Announces the anycast routes, if the file has some.
-    pub(super) anycast: OnceLock<Announcer>,
+    pub(crate) anycast: OnceLock<Announcer>,
     /// The DS records at the parents of the zones.
-    pub(super) parents: watch::Receiver<ParentRecords>,
-    pub(super) node: u64,
+    pub(crate) parents: watch::Receiver<ParentRecords>,
+    pub(crate) node: u64,
     /// The verdicts of this node's own probes.
-    pub(super) board: Arc<Board>,
-    pub(super) measures: Arc<Measures>,
-    pub(super) heartbeats: Arc<Heartbeats>,
+    pub(crate) board: Arc<Board>,
+    pub(crate) measures: Arc<Measures>,
+    pub(crate) heartbeats: Arc<Heartbeats>,
 }
 
 impl control::LocalStatus for LocalStatus {

@@ -1,11 +1,11 @@
 //! What a node opens before its parts start: its identity, the data folder, the place data.
 
 use super::open_files;
-use super::place_files::PlaceFiles;
 use super::sockets::Sockets;
 use super::start_error::StartError;
 use crate::config::{NodeConfig, writable};
 use crate::control;
+use crate::geoip::files::PlaceFiles;
 use crate::telemetry::{Metrics, start_log};
 use gslb_consensus::follow;
 use gslb_consensus::follow::SignatureStore;

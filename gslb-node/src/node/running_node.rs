@@ -15,44 +15,47 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 
-use super::backups::{self, BackupReport};
-use super::certificates::Certificates;
-use super::compiling::Compiling;
-use super::cookies;
-use super::demand::Demand;
-use super::dns::Dns;
-use super::dns_certificate::DnsCertificate;
-use super::fallback::Fallback;
-use super::freshness;
 use super::local_status::LocalStatus;
 use super::observing;
 use super::opening::{cluster_config, open_all, place_files, prepare, seed};
-use super::own_probes::{self, Alone, OwnProbes};
-use super::parent_watch::{self, ParentRecords};
-use super::place_feed;
-use super::place_files::PlaceFiles;
-use super::place_rollout::PlaceRollout;
 use super::removal;
-use super::renewal;
-use super::reports;
-use super::scrape::Live;
-use super::serving::{Lanes, Sources};
 use super::signals::{Signals, input_ends};
-use super::signatures::Signatures;
 use super::start_error::StartError;
-use super::trial::Trials;
-use super::zone_keys::Keyring;
 use crate::anycast::{Announcer, Parts, forget_routes};
+use crate::backups;
+use crate::backups::schedule::BackupReport;
+use crate::capacity::history_files::LoadHistory;
+use crate::certificates;
+use crate::certificates::dns_over_tls::DnsCertificate;
+use crate::certificates::files::Certificates;
+use crate::compiling::Compiling;
 use crate::config::{NodeConfig, WhenStale};
+use crate::control::status::metrics::Live;
 use crate::control::{self, Api, ApiParts, DnsRequests};
+use crate::dns;
+use crate::dns::sampler::Demand;
+use crate::dns::server::Dns;
+use crate::dnssec;
+use crate::dnssec::keyring::Keyring;
+use crate::dnssec::parent_watch::ParentRecords;
+use crate::dnssec::signatures::Signatures;
+use crate::fallback::Fallback;
+use crate::geoip;
+use crate::geoip::files::PlaceFiles;
+use crate::geoip::rollout::PlaceRollout;
+use crate::health;
+use crate::health::own_probes::{Alone, OwnProbes};
 use crate::hosts;
 use crate::leader;
 use crate::probe::{
     Hosts, Network, Outlets, ProbeRates, Reporter, Scheduler, Target, TargetId, TlsSettings,
     Watcher, targets,
 };
-use crate::telemetry::{LoadHistory, Metrics};
-use crate::transfers::notify_secondaries;
+use crate::serving;
+use crate::serving::{Lanes, Sources};
+use crate::telemetry::Metrics;
+use crate::trial::Trials;
+use crate::zones::primary::notify::notify_secondaries;
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 
@@ -324,10 +327,10 @@ impl RunningNode {
 
     fn wait_for_state(&mut self, lost: watch::Sender<bool>) {
         let (api, local) = (self.api.clone(), Arc::clone(&self.local));
-        self.ready.spawn(async move { freshness::wait_for_state(&api, &local).await });
+        self.ready.spawn(async move { serving::freshness::wait_for_state(&api, &local).await });
         let when = (self.config.stale_after, self.config.dns.when_stale);
         let publication = Arc::clone(&self.local.publication);
-        self.tasks.spawn(freshness::mark_stale(self.cluster(), publication, when, lost));
+        self.tasks.spawn(serving::freshness::mark_stale(self.cluster(), publication, when, lost));
     }
 
     fn start_cookies(&mut self, offered: Arc<watch::Sender<Bytes>>) {
@@ -335,21 +338,21 @@ impl RunningNode {
             let identity = Arc::clone(self.identity());
             let publication = Arc::clone(&self.local.publication);
             let (cluster, given) = (self.cluster(), self.config.dns.cookie_secret);
-            self.tasks.spawn(cookies::follow(identity, cluster, publication, offered, given));
+            self.tasks.spawn(dns::cookies::follow(identity, cluster, publication, offered, given));
         }
     }
 
     fn start_parent_watch(&mut self, seen: watch::Sender<ParentRecords>) {
         let servers = self.config.dns.parents.clone();
         if !servers.is_empty() {
-            self.tasks.spawn(parent_watch::follow(servers, self.cluster().watch(), seen));
+            self.tasks.spawn(dnssec::parent_watch::follow(servers, self.cluster().watch(), seen));
         }
     }
 
     fn start_backups(&mut self, report: watch::Sender<BackupReport>) {
         if let Some(plan) = self.config.backup.clone() {
             let reserve_bytes = self.config.space.low_bytes;
-            self.tasks.spawn(backups::run(self.api.clone(), plan, reserve_bytes, report));
+            self.tasks.spawn(backups::schedule::run(self.api.clone(), plan, reserve_bytes, report));
         }
     }
 
@@ -359,7 +362,7 @@ impl RunningNode {
         let (cluster, node) = (self.cluster(), self.identity().node_id);
         if self.identity().observer {
             if when == WhenStale::Failover {
-                self.tasks.spawn(own_probes::follow(cluster, counting));
+                self.tasks.spawn(health::own_probes::follow(cluster, counting));
             }
             return;
         }
@@ -377,10 +380,10 @@ impl RunningNode {
         let scheduler = Scheduler::new(node, ProbeRates::default(), outlets, Arc::clone(&tls));
         self.tasks.spawn(scheduler.run(cluster.watch()));
         self.tasks.spawn(forget_probes(self.local.metrics.clone(), node, cluster.watch()));
-        let sink = reports::sink(&cluster, &self.local.metrics);
+        let sink = health::reports::sink(&cluster, &self.local.metrics);
         let hosts = Hosts::new(self.config.references.clone());
         self.tasks.spawn(hosts.clone().learn());
-        let network = (hosts.references(), reports::hears(&cluster));
+        let network = (hosts.references(), health::reports::hears(&cluster));
         let states = cluster.watch();
         let reporter =
             Reporter::new(node, clock::unix_ms(), Arc::clone(&board), states, sink, network);
@@ -402,12 +405,12 @@ impl RunningNode {
     /// Offers the place data to those who follow; an observer also tells the node that feeds it how
     /// it is, and may fetch that node's place data.
     fn start_feeding(&mut self, shelf: Arc<PlaceFileStore>, fetched: watch::Sender<Vec<PathBuf>>) {
-        self.tasks.spawn(place_feed::offer(shelf, self.local.places.clone()));
+        self.tasks.spawn(geoip::feed::offer(shelf, self.local.places.clone()));
         if !self.identity().observer {
             return;
         }
         if self.config.places_from_feed {
-            self.tasks.spawn(place_feed::fetch(self.cluster(), fetched));
+            self.tasks.spawn(geoip::feed::fetch(self.cluster(), fetched));
         }
         self.tasks.spawn(self.local.fallback.clone().keep_traffic_in_file());
         self.tasks.spawn(observing::tell_demand(self.api.clone()));
@@ -437,7 +440,7 @@ impl RunningNode {
             self.tasks.spawn(api.clone().mend_trail());
             self.tasks.spawn(api.clone().keep_load_history());
             self.tasks.spawn(leader::lead(api.clone()));
-            self.tasks.spawn(renewal::run(api.clone()));
+            self.tasks.spawn(certificates::renewal::run(api.clone()));
             self.tasks.spawn(notify_secondaries(api.clone(), self.config.own_dns_addresses()));
             let resolvers = self.config.dns.resolvers.clone();
             let found = Arc::clone(&api.host_names);

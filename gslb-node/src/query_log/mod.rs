@@ -9,6 +9,7 @@ mod dnstap;
 mod files;
 mod frame_streams;
 mod lines;
+pub(crate) mod routes;
 mod search;
 mod socket;
 mod writer;

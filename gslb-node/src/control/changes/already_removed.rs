@@ -14,17 +14,17 @@ use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, 
 const SEARCHED: usize = 100 * AUDIT_MAX;
 
 /// What the reply has in the place of the change, as that of an `apply` which changes nothing.
-pub(super) const NO_CHANGES: &str = "no changes";
+pub(crate) const NO_CHANGES: &str = "no changes";
 
-pub(super) struct AlreadyRemoved {
+pub(crate) struct AlreadyRemoved {
     /// What would have removed it: the caller needs the role for that.
-    pub(super) proposal: Proposal,
-    pub(super) revision: Revision,
-    pub(super) notes: Vec<String>,
+    pub(crate) proposal: Proposal,
+    pub(crate) revision: Revision,
+    pub(crate) notes: Vec<String>,
 }
 
 /// Looks whether a request was refused only because its work is done; else the refusal stands.
-pub(super) async fn already_removed(
+pub(crate) async fn already_removed(
     api: &Api,
     ask: &ChangeRequest,
     refusal: ApiError,

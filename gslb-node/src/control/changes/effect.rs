@@ -3,12 +3,12 @@
 //! It rests on the queries of the last minutes, as a plan does. While nobody has asked for a steered name,
 //! every country counts alike, and the sentence says so.
 
-use super::config::config_revision;
 use super::staying::staying_after;
+use crate::capacity::loads::PATIENCE;
+use crate::capacity::projection::after;
 use crate::control::Api;
-use crate::control::capacity::loads::PATIENCE;
-use crate::control::capacity::projection::after;
-use crate::control::reads::clients::clients_now;
+use crate::control::config::apply::config_revision;
+use crate::control::status::clients::clients_now;
 use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
 use gslb_model::{Pool, RegionId};
@@ -90,7 +90,7 @@ impl Api {
     }
 }
 
-pub(super) fn region_of(state: &State, command: &Command) -> Option<RegionId> {
+pub(crate) fn region_of(state: &State, command: &Command) -> Option<RegionId> {
     let of_target = |target: &OverrideTarget| match target {
         OverrideTarget::Region(region) | OverrideTarget::Pool(_, region) => Some(region.clone()),
         OverrideTarget::Endpoint(id) => state.config.endpoint(id).map(|(_, e)| e.region.clone()),
@@ -167,7 +167,7 @@ fn of_brake(shift: &Shift, assumed: bool, failing: f64) -> Effect {
 }
 
 /// The part of the clients that get no healthy endpoint after a change; and what they get, if it makes them more.
-pub(super) fn failing_after(states: [&State; 2], asked: &Cells) -> (f64, Option<String>) {
+pub(crate) fn failing_after(states: [&State; 2], asked: &Cells) -> (f64, Option<String>) {
     let clients = states.map(|state| {
         let found = ClientAnswers::new(asked, state, &Checks::agreed(state), &BTreeSet::new());
         clients_now(&found.unwrap_or_default().shares, true)

@@ -6,16 +6,16 @@
 //! POST /v1/plan --------------------------------+--> tried on a copy --> what it would do
 //! ```
 
-use super::access::grant_notes;
 use super::already_removed::{NO_CHANGES, already_removed};
 use super::effect::Summary;
 use super::shared_addresses::shared_notes;
 use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
-use crate::control::cluster::dnssec_disable::disable_notes;
-use crate::control::cluster::place_data::repaired_rollout;
-use crate::control::trials::Purpose;
+use crate::control::cluster::access::grant_notes;
 use crate::control::{Api, ApiError, Body, Operator, Result};
+use crate::dnssec::disable::disable_notes;
+use crate::geoip::routes::repaired_rollout;
+use crate::trial::admission::Purpose;
 use axum::Json;
 use gslb_api::{Applied, Asked, ChangeRequest, Consistency, StayingNames};
 use gslb_consensus::raft::Origin;
@@ -73,13 +73,13 @@ async fn agreed_change(
 }
 
 /// The commands that carry out a request.
-pub(super) struct Steps {
+pub(crate) struct Steps {
     /// Committed first, if the proposal needs it.
-    pub(super) prerequisite: Option<Command>,
-    pub(super) proposal: Proposal,
+    pub(crate) prerequisite: Option<Command>,
+    pub(crate) proposal: Proposal,
 }
 
-pub(super) fn steps(api: &Api, ask: &ChangeRequest) -> Result<Steps> {
+pub(crate) fn steps(api: &Api, ask: &ChangeRequest) -> Result<Steps> {
     let (state, parents) = (api.parts.cluster.state(), api.parts.local.parents());
     let context = Asked { state: &state, parents: &parents, keys: api };
     let mut proposal = ask.proposal(&context)?;

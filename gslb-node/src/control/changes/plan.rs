@@ -5,12 +5,12 @@ use super::effect::{failing_after, region_of};
 use super::make;
 use super::safety_rule::freeze_warnings;
 use super::staying::staying_after;
-use crate::control::capacity::loads::moves_clients;
-use crate::control::capacity::projection::after;
-use crate::control::http::off_requests::off_requests;
-use crate::control::trials::Purpose;
-use crate::control::warnings::quorum::is_lost;
+use crate::capacity::loads::moves_clients;
+use crate::capacity::projection::after;
+use crate::context::budget::off_requests;
 use crate::control::{Api, Body, Result, Who, now_ms};
+use crate::members::quorum::is_lost;
+use crate::trial::admission::Purpose;
 use axum::{Extension, Json};
 use gslb_api::{ChangeRequest, PlanReply, Settings, StayingNames};
 use gslb_data_path::demand::{self, Cells, capacities};
@@ -102,7 +102,7 @@ pub(crate) async fn forecast(api: &Api, proposal: Proposal) -> Result<PlanReply>
     off_requests("cannot preview the change: see the node's log", work).await?
 }
 
-pub(super) fn without_quorum(api: &Api) -> Option<String> {
+pub(crate) fn without_quorum(api: &Api) -> Option<String> {
     let is_alone = !api.parts.cluster.is_observer() && is_lost(&api.parts.cluster.status());
     is_alone.then(|| "there is no quorum: see gslbctl status".to_owned())
 }

@@ -15,7 +15,7 @@ impl Api {
     /// Returns a state that steers like the one just before `revision`, or `None` if this node has no such state.
     ///
     /// `seen` is the state of this node before it sent the proposal.
-    pub(super) async fn prior_state(
+    pub(crate) async fn prior_state(
         &self,
         seen: Arc<State>,
         proposal: &Proposal,

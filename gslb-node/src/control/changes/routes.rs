@@ -1,7 +1,7 @@
 //! The routes that changes have of their own beside `POST /v1/changes`: `gslb-api` has the table.
 
 use super::make::change;
-use crate::control::http::extract::read;
+use crate::context::extract::read;
 use crate::control::{Api, ApiError, Body, Operator, Params, Result};
 use axum::extract::{FromRequest, Path, Request};
 use axum::routing::{MethodFilter, on};

@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const CONCURRENT_MAX: usize = 4;
 
 /// The note that replaces an omitted summary.
-pub(super) const OMITTED: &str =
+pub(crate) const OMITTED: &str =
     "the change is committed, but its summary was not ready in time: see gslbctl status";
 
 pub(crate) struct Summaries(Arc<Semaphore>);
@@ -28,7 +28,7 @@ impl Default for Summaries {
 
 impl Summaries {
     /// Runs `work` with low priority. Returns `None` if it panics or does not finish in time.
-    pub(super) async fn compute<T: Send + 'static>(
+    pub(crate) async fn compute<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {

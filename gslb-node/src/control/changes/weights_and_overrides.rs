@@ -1,6 +1,6 @@
 //! Notes for the caller that sets a weight or an override.
 
-use crate::control::cluster::names::span_words;
+use crate::context::words::span_words;
 use crate::control::now_ms;
 use gslb_model::{Endpoint, Pool};
 use gslb_state::command::SetWeight;

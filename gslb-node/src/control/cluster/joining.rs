@@ -1,13 +1,13 @@
 //! Invites, and the one route for a node that has only its token.
 
 use super::nodes::unnumbered;
-use super::tsig_keys;
-use super::zone_keys::{may_follow, seal_for_both};
+use crate::certificates::issuing::joiner;
 use crate::control::changes::make::{change, propose};
 use crate::control::http::authenticate::{Line, nobody};
 use crate::control::http::token::find_invite;
-use crate::control::peers::certificates::joiner;
 use crate::control::{Api, ApiError, Body, Operator, Params, Result};
+use crate::dnssec::key_generation::{may_follow, seal_for_both};
+use crate::tsig;
 use axum::{Extension, Json};
 use gslb_api::{
     Applied, CertificateReply, CertificateRequest, ChangeRequest, ErrorCode, InviteLine,
@@ -85,7 +85,7 @@ fn secrets_for_both(api: &Api, issuer: &[u8], ask: &IssuerRequest) -> Result<Vec
              first",
         )
     })?;
-    if !(may_follow(&state, &next) && tsig_keys::may_follow(&state, &next)) {
+    if !(may_follow(&state, &next) && tsig::keys::may_follow(&state, &next)) {
         return Err(ApiError::conflict(
             "some nodes do not have the last new cluster.key yet: copy it to them first (gslbctl status names them)",
         ));
@@ -96,7 +96,7 @@ fn secrets_for_both(api: &Api, issuer: &[u8], ask: &IssuerRequest) -> Result<Vec
         commands.push(Command::SealZoneKeys(both.map_err(ApiError::conflict)?));
     }
     if !state.tsig_keys.is_empty() {
-        let both = tsig_keys::seal_for_both(&state, keys, ask.reason.clone());
+        let both = tsig::keys::seal_for_both(&state, keys, ask.reason.clone());
         commands.push(Command::SealTsigKeys(both.map_err(ApiError::conflict)?));
     }
     Ok(commands)

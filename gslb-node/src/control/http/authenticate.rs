@@ -6,9 +6,9 @@
 //!                                   |  401 nobody   403 no role   429 too often
 //! ```
 
-use super::error::{ApiError, Result};
 use super::limits::{Bucket, KNOWN, UNKNOWN, cost};
 use super::token;
+use crate::context::error::{ApiError, Result};
 use crate::control::api::Api;
 use axum::extract::Request;
 use axum::http::header::AUTHORIZATION;

@@ -6,9 +6,9 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use gslb_api::{ErrorCode, Miss, REMOVED_HEADER};
 
+use crate::context::error::ApiError;
 use crate::control::Api;
-use crate::control::http::error::ApiError;
-use crate::control::warnings::quorum::hears_a_quorum;
+use crate::members::quorum::hears_a_quorum;
 
 impl Api {
     /// Whether this node was removed from the cluster: by its own log, or as the others say while it hears of no quorum.

@@ -5,8 +5,8 @@
 //! request of the same caller, down to its body, is a repeat.
 
 use super::authenticate::Who;
-use super::error::{ApiError, Result};
-use super::extract::body_bytes;
+use crate::context::error::{ApiError, Result};
+use crate::context::extract::body_bytes;
 use crate::control::api::Api;
 use axum::body::Body;
 use axum::extract::Request;

@@ -1,10 +1,10 @@
 //! One real node of a cluster for tests: Raft on loopback, the API's routes, no DNS.
 
 use super::documented;
+use crate::capacity::history_files::LoadHistory;
 use crate::config::{Family, WhenStale};
 use crate::control::api::{Api, ApiParts, ApiSlot, LocalStatus};
 use crate::control::routes::{operator_routes, peer_routes};
-use crate::telemetry::LoadHistory;
 use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
@@ -147,7 +147,10 @@ impl LocalStatus for Fixed {
         gslb_api::Budget { memory_bytes: u64::MAX, cpu_ms: 60_000 }
     }
 
-    fn try_change(&self, _: &crate::control::trials::LargeChange) -> Result<(), gslb_state::Reply> {
+    fn try_change(
+        &self,
+        _: &crate::trial::admission::LargeChange,
+    ) -> Result<(), gslb_state::Reply> {
         Ok(())
     }
 

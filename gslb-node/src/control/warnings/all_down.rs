@@ -1,6 +1,6 @@
 //! Pools of which no region is up, and what clients get instead.
 
-use crate::control::reads::summary::name_words;
+use crate::control::status::summary::name_words;
 use gslb_data_path::compile::shortage::all_down_names;
 use gslb_state::State;
 

@@ -1,6 +1,6 @@
 //! Regions that wait for a manual failback.
 
-use crate::control::cluster::names::span_words;
+use crate::context::words::span_words;
 use gslb_state::State as Agreed;
 
 pub(crate) fn left_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {

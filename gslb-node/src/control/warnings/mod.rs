@@ -1,35 +1,21 @@
 //! What `status` warns of, a file each; [`Seen::warnings`] lists them all.
 
-pub(crate) mod address_family;
-pub(crate) mod all_down;
-pub(crate) mod anycast;
-pub(crate) mod certificates;
-pub(crate) mod failed_builds;
-pub(crate) mod failover_tiers;
-pub(crate) mod host_names;
-pub(crate) mod late_builds;
-pub(crate) mod manual_failback;
-pub(crate) mod members;
-pub(crate) mod named_places;
-pub(crate) mod node_self_checks;
-pub(crate) mod old_weights;
-pub(crate) mod overrides;
-pub(crate) mod parent_records;
-pub(crate) mod places;
-pub(crate) mod probe_disagreement;
-pub(crate) mod probe_pauses;
-pub(crate) mod quorum;
-pub(crate) mod rate_limit;
-pub(crate) mod secret_headers;
-pub(crate) mod transfers;
-pub(crate) mod unreachable;
-pub(crate) mod upgrade;
+mod all_down;
+mod failover_tiers;
+mod manual_failback;
+mod old_weights;
+mod overrides;
+mod pools;
 
-use super::changes::{drill, drill_schedule, safety_rule};
-use super::cluster::{dnssec_waits, names::Members};
-use super::peers::observers;
-use super::reads::{probes, regions};
+use super::changes::safety_rule;
+use super::status::regions;
+use crate::context;
+use crate::context::words::Members;
 use crate::control::Api;
+use crate::dnssec;
+use crate::drills;
+use crate::health;
+use crate::{anycast, certificates, dns, geoip, hosts, members, serving, zones};
 use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
@@ -61,42 +47,48 @@ impl Seen<'_> {
         let told = [
             (WarningCode::Node, first),
             (WarningCode::AllDown, all_down::all_down_warnings(state)),
-            (WarningCode::BuildFailed, failed_builds::failed_build_warnings(nodes)),
-            (WarningCode::SecondaryZone, transfers::zone_warnings(state, now_ms)),
-            (WarningCode::HostNames, host_names::lookup_warnings(api, state)),
+            (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
+            (WarningCode::SecondaryZone, zones::warnings::zone_warnings(state, now_ms)),
+            (WarningCode::HostNames, hosts::warnings::lookup_warnings(api, state)),
             (
                 WarningCode::ParentDs,
-                parent_records::parent_warnings(state, &api.parts.local.parents()),
+                dnssec::warnings::parent_warnings(state, &api.parts.local.parents()),
             ),
-            (WarningCode::VerdictsFrozen, probes::frozen_alarms(state)),
+            (WarningCode::VerdictsFrozen, health::routes::frozen_alarms(state)),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
             (WarningCode::NamesStay, StayingNames::in_words(self.stays)),
-            (WarningCode::FamilyOut, address_family::family_warnings(state)),
+            (WarningCode::FamilyOut, pools::family_warnings(state)),
             (WarningCode::RegionLeft, manual_failback::left_warnings(state, now_ms)),
             (WarningCode::TierShort, failover_tiers::tier_warnings(state)),
             (WarningCode::Capacity, regions::capacity_warnings(regions)),
-            (WarningCode::RateLimited, rate_limit::rate_limit_warnings(nodes)),
+            (WarningCode::RateLimited, dns::warnings::rate_limit_warnings(nodes)),
             (WarningCode::ForcedUp, overrides::forced_warnings(state)),
             (WarningCode::Node, later),
-            (WarningCode::Anycast, anycast::anycast_warnings(state, nodes)),
+            (WarningCode::Anycast, anycast::warnings::anycast_warnings(state, nodes)),
             (WarningCode::Freeze, safety_rule::freeze_warnings(state, now_ms)),
-            (WarningCode::Drill, drill::drill_warnings(state, now_ms)),
-            (WarningCode::ProbesPaused, probe_pauses::pause_warnings(state, now_ms)),
-            (WarningCode::DrillSkipped, drill_schedule::skipped_warnings(state)),
+            (WarningCode::Drill, drills::reports::drill_warnings(state, now_ms)),
+            (WarningCode::ProbesPaused, health::probe_pauses::pause_warnings(state, now_ms)),
+            (WarningCode::DrillSkipped, drills::schedules::skipped_warnings(state)),
             (WarningCode::Override, overrides::override_warnings(state, now_ms)),
             (WarningCode::OldWeight, old_weights::old_weight_warnings(state)),
-            (WarningCode::SecretHeaders, secret_headers::withheld_warnings(state)),
-            (WarningCode::VantageOut, probe_disagreement::probing_node_warnings(state, nodes)),
-            (WarningCode::ProbesDiffer, probe_disagreement::dispute_warnings(state, now_ms)),
-            (WarningCode::PlacesMissing, places::missing_warnings(state, nodes)),
-            (WarningCode::PlacesRefused, places::refused_warnings(nodes)),
-            (WarningCode::PlacesDiffer, places::differing_warnings(nodes)),
-            (WarningCode::LateBuild, late_builds::late_warnings(state, self.members, now_ms)),
-            (WarningCode::OverBudget, super::trials::refusal_warnings(nodes)),
-            (WarningCode::Observer, observers::warnings(self.observers, at)),
-            (WarningCode::Secondary, transfers::secondary_warnings(api, state)),
-            (WarningCode::ZoneKeys, dnssec_waits::key_warnings(api, state, nodes)),
-            (WarningCode::Certificate, certificates::certificate_warnings(nodes, state, now_ms)),
+            (WarningCode::SecretHeaders, health::secret_headers::withheld_warnings(state)),
+            (WarningCode::VantageOut, health::warnings::probing_node_warnings(state, nodes)),
+            (WarningCode::ProbesDiffer, health::warnings::dispute_warnings(state, now_ms)),
+            (WarningCode::PlacesMissing, geoip::warnings::missing_warnings(state, nodes)),
+            (WarningCode::PlacesRefused, geoip::warnings::refused_warnings(nodes)),
+            (WarningCode::PlacesDiffer, geoip::warnings::differing_warnings(nodes)),
+            (
+                WarningCode::LateBuild,
+                serving::late_builds::late_warnings(state, self.members, now_ms),
+            ),
+            (WarningCode::OverBudget, crate::trial::admission::refusal_warnings(nodes)),
+            (WarningCode::Observer, context::reports::warnings(self.observers, at)),
+            (WarningCode::Secondary, zones::warnings::secondary_warnings(api, state)),
+            (WarningCode::ZoneKeys, dnssec::steps::key_warnings(api, state, nodes)),
+            (
+                WarningCode::Certificate,
+                certificates::warnings::certificate_warnings(nodes, state, now_ms),
+            ),
         ];
         let each = told
             .into_iter()
@@ -110,11 +102,11 @@ impl Seen<'_> {
             return (cut_off(api).into_iter().collect(), false);
         }
         if api.was_removed() {
-            return (vec![quorum::REMOVED.to_owned()], true);
+            return (vec![members::quorum::REMOVED.to_owned()], true);
         }
         let (timers, when_stale) = (api.parts.cluster.timers(), api.parts.when_stale);
         let members = Members { nodes: self.members, raft, timers, when_stale };
-        (members.alarms(self.at, self.state.generation), quorum::is_lost(raft))
+        (members.alarms(self.at, self.state.generation), members::quorum::is_lost(raft))
     }
 }
 

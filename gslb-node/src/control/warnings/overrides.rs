@@ -1,6 +1,6 @@
 //! Overrides that somebody should think of: forgotten ones, and those that end soon.
 
-use crate::control::cluster::names::{attribution, span_words};
+use crate::context::words::{attribution, span_words};
 use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeMap;
 

@@ -1,0 +1,106 @@
+//! Records which observers answer at the anycast addresses: they have no part in Raft.
+
+use crate::control::Api;
+use crate::leader::propose;
+use gslb_api::{NodeStatus, SiteCondition};
+use gslb_state::anycast::{Condition, ReportAnnouncer};
+use gslb_state::{Command, Generation, State};
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// How often the observers' reports are read while one of them announces. One whose answers fail withdraws its routes
+/// by itself meanwhile.
+const ROUND: Duration = Duration::from_secs(1);
+/// The same while none does.
+const QUIET: Duration = Duration::from_secs(5);
+/// Until a leader that has just started is sure to have heard of the observers that are there.
+const SETTLED: Duration = Duration::from_secs(30);
+
+pub(crate) async fn follow(api: &Api) {
+    loop {
+        let state = api.parts.cluster.state();
+        let announces = |id: &u64| state.observers.contains_key(id);
+        let any = state.anycast.announcers.keys().any(announces);
+        sleep(if any { ROUND } else { QUIET }).await;
+        if state.generation < Generation::THIRTEENTH {
+            continue;
+        }
+        let observers = api.observers(&state).await;
+        let is_settled = api.started.elapsed() > SETTLED;
+        for report in due(&state, &observers, is_settled) {
+            propose(api, Command::ReportAnnouncer(report)).await;
+        }
+    }
+}
+
+/// What the observers say of themselves that is agreed otherwise.
+fn due(state: &State, observers: &[NodeStatus], is_settled: bool) -> Vec<ReportAnnouncer> {
+    let one = |of: &NodeStatus| {
+        let node = of.node.id;
+        let known = state.anycast.announcers.get(&node);
+        let told = of.report.as_ref().filter(|_| of.heard).map(|report| report.anycast.as_ref());
+        let (site, condition) = match told {
+            Some(Some(told)) => {
+                let condition = match told.condition? {
+                    SiteCondition::Well => Condition::Well,
+                    SiteCondition::Failing => {
+                        Condition::Failing(told.failing.clone().unwrap_or_default())
+                    }
+                    SiteCondition::Gone => Condition::Gone,
+                };
+                (told.site.clone(), condition)
+            }
+            // Its file has no [anycast] any more.
+            Some(None) if known.is_some() => (String::new(), Condition::Gone),
+            None if is_settled => (known?.site.clone(), Condition::Gone),
+            _ => return None,
+        };
+        let report = ReportAnnouncer { node, site, condition };
+        report.is_news(state).then_some(report)
+    };
+    observers.iter().filter_map(one).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_api::{AnycastReport, NodeLine, NodeReport};
+    use gslb_state::anycast::Announcer;
+    use std::sync::Arc;
+
+    fn observer(condition: Option<SiteCondition>, heard: bool) -> NodeStatus {
+        let report = condition.map(|condition| AnycastReport {
+            site: "edge".to_owned(),
+            condition: Some(condition),
+            failing: Some("no answer".to_owned()),
+            ..AnycastReport::default()
+        });
+        let report = NodeReport { id: 7, anycast: report, ..NodeReport::default() };
+        let node = NodeLine { id: 7, ..NodeLine::default() };
+        NodeStatus { node, heard, heard_ms_ago: Some(0), report: Some(report) }
+    }
+
+    #[test]
+    fn only_what_differs_from_what_is_agreed_is_reported() {
+        let (none, mut state) = (State::default(), State::default());
+        let (site, condition) = ("edge".to_owned(), Condition::Well);
+        let announcer = Announcer { site, condition, since_ms: 0, is_drained: false };
+        Arc::make_mut(&mut state.anycast).announcers.insert(7, announcer);
+        let failing = Condition::Failing("no answer".to_owned());
+        for (state, said, heard, expected) in [
+            (&none, Some(SiteCondition::Well), true, Some(("edge", Condition::Well))),
+            (&none, None, true, None),
+            (&none, Some(SiteCondition::Well), false, None),
+            (&state, Some(SiteCondition::Well), true, None),
+            (&state, Some(SiteCondition::Failing), true, Some(("edge", failing))),
+            (&state, None, true, Some(("", Condition::Gone))),
+            (&state, Some(SiteCondition::Well), false, Some(("edge", Condition::Gone))),
+        ] {
+            let told = due(state, &[observer(said, heard)], true);
+            let told = told.first().map(|of| (of.site.as_str(), of.condition.clone()));
+            assert_eq!(told, expected, "{said:?} {heard}");
+        }
+        // The leader itself has just started.
+        assert!(due(&state, &[observer(None, false)], false).is_empty());
+    }
+}

@@ -1,0 +1,152 @@
+//! Fetches missing audit records from the other nodes and deletes expired ones, in the background.
+//!
+//! ```text
+//!  started, a snapshot came --> gaps? --> ask a node for the page below what is here --> checked, written
+//!                 ^               |            | not there, not reached, forged: the next node
+//!                 +--- later -----+------------+ nobody: said so, asked again later
+//! ```
+
+use crate::context::words::node_name;
+use crate::control::Api;
+use gslb_consensus::trail::{FillError, Gap};
+use gslb_model::digest::hex;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// How long until what nobody gave is asked for again: at first, and at most.
+const AGAIN: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
+
+/// How often expired records are deleted, besides after each change of the retention.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+pub(crate) struct AuditRepair(Mutex<Option<Open>>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Open {
+    /// Which records, and why they are not here yet.
+    pub(crate) says: String,
+    /// Whether an operator should hear of it: not of what no node has.
+    pub(crate) matters: bool,
+}
+
+impl AuditRepair {
+    /// What is open; none: the files are whole, as far as is known.
+    pub(crate) fn open(&self) -> Option<Open> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set(&self, open: Option<Open>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = open;
+    }
+}
+
+impl Api {
+    /// Repairs and shortens the trail until the node ends. One task does both, because each moves records in the files.
+    pub async fn mend_trail(self) {
+        let (mut gaps, mut states) = (self.parts.trail.watch_gaps(), self.parts.cluster.watch());
+        let (mut needs_repair, mut again) = (true, AGAIN.0);
+        loop {
+            let retention = states.borrow().audit_retention;
+            if needs_repair {
+                gaps.mark_unchanged();
+                let open = self.mend().await;
+                needs_repair = open.is_some();
+                self.mending.set(open);
+            }
+            let cutoff = self.parts.cluster.state().audit_cutoff();
+            if let Err(error) = self.parts.trail.delete_expired(cutoff).await {
+                tracing::error!(%error, "cannot delete expired audit records; retrying");
+            }
+            let pause = if needs_repair { again } else { EXPIRY_INTERVAL };
+            again = if needs_repair { (again * 2).min(AGAIN.1) } else { AGAIN.0 };
+            tokio::select! {
+                Ok(()) = gaps.changed() => needs_repair = true,
+                changed = states.wait_for(|state| state.audit_retention != retention) => {
+                    if changed.is_err() {
+                        return;
+                    }
+                }
+                () = sleep(pause) => {}
+            }
+        }
+    }
+
+    /// Fills what can be filled now; gives the first gap that stays.
+    async fn mend(&self) -> Option<Open> {
+        let cutoff = self.parts.cluster.state().audit_cutoff();
+        let found = match self.parts.trail.gaps(cutoff).await {
+            Ok(found) => found,
+            Err(error) => {
+                let says = format!("cannot read its files: {error}");
+                return Some(Open { says, matters: true });
+            }
+        };
+        let mut left = None;
+        for gap in found {
+            let says = format!("{gap} are missing; fetching them from the other nodes");
+            self.mending.set(Some(Open { says, matters: true }));
+            left = left.or(self.mend_gap(gap).await);
+        }
+        left
+    }
+
+    /// Asks one node after the other for what is missing, those that follow first.
+    async fn mend_gap(&self, mut gap: Gap) -> Option<Open> {
+        let leader = self.parts.cluster.status().leader;
+        let mut others = self.others();
+        others.sort_by_key(|id| Some(*id) == leader);
+        let is_between = gap.first > 1;
+        let mut failed = Vec::new();
+        let all = gap.to_string();
+        for id in others {
+            match self.fetch(id, &mut gap).await {
+                Ok(true) => {
+                    tracing::info!(records = all, "missing audit records fetched");
+                    return None;
+                }
+                Ok(false) => {}
+                Err(why) => {
+                    let name = node_name(&self.parts.cluster.state(), id);
+                    failed.push(format!("{name}: {why}"));
+                }
+            }
+        }
+        let why = match failed.is_empty() {
+            true => "no other node has them".to_owned(),
+            false => failed.join("; "),
+        };
+        let matters = is_between || !failed.is_empty();
+        tracing::warn!(records = %gap, why, "audit records are missing");
+        Some(Open { says: format!("{gap} are missing: {why}"), matters })
+    }
+
+    /// Takes page after page of a node, and leaves in `gap` what is still missing; whether that is nothing.
+    async fn fetch(&self, id: u64, gap: &mut Gap) -> Result<bool, String> {
+        let peer = self.parts.cluster.peer(id);
+        loop {
+            let (first, last, hash) = (gap.first, gap.last, hex(&gap.hash));
+            let path = format!("/v1/audit/records?first={first}&last={last}&hash={hash}");
+            let page = match peer.get(&path).await.map_err(|error| error.to_string())? {
+                (200, page) if page.is_empty() => return Ok(false),
+                (200, page) => page,
+                (404, _) => return Err("its version does not support this".to_owned()),
+                (status, body) => {
+                    let says = String::from_utf8_lossy(&body);
+                    return Err(format!("it answered {status}: {says}"));
+                }
+            };
+            match self.parts.trail.fill(gap.clone(), page.into()).await {
+                Ok(None) => return Ok(true),
+                Ok(Some(rest)) => *gap = rest,
+                Err(error) => {
+                    if matches!(error, FillError::Forged(_)) {
+                        tracing::error!(node = id, %error, "rejected audit records from a node");
+                    }
+                    return Err(error.to_string());
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Creates a backup of the replicated state and the rolled-out GeoIP files.
+
+use crate::context::budget::off_requests;
+use crate::control::{Api, ApiError, Operator, Params, Result};
+use axum::body::Body;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::IntoResponse;
+use gslb_api::ReadParams;
+use gslb_backup::{About, Archive, Backup, BackupError};
+use gslb_clock as clock;
+use gslb_consensus::follow::PlaceStore;
+use gslb_identity::Identity;
+use gslb_state::{Generation, Role, State};
+use std::collections::BTreeSet;
+use std::io::{self, BufWriter, Write};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// Chunks that may wait for a slow client.
+const CHUNKS_QUEUED: usize = 4;
+
+/// `GET /v1/snapshot`: a backup of the replicated state and the rolled-out GeoIP files; for admins.
+pub(crate) async fn save(
+    api: Api,
+    operator: Operator,
+    Params(ask): Params<ReadParams>,
+) -> Result<impl IntoResponse> {
+    if operator.who.grant.role < Role::Admin {
+        let (name, role) = (&operator.who.name, operator.who.grant.role);
+        let what = format!("{name} is {role}; a backup needs the role admin");
+        return Err(ApiError::forbidden(what));
+    }
+    let (state, _) = api.read(ask.consistency).await?;
+    let (identity, store) = (Arc::clone(&api.parts.identity), api.parts.places.clone());
+    let work = move || archive_of(&identity, &state, &store);
+    let archive = off_requests("cannot make the backup: see the node's log", work).await?;
+    let body = stream(archive.map_err(ApiError::internal)?);
+    Ok(([(CONTENT_TYPE, "application/octet-stream")], body))
+}
+
+/// Streams a backup as fast as the client reads it. An error aborts the response.
+fn stream(archive: Archive) -> Body {
+    let (chunks, mut received) = mpsc::channel(CHUNKS_QUEUED);
+    spawn_blocking(move || {
+        let mut out = BufWriter::with_capacity(CHUNK_BYTES, ChunkSender(chunks.clone()));
+        if let Err(error) = archive.write_to(&mut out).and_then(|()| out.flush()) {
+            tracing::warn!(%error, "cannot send the backup");
+            let _ = chunks.blocking_send(Err(error));
+        }
+    });
+    Body::from_stream(futures::stream::poll_fn(move |context| received.poll_recv(context)))
+}
+
+struct ChunkSender(mpsc::Sender<io::Result<Vec<u8>>>);
+
+impl Write for ChunkSender {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let chunk = bytes.get(..CHUNK_BYTES).unwrap_or(bytes);
+        self.0.blocking_send(Ok(chunk.to_vec())).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(chunk.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Collects a state and those of its GeoIP files that this node has. Blocks while it verifies the files.
+///
+/// The files are left out until an upgrade is finished, because earlier versions cannot restore format 3.
+pub fn archive_of(
+    identity: &Identity,
+    state: &State,
+    store: &PlaceStore,
+) -> Result<Archive, BackupError> {
+    let mut files = BTreeSet::new();
+    if state.generation >= Generation::FIFTEENTH {
+        files.extend(state.places.file_sets().flatten());
+    }
+    let geoip = files.into_iter().filter_map(|file| Some((file.clone(), store.open(file)?)));
+    Ok(Archive { geoip: geoip.collect(), backup: backup_of(identity, state)? })
+}
+
+/// Returns a backup of a state with its secrets sealed. Only a node that predates the cluster key leaves them in clear.
+fn backup_of(identity: &Identity, state: &State) -> Result<Backup, BackupError> {
+    let about = About {
+        cluster: identity.cluster.clone(),
+        cluster_uuid: identity.cluster_uuid.clone(),
+        node: identity.name.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        made_ms: clock::unix_ms(),
+        history: state.history,
+        index: state.index,
+    };
+    let backup = Backup::new(about, state.clone().in_previous_format_if_lossless());
+    match identity.cluster_key().map_err(|error| BackupError::Sealed(error.to_string()))? {
+        Some(key) => backup.seal(&key),
+        None => Ok(backup),
+    }
+}

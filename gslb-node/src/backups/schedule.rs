@@ -1,0 +1,200 @@
+//! Periodic backups in a folder; the oldest are removed first.
+
+use gslb_backup::{Archive, BackupFile, PendingBackup};
+use gslb_consensus::raft::free_bytes;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, io};
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+
+use crate::config::BackupConfig;
+use crate::control::{self, Api};
+use gslb_clock as clock;
+
+/// A failed backup is tried again after so long, if that is sooner than the next one.
+const AGAIN: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct BackupReport {
+    /// When the newest was made or found to be of this state, ms since 1970; 0: none yet.
+    pub(crate) made_ms: u64,
+    /// Why the last attempt failed, if it did.
+    pub(crate) failed: Option<String>,
+}
+
+/// Makes backups until the node ends. GeoIP files are included only if `reserve_bytes` stay free on the disk.
+pub(crate) async fn run(
+    api: Api,
+    config: BackupConfig,
+    reserve_bytes: u64,
+    report: watch::Sender<BackupReport>,
+) {
+    let (cluster, identity) = (&api.parts.cluster, &api.parts.identity);
+    let every = u64::try_from(config.every.as_millis()).unwrap_or(u64::MAX);
+    let newest = list(&config.dir, &identity.cluster).ok().and_then(|all| all.last().cloned());
+    let newest = newest.and_then(|path| fs::metadata(path).ok()?.modified().ok());
+    let age = newest.and_then(|at| at.elapsed().ok()).unwrap_or(config.every);
+    let mut pause = config.every.saturating_sub(age);
+    report.send_modify(|report| {
+        let age = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
+        report.made_ms = if age < every { clock::unix_ms().saturating_sub(age) } else { 0 };
+    });
+    loop {
+        tokio::time::sleep(pause).await;
+        let state = cluster.state();
+        if state.index == 0 {
+            // Nothing is agreed here yet.
+            pause = AGAIN.min(config.every);
+            continue;
+        }
+        let (config_now, api) = (config.clone(), api.clone());
+        let made = spawn_blocking(move || {
+            let archive = control::archive_of(&api.parts.identity, &state, &api.parts.places);
+            make(&config_now, reserve_bytes, archive.map_err(|error| error.to_string())?)
+        });
+        let made = made.await;
+        let made = made.unwrap_or_else(|error| Err(error.to_string()));
+        if let Err(why) = &made {
+            tracing::error!(why, "backup failed");
+        }
+        pause = if made.is_ok() { config.every } else { AGAIN.min(config.every) };
+        report.send_modify(|report| match made {
+            Ok(()) => *report = BackupReport { made_ms: clock::unix_ms(), failed: None },
+            Err(why) => report.failed = Some(why),
+        });
+    }
+}
+
+/// Writes one backup, unless there is one of this revision, and removes the oldest.
+fn make(config: &BackupConfig, reserve_bytes: u64, mut archive: Archive) -> Result<(), String> {
+    let dir = &config.dir;
+    let in_dir = |error: io::Error| format!("{}: {error}", dir.display());
+    fs::create_dir_all(dir).map_err(in_dir)?;
+    let about = archive.backup.about.clone();
+    let name = format!("{}-{:010}-{:020}.gslb", about.cluster, about.history, about.index);
+    let path = dir.join(name);
+    // An existing backup is replaced if it is damaged, or lacks GeoIP files that the node has by now.
+    let existing = BackupFile::open(&path).ok().map(|file| file.geoip_files().count());
+    let mut result = Ok(());
+    if existing < Some(archive.geoip.len()) {
+        result = check_space(dir, reserve_bytes, &archive);
+        if result.is_err() {
+            archive.geoip.clear();
+        }
+    }
+    if existing < Some(archive.geoip.len()) {
+        let mut pending = PendingBackup::create(&path).map_err(in_dir)?;
+        archive.write_to(&mut pending).map_err(in_dir)?;
+        pending.commit().map_err(|error| error.to_string())?;
+    }
+    let all = list(dir, &about.cluster).map_err(in_dir)?;
+    let surplus = all.len().saturating_sub(config.keep);
+    all.into_iter().take(surplus).try_for_each(fs::remove_file).map_err(in_dir)?;
+    result
+}
+
+/// Fails if the GeoIP files would use up the reserve: the Raft log may be on the same disk.
+fn check_space(dir: &Path, reserve_bytes: u64, archive: &Archive) -> Result<(), String> {
+    let bytes: u64 = archive.geoip.iter().map(|(file, _)| file.bytes).sum();
+    let needed = bytes.saturating_add(reserve_bytes);
+    if bytes == 0 || free_bytes(dir).is_none_or(|free| free >= needed) {
+        return Ok(());
+    }
+    Err(format!(
+        "{} has less than {} MiB free, so only the state was saved, without the GeoIP files. Free up \
+         space, or lower `keep` under [backup]",
+        dir.display(),
+        needed.div_ceil(1 << 20)
+    ))
+}
+
+/// The backups of a cluster in a folder, oldest first.
+fn list(dir: &Path, cluster: &str) -> io::Result<Vec<PathBuf>> {
+    let prefix = format!("{cluster}-");
+    let mut found = Vec::new();
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        let name = entry.file_name();
+        let Some(name) = name.to_str() else { continue };
+        let middle = name.strip_prefix(&prefix).and_then(|rest| rest.strip_suffix(".gslb"));
+        // Names of this very form: a file that somebody else put here is not removed.
+        let is_ours = middle.is_some_and(|middle| {
+            middle.len() == 31 && middle.bytes().all(|b| b.is_ascii_digit() || b == b'-')
+        });
+        if is_ours {
+            found.push(entry.path());
+        }
+    }
+    found.sort();
+    Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_backup::{About, Backup};
+    use gslb_state::State;
+    use gslb_state::feed::PlaceFile;
+
+    fn backup(history: u32, index: u64) -> Backup {
+        let about = About {
+            cluster: "lab".to_owned(),
+            cluster_uuid: String::new(),
+            node: "n1".to_owned(),
+            version: String::new(),
+            made_ms: 0,
+            history,
+            index,
+        };
+        Backup::new(about, State { history, index, ..State::default() })
+    }
+
+    fn config(dir: &Path) -> BackupConfig {
+        BackupConfig { dir: dir.to_path_buf(), every: AGAIN, keep: 2 }
+    }
+
+    fn archive(history: u32, index: u64) -> Archive {
+        Archive { backup: backup(history, index), geoip: Vec::new() }
+    }
+
+    fn load(path: &Path) -> Backup {
+        BackupFile::open(path).unwrap().backup
+    }
+
+    #[test]
+    fn the_newest_are_kept_by_revision_and_what_is_not_ours_stays() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path().join("backups");
+        for (history, index) in [(0, 5), (0, 100), (0, 9), (1, 2)] {
+            make(&config(&dir), 0, archive(history, index)).unwrap();
+            fs::write(dir.join("lab-notes.gslb"), "x").unwrap();
+        }
+        let kept = list(&dir, "lab").unwrap();
+        let found: Vec<Backup> = kept.iter().map(|path| load(path)).collect();
+        assert_eq!(found, [backup(0, 100), backup(1, 2)]);
+        assert!(dir.join("lab-notes.gslb").exists());
+        // A torn one of the same revision is replaced.
+        fs::write(&kept[1], "torn").unwrap();
+        make(&config(&dir), 0, archive(1, 2)).unwrap();
+        assert_eq!(load(&kept[1]), backup(1, 2));
+    }
+
+    #[test]
+    fn geoip_files_are_left_out_while_the_disk_is_short_of_space() {
+        let dir = tempfile::tempdir().unwrap();
+        let source = dir.path().join("city.mmdb");
+        fs::write(&source, "city").unwrap();
+        let attempt = |reserve_bytes| {
+            let file = PlaceFile { sha256: [1; 32], bytes: 4, name: "city.mmdb".to_owned() };
+            let geoip = vec![(file, fs::File::open(&source).unwrap())];
+            let result =
+                make(&config(dir.path()), reserve_bytes, Archive { geoip, ..archive(0, 5) });
+            let saved = BackupFile::open(&list(dir.path(), "lab").unwrap()[0]).unwrap();
+            (result.is_ok(), saved.geoip_files().count())
+        };
+        assert_eq!(attempt(u64::MAX), (false, 0));
+        assert_eq!(attempt(0), (true, 1));
+        assert_eq!(attempt(u64::MAX), (true, 1), "a complete backup is not replaced");
+    }
+}

@@ -1,0 +1,38 @@
+//! Where clients go.
+
+use super::loads::Demand;
+use crate::control::{Api, Params, Result};
+use axum::Json;
+use gslb_api::{ReadParams, RegionPosition, TrafficReply};
+use gslb_data_path::demand::{Flows, flows};
+use tokio::task::spawn_blocking;
+
+/// `GET /v1/traffic`: from which countries clients are sent to which regions, by the queries of the last minutes.
+pub(crate) async fn traffic_flows(
+    api: Api,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<TrafficReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    let Demand { tally, is_whole: complete, .. } = api.demand().await;
+    let covers_s = tally.covers_s;
+    let (revision, config) = (state.revision(), state.config.clone());
+    // Much may be asked for, by many places: off the threads that answer requests.
+    let Flows { queries, busiest_name, flows } =
+        spawn_blocking(move || flows(&tally, &state)).await.unwrap_or_default();
+    let position = |region: &gslb_model::Region| RegionPosition {
+        region: region.id.clone(),
+        lat: region.location.map(geo::Point::lat),
+        lon: region.location.map(geo::Point::lon),
+    };
+    let regions = config.regions.values().map(|region| position(region)).collect();
+    Ok(Json(TrafficReply {
+        revision,
+        read,
+        covers_s,
+        queries,
+        busiest_name,
+        complete,
+        regions,
+        flows,
+    }))
+}

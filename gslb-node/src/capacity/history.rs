@@ -1,0 +1,242 @@
+//! Records the load of the regions each minute, and serves that history.
+
+use super::history_files::LoadMinute;
+use crate::control::status::overview::known_nodes;
+use crate::control::status::regions::answers;
+use crate::control::{Api, ApiError, Params, Result};
+use axum::Json;
+use axum::http::StatusCode;
+use gslb_api::{
+    BalancerLoad, ErrorCode, LoadParams, LoadReply, PoolHistory, ProbeLine, RegionHistory,
+};
+use gslb_clock as clock;
+use gslb_data_path::demand::Loads;
+use gslb_model::{PoolId, RegionId};
+use gslb_state::State as Agreed;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+
+const MINUTE_MS: u64 = 60_000;
+
+/// As far back as the files reach, hours.
+const HOURS_MAX: u32 = 192;
+
+const POOLS_MAX: usize = 32;
+
+/// A node that does not tell what it was asked for within this time is not waited for.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+const STEPS_MAX: u64 = 1_440;
+
+impl Api {
+    /// Writes down what the regions answered, for as long as the node lives: spawn it once.
+    pub async fn keep_load_history(self) {
+        let mut failed = false;
+        loop {
+            let rest = MINUTE_MS - clock::unix_ms() % MINUTE_MS;
+            tokio::time::sleep(Duration::from_millis(rest)).await;
+            // The clock may have been set, or read a moment too early.
+            let ended = (clock::unix_ms() + MINUTE_MS / 2) / MINUTE_MS;
+            let (state, raft) = (self.parts.cluster.state(), self.parts.cluster.status());
+            let (mut nodes, observers) = known_nodes(&self, &state, &raft).await;
+            nodes.extend(observers);
+            let answers = answers(&nodes, |of| of.last_minute as f64).into_iter();
+            let answers = answers.map(|(region, count)| (region.to_owned(), count as u64));
+            let answers = answers.filter(|(_, count)| *count > 0).collect();
+            let rtt_us = response_times(&state, &self.parts.local.probes());
+            let (at, pools) = (ended.saturating_sub(1) * 60, self.pools_last_minute(&state).await);
+            let balancers = self.balancer_loads(&state).await.into_iter();
+            let balancers = balancers.map(|(region, load)| (region.to_string(), load)).collect();
+            let minute = LoadMinute { at, answers, rtt_us, pools, balancers };
+            let history = self.parts.loads.clone();
+            let written = spawn_blocking(move || history.add(&minute)).await;
+            let error = written.map_err(std::io::Error::other).flatten().err();
+            if let Some(error) = error.as_ref().filter(|_| !failed) {
+                tracing::warn!(%error, "cannot write down the load of the regions");
+            }
+            failed = error.is_some();
+        }
+    }
+
+    /// What the pools that are asked for most were answered with, by region. Sampled, and so only nearly exact.
+    async fn pools_last_minute(
+        &self,
+        state: &Arc<Agreed>,
+    ) -> BTreeMap<String, BTreeMap<String, u64>> {
+        let Some(cells) = self.asked_lately(PATIENCE).await else { return BTreeMap::new() };
+        let state = Arc::clone(state);
+        let work = move || cells.loads_by_pool(&state, POOLS_MAX);
+        let pools = spawn_blocking(work).await.unwrap_or_default();
+        let count =
+            |(region, load): (RegionId, f64)| (region.to_string(), (load * 60.0).round() as u64);
+        let pool = |(pool, loads): (PoolId, Loads)| {
+            let counts = loads.into_iter().map(count).filter(|(_, count)| *count > 0);
+            (pool.to_string(), counts.collect())
+        };
+        pools.into_iter().map(pool).collect()
+    }
+}
+
+/// How fast the endpoints of each region answer, the median, us.
+fn response_times(state: &Agreed, probes: &[ProbeLine]) -> BTreeMap<String, u64> {
+    let mut times = BTreeMap::<&RegionId, Vec<u32>>::new();
+    for probe in probes.iter().filter(|probe| probe.rtt_us_ewma > 0) {
+        let endpoint = probe.endpoint.parse().ok();
+        if let Some((_, endpoint)) = endpoint.and_then(|id| state.config.endpoint(&id)) {
+            times.entry(&endpoint.region).or_default().push(probe.rtt_us_ewma);
+        }
+    }
+    let median = |(region, mut times): (&RegionId, Vec<u32>)| {
+        let middle = times.len() / 2;
+        let (_, median, _) = times.select_nth_unstable(middle);
+        (region.to_string(), u64::from(*median))
+    };
+    times.into_iter().map(median).collect()
+}
+
+#[derive(Clone, Default)]
+struct Step<'m> {
+    minutes: u64,
+    answers: BTreeMap<&'m str, u64>,
+    /// The sum of the response times of its minutes, us, and how many have one.
+    rtt_us: BTreeMap<&'m str, (u64, u64)>,
+    /// The answers for each pool, by the region that is asked for.
+    pools: BTreeMap<&'m str, u64>,
+    /// The last that was reported.
+    balancers: BTreeMap<&'m str, BalancerLoad>,
+}
+
+impl<'m> Step<'m> {
+    fn add(&mut self, minute: &'m LoadMinute, region: Option<&str>) {
+        self.minutes += 1;
+        for (pool, regions) in &minute.pools {
+            let of_region = region.and_then(|region| regions.get(region)).copied();
+            *self.pools.entry(pool).or_default() += of_region.unwrap_or(0);
+        }
+        for (region, count) in &minute.answers {
+            *self.answers.entry(region).or_default() += count;
+        }
+        for (region, us) in &minute.rtt_us {
+            let (sum, minutes) = self.rtt_us.entry(region).or_default();
+            (*sum, *minutes) = (*sum + us, *minutes + 1);
+        }
+        self.balancers.extend(minute.balancers.iter().map(|(region, of)| (region.as_str(), *of)));
+    }
+
+    fn answers(&self, region: &RegionId) -> Option<f64> {
+        self.a_second(self.answers.get(region.as_str()).copied().unwrap_or(0))
+    }
+
+    fn a_second(&self, sum: u64) -> Option<f64> {
+        (self.minutes > 0).then(|| hundredths(sum as f64 / (self.minutes * 60) as f64))
+    }
+
+    fn rtt_ms(&self, region: &RegionId) -> Option<f64> {
+        let (sum, minutes) = self.rtt_us.get(region.as_str())?;
+        Some(hundredths(*sum as f64 / *minutes as f64 / 1_000.0))
+    }
+}
+
+fn hundredths(number: f64) -> f64 {
+    (number * 100.0).round() / 100.0
+}
+
+/// `GET /v1/load`: what each region answered over the last hours, up to eight days back.
+pub(crate) async fn load(api: Api, Params(ask): Params<LoadParams>) -> Result<Json<LoadReply>> {
+    if !(1..=HOURS_MAX).contains(&ask.hours) || ask.step_minutes == 0 {
+        let what = format!("`hours` is 1 to {HOURS_MAX}, and `step_minutes` at least 1");
+        return Err(ApiError::bad_request(what));
+    }
+    let span_s = u64::from(ask.hours) * 3_600;
+    let step_s = (u64::from(ask.step_minutes) * 60).max(span_s.div_ceil(STEPS_MAX));
+    let step_s = step_s.min(span_s).next_multiple_of(60);
+    // The step that goes on now is the last.
+    let from_s =
+        (clock::unix_ms() / 1_000 / step_s + 1) * step_s - span_s.div_ceil(step_s) * step_s;
+    let history = api.parts.loads.clone();
+    let read = spawn_blocking(move || history.between(from_s, from_s + span_s + step_s)).await;
+    let minutes = read.map_err(std::io::Error::other).flatten().map_err(|error| {
+        let what = format!("the load history cannot be read: {error}");
+        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, what)
+    })?;
+    let mut steps = vec![Step::default(); span_s.div_ceil(step_s) as usize];
+    for minute in &minutes {
+        let number = (minute.at.saturating_sub(from_s) / step_s) as usize;
+        if let Some(step) = steps.get_mut(number) {
+            step.add(minute, ask.region.as_deref());
+        }
+    }
+    let state = api.parts.cluster.state();
+    let balancers = |region: &RegionId| {
+        let all: Vec<_> =
+            steps.iter().map(|step| step.balancers.get(region.as_str()).copied()).collect();
+        if all.iter().any(Option::is_some) { all } else { Vec::new() }
+    };
+    let history = |region: &gslb_model::Region| RegionHistory {
+        balancers: balancers(&region.id),
+        region: region.id.to_string(),
+        answers_max: region.answers_max(),
+        answers: steps.iter().map(|step| step.answers(&region.id)).collect(),
+        rtt_ms: steps.iter().map(|step| step.rtt_ms(&region.id)).collect(),
+    };
+    let regions = state.config.regions.values().map(|region| history(region)).collect();
+    let pools = ask.region.map_or_else(Vec::new, |_| pool_histories(&steps));
+    Ok(Json(LoadReply { from_s, step_s, regions, pools }))
+}
+
+fn pool_histories(steps: &[Step<'_>]) -> Vec<PoolHistory> {
+    let asked = steps.iter().flat_map(|step| &step.pools).filter(|(_, count)| **count > 0);
+    let pools: BTreeSet<&str> = asked.map(|(pool, _)| *pool).collect();
+    let history = |pool: &str| {
+        let of = |step: &Step<'_>| step.a_second(step.pools.get(pool).copied().unwrap_or(0));
+        PoolHistory { pool: pool.to_owned(), answers: steps.iter().map(of).collect() }
+    };
+    pools.into_iter().map(history).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::capacity::history_files::LoadHistory;
+    use crate::control::tests::test_node::TestNode;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn the_load_of_a_region_is_told_in_steps_with_gaps_where_nothing_is_known() {
+        let node = TestNode::start().await;
+        node.apply().await;
+        let history = LoadHistory::new(&node.dir.path().join("load"));
+        let (_, config) = node.ask("GET", "/v1/status", "").await;
+        let region = config["regions"][0]["id"].as_str().unwrap().to_owned();
+        let hour = clock::unix_ms() / 3_600_000 * 3_600;
+        for (at, count) in [(hour - 7_200, 120), (hour - 7_140, 360), (hour - 3_600, 60)] {
+            let answers = BTreeMap::from([(region.clone(), count), ("gone".to_owned(), 9)]);
+            let rtt_us = BTreeMap::from([(region.clone(), count * 10)]);
+            let pools = BTreeMap::from([("web".to_owned(), answers.clone())]);
+            let load = BalancerLoad { connections: Some(count), ..BalancerLoad::default() };
+            let balancers = BTreeMap::from([(region.clone(), load)]);
+            history.add(&LoadMinute { at, answers, rtt_us, pools, balancers }).unwrap();
+        }
+        let reply = node.done("GET", "/v1/load?hours=4&step_minutes=60", "").await;
+        let reply: LoadReply = serde_json::from_value(reply).unwrap();
+        assert_eq!((reply.from_s, reply.step_s), (hour - 3 * 3_600, 3_600));
+        let of = reply.regions.iter().find(|of| of.region == region).unwrap();
+        assert_eq!(of.answers, [None, Some(4.0), Some(1.0), None]);
+        assert_eq!(of.rtt_ms, [None, Some(2.4), Some(0.6), None]);
+        let connections = of.balancers.iter().map(|of| of.and_then(|of| of.connections));
+        assert_eq!(connections.collect::<Vec<_>>(), [None, Some(360), Some(60), None]);
+        assert!(reply.regions.iter().all(|of| of.region != "gone") && reply.pools.is_empty());
+        let path = format!("/v1/load?hours=4&step_minutes=60&region={region}");
+        let reply: LoadReply = serde_json::from_value(node.ask("GET", &path, "").await.1).unwrap();
+        assert_eq!(reply.pools.len(), 1);
+        assert_eq!(reply.pools[0].answers, [None, Some(4.0), Some(1.0), None]);
+        for (asked, steps) in [("", 1_440), ("?hours=192", 1_440), ("?hours=1&step_minutes=99", 1)]
+        {
+            let (_, reply) = node.ask("GET", &format!("/v1/load{asked}"), "").await;
+            assert_eq!(reply["regions"][0]["answers"].as_array().unwrap().len(), steps, "{asked}");
+        }
+        let (status, reply) = node.ask("GET", "/v1/load?hours=193", "").await;
+        assert_eq!(status, 400, "{reply}");
+    }
+}

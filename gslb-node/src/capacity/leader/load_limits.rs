@@ -1,0 +1,318 @@
+//! Moves traffic away from regions whose load balancers report more than their limits, in steps, and back again.
+//!
+//! What a step does shows only later: resolvers keep answers for their TTL, connections live on, and reports are some
+//! seconds old. So each step waits until the last one can be seen, and traffic returns only as far as it then fits.
+
+use crate::capacity::balancers::used;
+use crate::control::Api;
+use gslb_data_path::demand::Kept;
+use gslb_model::{PoolId, RegionId};
+use gslb_state::State;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// What shows of a change beside the TTL of the answers: connections that end, and reports.
+const SETTLES: Duration = Duration::from_secs(45);
+/// Steps come at least as often as this, however long answers are kept.
+const SLOWEST: Duration = Duration::from_secs(600);
+/// How long a region keeps what it has without fresh reports.
+const BLIND: Duration = Duration::from_secs(600);
+/// A region below this part of its limits takes traffic of others, and its own back.
+const ROOM: f64 = 0.9;
+/// Most that a region gives away in one step.
+const LESS: f64 = 0.8;
+/// Most that it gets back in one, and least, per mille of all its traffic.
+const MORE: f64 = 100.0;
+const LITTLE: f64 = 10.0;
+/// What every region keeps, per mille: without traffic nothing would tell that it is well again.
+const LEAST: f64 = 50.0;
+const WHOLE: f64 = 1_000.0;
+
+/// What a region is known to have to do.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Use {
+    /// This part of its limits.
+    Part(f64),
+    /// Reports are missing, but were there a moment ago.
+    Unclear,
+    /// They have been missing for long, or nothing is limited any more.
+    Unknown,
+}
+
+impl Use {
+    fn has_room(&self) -> bool {
+        match self {
+            Self::Part(part) => *part < ROOM,
+            Self::Unclear => false,
+            Self::Unknown => true,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct LoadLimiter {
+    kept: Kept,
+    stepped: Option<Instant>,
+    heard: BTreeMap<RegionId, Instant>,
+    /// What was exceeded at the last step.
+    pub(crate) why: Option<String>,
+}
+
+impl LoadLimiter {
+    /// Goes on where the last leader stopped.
+    pub(crate) fn begin(state: &State) -> Self {
+        let limited = state.load_shedding.iter().filter(|(region, _)| is_limited(state, region));
+        let kept = limited.map(|(region, kept)| (region.clone(), *kept)).collect();
+        // Its last step may not show yet.
+        let stepped = (!state.load_shedding.is_empty()).then(Instant::now);
+        Self { kept, stepped, ..Self::default() }
+    }
+
+    /// What regions keep of their traffic for their limits, per mille; who is not named keeps all.
+    pub(crate) async fn look(&mut self, api: &Api, state: &State) -> &Kept {
+        let regions = &state.config.regions;
+        // The others can shed no load any more.
+        self.kept.retain(|region, _| is_limited(state, region));
+        if self.kept.is_empty() && regions.values().all(|region| region.limits.is_none()) {
+            return &self.kept;
+        }
+        let loads = api.balancer_loads(state).await;
+        let (now, mut uses) = (Instant::now(), BTreeMap::new());
+        let mut over = Vec::new();
+        for region in regions.values().filter(|region| state.is_enabled(&region.id)) {
+            let part = region.limits.as_ref().map(|of| used(of, loads.get(&region.id)?));
+            let since = *self.heard.entry(region.id.clone()).or_insert(now);
+            let of = match part {
+                None => Use::Unknown,
+                Some(Some((part, what))) => {
+                    self.heard.insert(region.id.clone(), now);
+                    if part > 1.0 {
+                        over.push(format!("{} has {what}", region.id));
+                    }
+                    Use::Part(part)
+                }
+                Some(None) if now - since < BLIND => Use::Unclear,
+                Some(None) => Use::Unknown,
+            };
+            uses.insert(region.id.clone(), of);
+        }
+        let is_due = |at| now - at >= SETTLES && now - at >= rest(state);
+        if self.stepped.is_none_or(is_due) {
+            let takers = takers(state, &uses);
+            let kept = step(&self.kept, &uses, |region| takers.contains(region));
+            if kept != self.kept {
+                (self.kept, self.stepped) = (kept, Some(now));
+                self.why = (!over.is_empty()).then(|| over.join(", "));
+            }
+        }
+        &self.kept
+    }
+}
+
+fn is_limited(state: &State, region: &RegionId) -> bool {
+    state.config.regions.get(region).is_some_and(|region| region.limits.is_some())
+}
+
+/// How long it takes until a step shows.
+fn rest(state: &State) -> Duration {
+    let pools = state.config.pools.values();
+    let limited = pools.filter(|pool| pool.regions().iter().any(|of| is_limited(state, of)));
+    let limited: BTreeSet<&PoolId> = limited.map(|pool| &pool.id).collect();
+    let names = state.config.names.values().filter(|name| limited.contains(&name.pool));
+    let ttl = names.map(|name| name.ttl).max().unwrap_or(0);
+    (Duration::from_secs(ttl.into()) + SETTLES).min(SLOWEST)
+}
+
+/// The regions beside which another one of the same pool has room.
+fn takers<'s>(state: &'s State, uses: &BTreeMap<RegionId, Use>) -> BTreeSet<&'s RegionId> {
+    let mut found = BTreeSet::new();
+    for pool in state.config.pools.values() {
+        let regions = pool.regions();
+        let roomy = |region: &&RegionId| uses.get(*region).is_some_and(Use::has_room);
+        let mut with_room = regions.iter().copied().filter(roomy);
+        match (with_room.next(), with_room.next()) {
+            (None, _) => {}
+            (Some(only), None) => found.extend(regions.iter().copied().filter(|of| *of != only)),
+            _ => found.extend(regions),
+        }
+    }
+    found
+}
+
+/// The next step. Where no other region has room, traffic would only go round, so nothing moves.
+fn step(kept: &Kept, uses: &BTreeMap<RegionId, Use>, can_give: impl Fn(&RegionId) -> bool) -> Kept {
+    let next = |(region, of): (&RegionId, &Use)| {
+        let now = kept.get(region).map_or(WHOLE, |kept| f64::from(*kept));
+        let then = match of {
+            Use::Part(part) if *part > 1.0 && can_give(region) => now * (1.0 / part).max(LESS),
+            Use::Part(part) if *part < ROOM => {
+                (now * ROOM / part.max(0.01)).clamp(now + LITTLE, now + MORE)
+            }
+            Use::Unknown => now + MORE,
+            Use::Part(_) | Use::Unclear => now,
+        };
+        let then = then.clamp(LEAST, WHOLE) as u16;
+        (then < 1_000).then(|| (region.clone(), then))
+    };
+    // One that is out for now does not come back to all of its traffic at once.
+    let out = kept.iter().filter(|(region, _)| !uses.contains_key(*region));
+    let out = out.map(|(region, kept)| (region.clone(), *kept));
+    out.chain(uses.iter().filter_map(next)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The next step where all regions are in one pool.
+    fn next_step(kept: &Kept, uses: &BTreeMap<RegionId, Use>) -> Kept {
+        step(kept, uses, |region| uses.iter().any(|(id, of)| id != region && of.has_room()))
+    }
+
+    const REGIONS: usize = 3;
+
+    fn id(region: usize) -> RegionId {
+        format!("r{region}").parse().unwrap()
+    }
+
+    /// Regions whose clients follow what they keep with the delay of caches and connections.
+    struct World {
+        /// The connections that each can take.
+        most: [f64; REGIONS],
+        connections: [f64; REGIONS],
+        kept: Kept,
+    }
+
+    /// What was seen of the regions over some hours.
+    struct Seen {
+        /// How often what a region keeps turned from less to more or back.
+        turns: usize,
+        /// The largest part of its limit that any region had in the last hour.
+        fullest: f64,
+        kept: Kept,
+    }
+
+    impl World {
+        /// Clients go where regions tie, by what these keep: what one gives away goes to the others.
+        fn aimed_at(&self, clients: f64) -> [f64; REGIONS] {
+            let keeps = std::array::from_fn(|at| {
+                self.kept.get(&id(at)).map_or(1.0, |k| f64::from(*k) / WHOLE)
+            });
+            let own = clients / REGIONS as f64;
+            let away: f64 = keeps.iter().map(|keep: &f64| own * (1.0 - keep)).sum();
+            let all: f64 = keeps.iter().sum();
+            keeps.map(|keep| own * keep + away * keep / all)
+        }
+
+        /// Some hours, a second at a time, with reports that are `late` seconds old.
+        fn run(&mut self, hours: usize, late: usize, clients: impl Fn(usize) -> f64) -> Seen {
+            let (mut past, mut directions) = (Vec::new(), [0_i32; REGIONS]);
+            let mut seen = Seen { turns: 0, fullest: 0.0, kept: Kept::new() };
+            for second in 0..hours * 3_600 {
+                let aim = self.aimed_at(clients(second));
+                for (now, aim) in self.connections.iter_mut().zip(aim) {
+                    // Half a minute of TTL, and connections that live as long.
+                    *now += (aim - *now) / 40.0;
+                }
+                past.push(self.connections);
+                let parts = past[second.saturating_sub(late)];
+                if second % 75 == 74 {
+                    let uses =
+                        (0..REGIONS).map(|at| (id(at), Use::Part(parts[at] / self.most[at])));
+                    let next = next_step(&self.kept, &uses.collect());
+                    for (at, direction) in directions.iter_mut().enumerate() {
+                        let of =
+                            |kept: &Kept| i32::from(kept.get(&id(at)).copied().unwrap_or(1_000));
+                        let now = (of(&next) - of(&self.kept)).signum();
+                        seen.turns += usize::from(now != 0 && *direction == -now);
+                        *direction = if now == 0 { *direction } else { now };
+                    }
+                    self.kept = next;
+                }
+                if second > (hours - 1) * 3_600 {
+                    let parts =
+                        self.connections.iter().zip(self.most).map(|(now, most)| now / most);
+                    seen.fullest = parts.fold(seen.fullest, f64::max);
+                }
+            }
+            seen.kept = self.kept.clone();
+            seen
+        }
+    }
+
+    #[test]
+    fn traffic_settles_within_the_limits_and_does_not_swing() {
+        for late in [1, 10, 30] {
+            for most in [[300.0, 500.0, 500.0], [300.0, 320.0, 500.0], [250.0, 400.0, 400.0]] {
+                let start = || World { most, connections: [333.0; REGIONS], kept: Kept::new() };
+                let steady = start().run(6, late, |_| 1_000.0);
+                assert!(steady.turns <= 3, "{most:?} {late}: {} turns", steady.turns);
+                assert!(steady.fullest <= 1.02, "{most:?} {late}: {}", steady.fullest);
+                // Twice as many by day as by night, and some noise.
+                let clients = |second: usize| {
+                    let hour = second as f64 / 3_600.0;
+                    let noise = (second as f64 / 7.0).sin() * 20.0;
+                    750.0 + 250.0 * (hour * std::f64::consts::TAU / 24.0).sin() + noise
+                };
+                let mut world = start();
+                let days = world.run(48, late, clients);
+                assert!(days.turns <= 16, "{most:?} {late}: {} turns in two days", days.turns);
+                assert_eq!(world.run(3, late, |_| 400.0).kept, Kept::new(), "all comes back");
+            }
+        }
+    }
+
+    #[test]
+    fn nothing_moves_without_room_elsewhere_or_without_fresh_reports() {
+        let uses = |of: [Use; 2]| of.into_iter().enumerate().map(|(at, of)| (id(at), of)).collect();
+        let kept = Kept::from([(id(0), 500)]);
+        for (of, expected) in [
+            ([Use::Part(1.5), Use::Part(1.1)], Some(500)),
+            ([Use::Part(1.5), Use::Part(0.95)], Some(500)),
+            ([Use::Part(1.1), Use::Part(0.5)], Some(454)),
+            ([Use::Part(9.0), Use::Unknown], Some(400)),
+            ([Use::Part(0.95), Use::Part(0.1)], Some(500)),
+            ([Use::Part(0.8), Use::Part(0.1)], Some(562)),
+            ([Use::Part(0.1), Use::Part(0.1)], Some(600)),
+            ([Use::Unclear, Use::Part(0.1)], Some(500)),
+            ([Use::Unknown, Use::Part(0.1)], Some(600)),
+        ] {
+            assert_eq!(next_step(&kept, &uses(of)).get(&id(0)).copied(), expected, "{of:?}");
+        }
+        let worst = uses([Use::Part(9.0), Use::Unknown]);
+        assert_eq!(next_step(&Kept::from([(id(0), 55)]), &worst)[&id(0)], 50, "never all");
+        let well = uses([Use::Part(0.89), Use::Unknown]);
+        assert_eq!(next_step(&Kept::from([(id(0), 50)]), &well)[&id(0)], 60, "always some");
+        let away = BTreeMap::from([(id(1), Use::Unknown)]);
+        assert_eq!(next_step(&kept, &away), kept, "a region that is out for now");
+        assert_eq!(next_step(&Kept::from([(id(0), 950)]), &uses([Use::Unknown; 2])), Kept::new());
+    }
+
+    #[test]
+    fn only_a_region_of_the_same_pool_can_take_traffic() {
+        let text = r#"
+regions = [{ id = "r0" }, { id = "r1" }, { id = "r2" }]
+[[pools]]
+id = "both"
+endpoints = [
+  { id = "a", region = "r0", address = "192.0.2.1" },
+  { id = "b", region = "r1", address = "192.0.2.2" },
+]
+[[pools]]
+id = "own"
+endpoints = [{ id = "c", region = "r2", address = "192.0.2.3" }]
+"#;
+        let config = gslb_model::document::read(text, None, &|_| Err(String::new())).unwrap();
+        let state = State { config: std::sync::Arc::new(config), ..State::default() };
+        for (uses, expected) in [
+            ([Use::Part(1.5), Use::Part(0.5), Use::Part(1.5)], vec![id(0)]),
+            ([Use::Part(1.5), Use::Part(1.5), Use::Unknown], vec![]),
+            ([Use::Unknown, Use::Unknown, Use::Unknown], vec![id(0), id(1)]),
+        ] {
+            let uses = uses.into_iter().enumerate().map(|(at, of)| (id(at), of)).collect();
+            let takers: Vec<RegionId> = takers(&state, &uses).into_iter().cloned().collect();
+            assert_eq!(takers, expected);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Sheds load from regions over their capacity, and aborts drills that overload one.
+
+use super::load_limits::LoadLimiter;
+use crate::capacity::loads::{Demand, overload};
+use crate::capacity::projection::without;
+use crate::control::Api;
+use crate::leader::propose;
+use gslb_data_path::demand::{Cells, Kept, capacities, spread};
+use gslb_state::drill::{AbortDrill, Drill, Phase};
+use gslb_state::{Command, SetLoadShedding, State};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, timeout};
+
+/// How often it looks while nothing changes.
+const LOOK: Duration = Duration::from_secs(1);
+/// Load shedding that is not urgent changes at most once in this time.
+const CALM: Duration = Duration::from_secs(60);
+/// What regions keep that differs by less is left as it is, per mille.
+const SLACK: u16 = 20;
+/// A region that is asked for more than this times what it can take does not wait.
+const URGENT: f64 = 1.02;
+
+pub(crate) async fn watch(api: &Api) {
+    let mut states = api.parts.cluster.watch();
+    let mut last: Option<Instant> = None;
+    let mut limiter = LoadLimiter::begin(&states.borrow());
+    loop {
+        let state = Arc::clone(&states.borrow_and_update());
+        let by_limits = limiter.look(api, &state).await.clone();
+        let is_idle = capacities(&state).is_empty() && state.load_shedding.is_empty();
+        if !(is_idle && by_limits.is_empty()) {
+            let demand = api.demand().await;
+            let overloads = give_up_drills(api, &demand.cells, &state).await;
+            let limited = (by_limits, limiter.why.clone());
+            if !overloads && shed_load(api, (demand, limited), state, last).await {
+                last = Some(Instant::now());
+                limiter.why = None;
+            }
+        }
+        if timeout(LOOK, states.changed()).await.is_ok_and(|changed| changed.is_err()) {
+            return;
+        }
+    }
+}
+
+/// Gives drills up by which a region is asked for more than it can take; tells whether there was one.
+async fn give_up_drills(api: &Api, cells: &Cells, state: &State) -> bool {
+    let takes = |drill: &&Drill| {
+        !drill.overrules && matches!(drill.phase(), Phase::RampingDown | Phase::Holding)
+    };
+    let mut found = false;
+    for drill in state.drills.running.values().filter(takes) {
+        let mut before = state.once_started();
+        Arc::make_mut(&mut before.drills).running.remove(&drill.id);
+        let out = without(&before, drill.id, &drill.region, drill.pool.as_ref());
+        let Some(why) = overload((cells, &before), (cells, &out)) else { continue };
+        let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
+        propose(api, Command::AbortDrill(AbortDrill { id: drill.id, taken, why })).await;
+        found = true;
+    }
+    found
+}
+
+/// Proposes what regions keep if it is another; tells whether it did.
+async fn shed_load(
+    api: &Api,
+    (demand, (by_limits, exceeded)): (Demand, (Kept, Option<String>)),
+    state: Arc<State>,
+    last: Option<Instant>,
+) -> bool {
+    let (of, is_by_limits) = (Arc::clone(&state), !by_limits.is_empty());
+    let Demand { cells, is_whole, .. } = demand;
+    let work = move || {
+        let (kept, loads) = (spread(&cells.largest(), &of), cells.loads(&of));
+        let kept = if is_whole { kept } else { at_most(kept, &by_capacity(&of)) };
+        let kept = at_most(kept, &by_limits);
+        let is_over =
+            |(region, most): (_, f64)| loads.get(&region).is_some_and(|load| *load > most * URGENT);
+        (kept, capacities(&of).into_iter().any(is_over))
+    };
+    let Ok((kept, is_urgent)) = spawn_blocking(work).await else { return false };
+    let is_calm = last.is_none_or(|at| at.elapsed() > CALM);
+    if !differs(&kept, &state.load_shedding) || !(is_urgent || is_calm) {
+        return false;
+    }
+    let why = if kept.is_empty() {
+        "load is within capacity and limits again".to_owned()
+    } else {
+        exceeded.unwrap_or_else(|| match is_by_limits {
+            true => "traffic returns in steps, as far as it fits".to_owned(),
+            false => "full traffic would exceed their capacity".to_owned(),
+        })
+    };
+    tracing::warn!(?kept, "load shedding changed: regions keep only part of their traffic");
+    let command = Command::SetLoadShedding(SetLoadShedding { kept, why });
+    propose(api, command).await
+}
+
+/// What regions with a capacity keep now.
+fn by_capacity(state: &State) -> Kept {
+    let declared = capacities(state);
+    let kept = state.load_shedding.iter().filter(|(region, _)| declared.contains_key(*region));
+    kept.map(|(region, kept)| (region.clone(), *kept)).collect()
+}
+
+/// What regions keep, but no more than these: some of what is asked for is not known, or they have limits.
+fn at_most(mut kept: Kept, before: &Kept) -> Kept {
+    for (region, before) in before {
+        kept.entry(region.clone()).and_modify(|now| *now = (*now).min(*before)).or_insert(*before);
+    }
+    kept
+}
+
+/// Whether what regions keep is another, by more than what is not worth a change.
+fn differs(one: &Kept, other: &Kept) -> bool {
+    let whole = 1_000;
+    let of = |kept: &Kept, region| kept.get(region).copied().unwrap_or(whole);
+    let differs = |region| of(one, region).abs_diff(of(other, region)) > SLACK;
+    one.is_empty() != other.is_empty() || one.keys().chain(other.keys()).any(differs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn kept(parts: &[(&str, u16)]) -> Kept {
+        parts.iter().map(|(region, kept)| (region.parse().unwrap(), *kept)).collect()
+    }
+
+    #[test]
+    fn while_a_node_is_missing_no_region_gets_anything_back() {
+        let before = kept(&[("a", 500), ("b", 300)]);
+        assert_eq!(at_most(kept(&[]), &before), before);
+        let now = kept(&[("a", 400), ("b", 900), ("c", 700)]);
+        assert_eq!(at_most(now, &before), kept(&[("a", 400), ("b", 300), ("c", 700)]));
+    }
+
+    #[test]
+    fn small_differences_are_no_reason_for_a_change_but_the_end_is() {
+        for (one, other, expected) in [
+            (kept(&[]), kept(&[]), false),
+            (kept(&[("a", 500)]), kept(&[("a", 520)]), false),
+            (kept(&[("a", 500)]), kept(&[("a", 521)]), true),
+            (kept(&[("a", 500)]), kept(&[("a", 500), ("b", 979)]), true),
+            (kept(&[("a", 990)]), kept(&[]), true),
+            (kept(&[]), kept(&[("a", 990)]), true),
+        ] {
+            assert_eq!(differs(&one, &other), expected, "{one:?} {other:?}");
+        }
+    }
+}

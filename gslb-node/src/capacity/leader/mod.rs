@@ -1,0 +1,11 @@
+//! The leader's tasks that move traffic away from busy regions.
+//!
+//! ```text
+//! demand above a capacity -------------------------+-> load_shedding -> SetLoadShedding
+//! load balancers above a limit -> load_limits -----'
+//! servers that load balancers report as up -> server_shares -> PutServerShares
+//! ```
+
+mod load_limits;
+pub(crate) mod load_shedding;
+pub(crate) mod server_shares;

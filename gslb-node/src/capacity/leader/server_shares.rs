@@ -1,0 +1,91 @@
+//! Agrees on which part of its servers each load balancer has up, as probes hear of it: clients follow where the pool has
+//! `partial_weight`.
+
+use crate::control::Api;
+use crate::leader::propose;
+use gslb_api::ProbeLine;
+use gslb_model::{Check, EndpointId};
+use gslb_state::health::PutServerShares;
+use gslb_state::{Command, State};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::sleep;
+
+const LOOK: Duration = Duration::from_secs(2);
+/// What changes by less moves no clients, percent: servers come and go all the time.
+const STEP: u8 = 10;
+
+pub(crate) async fn follow(api: &Api) {
+    loop {
+        sleep(LOOK).await;
+        let state = api.parts.cluster.state();
+        if state.server_shares.is_empty() && !is_told(&state) {
+            continue;
+        }
+        let shares = changed(&state.server_shares, &api.probes_of_all().await);
+        if !shares.is_empty() {
+            propose(api, Command::PutServerShares(PutServerShares { shares })).await;
+        }
+    }
+}
+
+/// Whether a monitor may hear of servers that clients follow.
+fn is_told(state: &State) -> bool {
+    let config = &state.config;
+    let monitors = config.pools.values().filter(|pool| pool.partial_weight);
+    let monitors = monitors.filter_map(|pool| config.monitors.get(pool.monitor.as_ref()?));
+    monitors
+        .flat_map(|monitor| config.leaves(monitor))
+        .any(|monitor| matches!(monitor.check, Check::Balancer(_) | Check::Agent(_)))
+}
+
+/// What differs from the agreed shares, by the median of what nodes hear; none: all servers are up.
+fn changed(
+    agreed: &BTreeMap<EndpointId, u8>,
+    probes: &[ProbeLine],
+) -> BTreeMap<EndpointId, Option<u8>> {
+    let mut heard: BTreeMap<EndpointId, Vec<u8>> = BTreeMap::new();
+    for probe in probes {
+        if let (Some(share), Ok(endpoint)) = (probe.servers_up, probe.endpoint.parse()) {
+            heard.entry(endpoint).or_default().push(share);
+        }
+    }
+    let mut changed: BTreeMap<EndpointId, Option<u8>> = agreed
+        .keys()
+        .filter(|endpoint| !heard.contains_key(*endpoint))
+        .map(|endpoint| (endpoint.clone(), None))
+        .collect();
+    for (endpoint, mut shares) in heard {
+        shares.sort_unstable();
+        let share = shares.get(shares.len() / 2).copied().unwrap_or(100);
+        let before = agreed.get(&endpoint).copied().unwrap_or(100);
+        if before.abs_diff(share) >= STEP || (share == 100 && before < 100) {
+            changed.insert(endpoint, (share < 100).then_some(share));
+        }
+    }
+    changed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shares_change_in_steps_and_by_what_most_nodes_hear() {
+        let agreed = BTreeMap::from([("a".parse().unwrap(), 50), ("gone".parse().unwrap(), 30)]);
+        let line = |endpoint: &str, share| ProbeLine {
+            endpoint: endpoint.to_owned(),
+            servers_up: Some(share),
+            ..ProbeLine::default()
+        };
+        let told = |probes: &[ProbeLine]| -> Vec<(String, Option<u8>)> {
+            changed(&agreed, probes).into_iter().map(|(id, of)| (id.to_string(), of)).collect()
+        };
+        let gone = ("gone".to_owned(), None);
+        assert_eq!(told(&[line("a", 45), line("b", 95)]), std::slice::from_ref(&gone));
+        let lines = [line("a", 33), line("a", 33), line("a", 100), line("b", 60)];
+        let expected = [("a".to_owned(), Some(33)), ("b".to_owned(), Some(60)), gone.clone()];
+        assert_eq!(told(&lines), expected);
+        assert_eq!(told(&[line("a", 100)]), [("a".to_owned(), None), gone]);
+    }
+}

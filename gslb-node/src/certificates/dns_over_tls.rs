@@ -1,0 +1,56 @@
+//! The certificate of DNS over TLS.
+
+use crate::config::TlsConfig;
+use crate::node::start_error::StartError;
+use crate::watched_files::WatchedFiles;
+use gslb_api::DnsCertificateReport;
+use gslb_identity::crypto::provider;
+use gslb_identity::{CertificateFiles, Validity};
+use gslb_serve::Tls;
+use rustls::sign::CertifiedKey;
+use tokio::task::spawn_blocking;
+
+pub(crate) struct DnsCertificate {
+    pub(crate) tls: Tls,
+    pub(crate) report: DnsCertificateReport,
+    pub(crate) watched: WatchedFiles,
+    files: CertificateFiles,
+}
+
+impl DnsCertificate {
+    pub(crate) fn load(config: &TlsConfig) -> Result<Self, StartError> {
+        let files = config.files.clone();
+        let watched = WatchedFiles::new(vec![files.certificate.clone(), files.key.clone()]);
+        let certificate = files.load().map_err(StartError::DnsCertificate)?;
+        let report = report_of(&certificate);
+        let tls = Tls::new(config.listen.clone(), certificate, provider());
+        let tls = tls.map_err(|error| StartError::DnsCertificate(error.to_string()))?;
+        Ok(Self { tls, report, watched, files })
+    }
+
+    /// Reads the files as they are now; if they are good, new connections get them.
+    pub(crate) async fn reload(&mut self) {
+        let files = self.files.clone();
+        let loaded = spawn_blocking(move || files.load()).await;
+        let were_still = self.watched.note_read();
+        match loaded.unwrap_or_else(|error| Err(error.to_string())) {
+            Ok(certificate) => {
+                self.report = report_of(&certificate);
+                self.tls.replace_certificate(certificate);
+                let ends_s = self.report.ends_s;
+                tracing::info!(ends_s, "new certificate for DNS over TLS loaded");
+            }
+            Err(why) if were_still => {
+                tracing::error!(%why, "new files for DNS over TLS rejected; still using the old ones");
+                self.report.refused = Some(why);
+            }
+            Err(_) => {}
+        }
+    }
+}
+
+fn report_of(certificate: &CertifiedKey) -> DnsCertificateReport {
+    let own = certificate.cert.get(..1).unwrap_or_default();
+    let ends_s = Validity::of(own, &[]).map_or(0, |validity| validity.ends_s);
+    DnsCertificateReport { ends_s, refused: None }
+}

@@ -1,0 +1,137 @@
+//! The node's certificate, and that for DNS over TLS: read again when their files are replaced, or on SIGHUP.
+//!
+//! ```text
+//!   files change, SIGHUP --> Identity::reload --> new connections show and trust the new ones
+//!                                 | refused: the old ones stay; log, status and metrics say so
+//! ```
+
+use gslb_identity::Identity;
+use gslb_serve::Tls;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
+
+use super::dns_over_tls::DnsCertificate;
+use crate::watched_files::WatchedFiles;
+use gslb_api::CertificateReport;
+use gslb_clock as clock;
+
+/// How often the files are looked at.
+const LOOK: Duration = Duration::from_secs(2);
+
+pub(crate) struct Certificates {
+    identity: Arc<Identity>,
+    files: WatchedFiles,
+    dns: Option<DnsCertificate>,
+    pub(crate) reports: watch::Sender<CertificateReport>,
+}
+
+impl Certificates {
+    pub(crate) fn new(identity: Arc<Identity>, dns: Option<DnsCertificate>) -> Self {
+        let files = WatchedFiles::new(identity.files());
+        let of_dns = dns.as_ref().map(|dns| dns.report.clone());
+        let reports = watch::Sender::new(CertificateReport { dns: of_dns, ..report_of(&identity) });
+        Self { identity, files, dns, reports }
+    }
+
+    pub(crate) fn tls(&self) -> Option<Tls> {
+        self.dns.as_ref().map(|dns| dns.tls.clone())
+    }
+
+    pub(crate) async fn follow(mut self) {
+        let mut hangups = signal(SignalKind::hangup()).ok();
+        let mut ticks = clock::ticks(LOOK);
+        loop {
+            let is_asked = tokio::select! {
+                _ = ticks.tick() => false,
+                () = next(&mut hangups) => true,
+            };
+            if self.files.are_new() || is_asked {
+                self.load().await;
+            }
+            if let Some(dns) = &mut self.dns
+                && (dns.watched.are_new() || is_asked)
+            {
+                dns.reload().await;
+                self.reports.send_modify(|report| report.dns = Some(dns.report.clone()));
+            }
+        }
+    }
+
+    /// Reads the files as they are now; if they are good they are used from now on.
+    async fn load(&mut self) {
+        let identity = Arc::clone(&self.identity);
+        let reload = move || identity.reload(SystemTime::now());
+        let why = match tokio::task::spawn_blocking(reload).await {
+            Ok(Ok(())) => None,
+            Ok(Err(error)) => Some(error.to_string()),
+            Err(error) => Some(error.to_string()),
+        };
+        if !self.files.note_read() && why.is_some() {
+            return;
+        }
+        match &why {
+            None => {
+                let ends_s = self.identity.validity().ends_s;
+                tracing::info!(ends_s, "new certificate loaded");
+            }
+            Some(why) => {
+                tracing::error!(%why, "new certificate files rejected; still using the old ones");
+            }
+        }
+        let dns = self.dns.as_ref().map(|dns| dns.report.clone());
+        self.reports.send_replace(CertificateReport {
+            refused: why,
+            dns,
+            ..report_of(&self.identity)
+        });
+    }
+}
+
+async fn next(hangups: &mut Option<Signal>) {
+    match hangups {
+        Some(hangups) => drop(hangups.recv().await),
+        None => std::future::pending().await,
+    }
+}
+
+fn report_of(identity: &Identity) -> CertificateReport {
+    let validity = identity.validity();
+    let (ends_s, authority_ends_s) = (validity.ends_s, validity.authority_ends_s);
+    CertificateReport { ends_s, authority_ends_s, refused: None, dns: None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_identity::Authority;
+    use std::fs;
+
+    #[tokio::test(start_paused = true)]
+    async fn files_are_taken_when_they_fit_and_refused_when_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let authority = Authority::create("lab").unwrap();
+        let own = folder.path().join("n1");
+        authority.issue_node(1, "n1", true, &[]).unwrap().save(&own).unwrap();
+        let identity = Arc::new(Identity::load(&own).unwrap());
+        let certificates = Certificates::new(Arc::clone(&identity), None);
+        let mut reports = certificates.reports.subscribe();
+        let follow = tokio::spawn(certificates.follow());
+        let (before, key) = (identity.server_config(), fs::read(own.join("node.key")).unwrap());
+        // Of another key: refused.
+        let other = folder.path().join("other");
+        authority.issue_node(1, "n1", true, &[]).unwrap().save(&other).unwrap();
+        fs::copy(other.join("node.key"), own.join("node.key")).unwrap();
+        let refused = |r: &CertificateReport| r.refused.is_some();
+        let report = reports.wait_for(refused).await.unwrap().clone();
+        assert!(report.refused.unwrap().contains("node.pem"));
+        assert!(Arc::ptr_eq(&before, &identity.server_config()));
+        // With its certificate: taken.
+        fs::copy(other.join("node.pem"), own.join("node.pem")).unwrap();
+        reports.wait_for(|r| r.refused.is_none()).await.unwrap();
+        assert!(!Arc::ptr_eq(&before, &identity.server_config()));
+        assert_ne!(fs::read(own.join("node.key")).unwrap(), key);
+        follow.abort();
+    }
+}

@@ -1,0 +1,160 @@
+//! The compiler of a node. The fast lane uses it directly; builds and trials use a copy.
+
+use geo::PlaceTable;
+use gslb_consensus::background::{Priority, on_thread};
+use gslb_state::State;
+use std::num::NonZero;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+
+use crate::dnssec::keyring::Keyring;
+use gslb_data_path::compile::subtract::{subtracted, without};
+use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
+
+/// The compiler of a node; copies are the same one.
+#[derive(Clone)]
+pub(crate) struct Compiling {
+    /// The compiler of the active serving set.
+    compiler: Arc<Mutex<Compiler>>,
+    /// The compiler of the last trial, whose results the next build takes over.
+    tried: Arc<Mutex<Option<Compiler>>>,
+    pub(crate) keys: Keyring,
+}
+
+impl Compiling {
+    /// With nothing built yet; `seed` guards the hash of names.
+    pub(crate) fn new(seed: u64, keys: Keyring) -> Self {
+        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), tried: Arc::default(), keys }
+    }
+
+    /// Runs `work` on the compiler of the active serving set. Only the fast lane may call it, and only briefly.
+    pub(crate) fn with_active<T>(&self, work: impl FnOnce(&mut Compiler) -> T) -> T {
+        work(&mut self.lock())
+    }
+
+    /// Returns a copy of the compiler, with the results of the last trial.
+    pub(crate) fn for_next_build(&self) -> Compiler {
+        let mut copy = self.copy();
+        let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner).take();
+        tried.into_iter().for_each(|tried| copy.take_over(tried));
+        copy
+    }
+
+    /// Whether a state that may come next can be served. What is built for that is there when it comes.
+    pub(crate) fn try_next(&self, state: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
+        let mut copy = self.copy();
+        // The leader reuses its trial when it builds a pending table. A trial must measure the whole cost.
+        if !gslb_budget::is_measuring() {
+            let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            tried.into_iter().for_each(|tried| copy.take_over(tried));
+        }
+        compile(&mut copy, state, table)?;
+        let _previous = self.tried.lock().unwrap_or_else(PoisonError::into_inner).replace(copy);
+        Ok(())
+    }
+
+    /// Returns a copy of the compiler, which shares all that is built.
+    pub(crate) fn copy(&self) -> Compiler {
+        self.lock().clone()
+    }
+
+    /// Compiles all names together while builds go on. Returns the compiler whose names a build can take over.
+    pub(crate) fn compile_all_names(&self) -> Result<Compiler, String> {
+        let mut copy = self.copy();
+        copy.compile_all_names().map_err(|fault| fault.to_string())?;
+        let later = self.copy();
+        copy.catch_up(&later);
+        Ok(copy)
+    }
+
+    /// Builds what a state would be answered by, and gives the keys of that; nothing is kept of it.
+    pub(crate) fn aside(
+        &self,
+        state: &State,
+        table: &Arc<PlaceTable>,
+    ) -> Result<(Published, Arc<ZoneKeys>), String> {
+        let (mut copy, keys) = (self.copy(), Arc::new(self.keys.own(state)));
+        copy.set_keys(Arc::clone(&keys));
+        Ok((compile(&mut copy, state, table)?, keys))
+    }
+
+    /// Signs what would be answered if regions failed.
+    pub(crate) fn sign_ahead(&self, keys: Arc<ZoneKeys>, state: &State, is_cancelled: &AtomicBool) {
+        let mut copy = self.copy();
+        copy.set_keys(keys);
+        copy.sign_ahead(state, is_cancelled);
+    }
+
+    /// Signs what a state needs with other keys; nothing is kept of it.
+    pub(crate) fn try_keys(
+        &self,
+        keys: Arc<ZoneKeys>,
+        state: &Arc<State>,
+        (own, table): (&OwnVerdicts, &Arc<PlaceTable>),
+    ) {
+        let mut copy = self.copy();
+        copy.set_keys(keys);
+        let state = without(state, &subtracted(state, own));
+        // What cannot be compiled is told when it is to be served.
+        let _ = catch_unwind(AssertUnwindSafe(|| compile(&mut copy, &state, table)));
+    }
+
+    /// A compiler that panicked is sound: it replaces what it keeps only once all of it is there.
+    fn lock(&self) -> MutexGuard<'_, Compiler> {
+        self.compiler.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn compile(
+    compiler: &mut Compiler,
+    state: &State,
+    table: &Arc<PlaceTable>,
+) -> Result<Published, String> {
+    build_maps(compiler, state, table)?;
+    compiler.compile(state, table).map_err(|fault| fault.to_string())
+}
+
+/// Builds the maps that the compiler lacks for `state`.
+pub(crate) fn build_maps(
+    compiler: &mut Compiler,
+    state: &State,
+    table: &Arc<PlaceTable>,
+) -> Result<(), String> {
+    loop {
+        let missing = compiler.missing_maps(state, table).map_err(|fault| fault.to_string())?;
+        if missing.is_empty() {
+            return Ok(());
+        }
+        compiler.add_maps(side_by_side(missing));
+    }
+}
+
+/// Builds maps on all cores: with many regions they are most of what a node does until its first answer.
+fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
+    let cores = thread::available_parallelism().map_or(1, NonZero::get).min(missing.len());
+    // A trial measures only its own thread.
+    let cores = if gslb_budget::is_measuring() { 1 } else { cores };
+    let (due, built) = (Mutex::new(missing.into_iter()), Mutex::new(Vec::new()));
+    let work = || {
+        let next = || due.lock().unwrap_or_else(PoisonError::into_inner).next();
+        while let Some(missing) = next() {
+            let map = missing.build();
+            built.lock().unwrap_or_else(PoisonError::into_inner).push(map);
+        }
+    };
+    // This thread works too, and the others inherit its priority.
+    thread::scope(|scope| {
+        (1..cores).for_each(|_| drop(scope.spawn(work)));
+        work();
+    });
+    built.into_inner().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Runs `work` on a thread of its own, with low priority.
+pub(crate) async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, String> {
+    on_thread(Priority::Low, work).await.map_err(|error| error.to_string())
+}

@@ -1,0 +1,116 @@
+//! Decides when a pending latency table or GeoIP rollout becomes active: once all reachable members report that they have
+//! built it, or after a timeout.
+
+use crate::control::Api;
+use gslb_api::NodeReport;
+use gslb_state::State;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// How long members that are still building can delay the activation.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A change that members build before it becomes active.
+pub(crate) trait Pending {
+    /// Names the change in the log.
+    const NAME: &'static str;
+
+    /// Returns whether `state` still has this change pending.
+    fn is_pending(&self, state: &State) -> bool;
+
+    /// Returns whether a member has built the change, `waited` after the leader first saw the change.
+    fn is_built(&self, report: &NodeReport, waited: Duration) -> bool;
+
+    /// Returns whether the timeout activates the change even if no member has built it.
+    fn is_usable_unbuilt(&self) -> bool;
+}
+
+/// Waits until `change` should be activated. Returns false if it was replaced or withdrawn meanwhile.
+pub(crate) async fn wait<P: Pending>(api: &Api, change: &P) -> bool {
+    let began = Instant::now();
+    while change.is_pending(&api.parts.cluster.state()) {
+        let (reports, waited) = (api.reachable_members(), began.elapsed());
+        if let Some(late) = activation(change, &reports, waited) {
+            if late > 0 {
+                tracing::warn!(change = P::NAME, late, "activating before all nodes have built it");
+            }
+            return true;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    false
+}
+
+/// Returns the number of members that have not built `change` if it is time to activate it, or `None` to keep waiting.
+fn activation(
+    change: &impl Pending,
+    reports: &[Option<NodeReport>],
+    waited: Duration,
+) -> Option<usize> {
+    let built = reports.iter().flatten().filter(|report| change.is_built(report, waited)).count();
+    let late = reports.len() - built;
+    let is_overdue = waited >= TIMEOUT && (built > 0 || change.is_usable_unbuilt());
+    (late == 0 || is_overdue).then_some(late)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::latency::leader::PendingTable;
+    use gslb_api::PendingBuilds;
+    use gslb_state::Revision;
+    use gslb_state::feed::PlaceFile;
+    use gslb_state::places::Rollout;
+    use std::sync::Arc;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn table() -> PendingTable {
+        let seen_at = Revision { history: 0, index: 7 };
+        PendingTable { table: Arc::default(), seen_at, unreported_build_time: 5 * SECOND }
+    }
+
+    fn member(index: u64, latency_ms: Option<u64>) -> NodeReport {
+        let building = Some(PendingBuilds { latency_ms, geoip_ms: None });
+        NodeReport { revision: Revision { history: 0, index }, building, ..NodeReport::default() }
+    }
+
+    #[test]
+    fn a_latency_table_waits_for_every_reachable_member_until_the_timeout() {
+        let built = Some(member(7, None));
+        assert_eq!(activation(&table(), &[built.clone(), built.clone()], Duration::ZERO), Some(0));
+        // Still building, has not received the table yet, has not reported yet.
+        for other in [Some(member(8, Some(0))), Some(member(6, None)), None] {
+            let reports = [built.clone(), other];
+            assert_eq!(activation(&table(), &reports, TIMEOUT - SECOND), None);
+            assert_eq!(activation(&table(), &reports, TIMEOUT), Some(1));
+        }
+        assert_eq!(activation(&table(), &[Some(member(7, Some(9)))], TIMEOUT), Some(1));
+    }
+
+    #[test]
+    fn a_member_of_an_older_release_gets_the_time_that_its_release_allowed() {
+        let reports =
+            [Some(member(7, None)), Some(NodeReport { building: None, ..member(7, None) })];
+        assert_eq!(activation(&table(), &reports, 4 * SECOND), None);
+        assert_eq!(activation(&table(), &reports, 5 * SECOND), Some(0));
+    }
+
+    #[test]
+    fn geoip_files_are_activated_at_the_timeout_only_if_a_member_has_loaded_them() {
+        let file = PlaceFile { sha256: [1; 32], bytes: 1, name: "city.mmdb".to_owned() };
+        let rollout = Rollout { index: 7, files: vec![file], ..Rollout::default() };
+        let loaded = |next| {
+            let mut report = member(7, None);
+            report.places.next = next;
+            Some(report)
+        };
+        assert_eq!(activation(&rollout, &[loaded(Some(7))], Duration::ZERO), Some(0));
+        let one_late = [loaded(Some(7)), loaded(Some(3))];
+        assert_eq!(activation(&rollout, &one_late, TIMEOUT - SECOND), None);
+        assert_eq!(activation(&rollout, &one_late, TIMEOUT), Some(1));
+        assert_eq!(activation(&rollout, &[loaded(None), loaded(None)], 9 * TIMEOUT), None);
+    }
+}

@@ -1,0 +1,82 @@
+//! Bodies and parameters, read strictly: what is not known is refused, in the API's own words.
+
+use super::error::ApiError;
+use super::lenient_json;
+use crate::control::http::limits::{DEPTH_MAX, depth};
+use axum::extract::{FromRequest, FromRequestParts, Query, Request};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use bytes::Bytes;
+use gslb_api::ErrorCode;
+use gslb_model::document::input::text_of;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+pub(crate) struct Body<T>(pub(crate) T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
+        let bytes = body_bytes(request, state).await?;
+        if depth(&bytes) > DEPTH_MAX {
+            let what = format!("the body is nested more than {DEPTH_MAX} levels deep");
+            return Err(ApiError::bad_request(what));
+        }
+        let strict: Result<T, _> = serde_json::from_slice(&bytes);
+        let read = strict.or_else(|error| {
+            let value = serde_json::from_slice(&bytes).map_err(|_| error)?;
+            lenient_json::from_value(value)
+        });
+        read.map(Self)
+            .map_err(|error| ApiError::bad_request(format!("cannot read the body: {error}")))
+    }
+}
+
+/// A value as it is meant, if it cannot be read strictly.
+pub(crate) fn read<T: DeserializeOwned>(value: Value) -> Result<T, serde_json::Error> {
+    T::deserialize(&value).or_else(|_| lenient_json::from_value(value))
+}
+
+/// A body of text, however it was saved.
+pub(crate) struct Text(pub(crate) String);
+
+impl<S: Send + Sync> FromRequest<S> for Text {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
+        Ok(Self(text_of(body_bytes(request, state).await?.into())))
+    }
+}
+
+pub(crate) async fn body_bytes<S: Send + Sync>(
+    request: Request,
+    state: &S,
+) -> Result<Bytes, ApiError> {
+    Bytes::from_request(request, state).await.map_err(|rejection| {
+        if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
+            let what = "the body is larger than this path accepts";
+            ApiError::new(rejection.status(), ErrorCode::TooLarge, what)
+        } else {
+            ApiError::bad_request(rejection.body_text())
+        }
+    })
+}
+
+/// The parameters behind the question mark.
+pub(crate) struct Params<T>(pub(crate) T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
+        let rejection = match Query::from_request_parts(parts, state).await {
+            Ok(Query(value)) => return Ok(Self(value)),
+            Err(rejection) => ApiError::bad_request(rejection.body_text()),
+        };
+        let pairs: Result<Query<Vec<(String, String)>>, _> = Query::try_from_uri(&parts.uri);
+        let Ok(Query(pairs)) = pairs else { return Err(rejection) };
+        let fields = pairs.into_iter().map(|(key, value)| (key, Value::String(value)));
+        lenient_json::from_value(fields.collect()).map(Self).map_err(|_| rejection)
+    }
+}

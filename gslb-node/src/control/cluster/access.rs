@@ -1,0 +1,61 @@
+//! Users, tokens, and who the caller is.
+
+use crate::control::{Api, Params, Result, Who};
+use axum::{Extension, Json};
+use gslb_api::{GrantShape, ReadParams, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
+use gslb_model::document::input::closest;
+use gslb_state::command::{PutToken, PutUser};
+use gslb_state::{Command, State, Token, User};
+
+/// `GET /v1/whoami`: who the caller is, and what it may do.
+pub(crate) async fn whoami(Extension(who): Extension<Who>) -> Json<WhoReply> {
+    let proof = who.caller.to_string();
+    Json(WhoReply { name: who.name, proof, from: who.caller.from, grant: (&who.grant).into() })
+}
+
+/// `GET /v1/users`: the users and their roles.
+pub(crate) async fn users(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<UsersReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    let line = |(name, user): (&String, &User)| {
+        let User { changed, by, at_ms, .. } = user.clone();
+        let grant = user.grant.as_ref().map(GrantShape::from);
+        UserLine { name: name.clone(), grant, changed, by, at_ms }
+    };
+    let users = state.access.users.iter().map(line).collect();
+    Ok(Json(UsersReply { revision: state.revision(), read, users }))
+}
+
+/// `GET /v1/tokens`: the bearer tokens, without their hashes.
+pub(crate) async fn tokens(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<TokensReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    let line = |(name, token): (&String, &Token)| {
+        let Token { grant, by, at_ms, expires_ms, .. } = token.clone();
+        TokenLine { name: name.clone(), grant: (&grant).into(), by, at_ms, expires_ms }
+    };
+    let tokens = state.access.tokens.iter().map(line).collect();
+    let (revision, time_ms) = (state.revision(), state.time_ms);
+    Ok(Json(TokensReply { revision, read, time_ms, tokens }))
+}
+
+/// The regions and zones of a role that the configuration lacks, with what may be meant.
+pub(crate) fn grant_notes(state: &State, command: &Command) -> Vec<String> {
+    let (Command::PutUser(PutUser { grant, .. }) | Command::PutToken(PutToken { grant, .. })) =
+        command
+    else {
+        return Vec::new();
+    };
+    let (config, mut notes) = (&state.config, Vec::new());
+    let mut miss = |what: &str, name: &str, known: &mut dyn Iterator<Item = String>| {
+        let known: Vec<String> = known.collect();
+        let meant = closest(name, known.iter().map(String::as_str));
+        let meant = meant.map_or_else(String::new, |meant| format!("; did you mean {meant}?"));
+        notes.push(format!("there is no {what} {name}{meant}"));
+    };
+    for region in grant.regions.iter().filter(|id| !config.regions.contains_key(*id)) {
+        miss("region", region.as_str(), &mut config.regions.keys().map(ToString::to_string));
+    }
+    for zone in grant.zones.iter().filter(|apex| !config.zones.contains_key(*apex)) {
+        miss("zone", &zone.to_string(), &mut config.zones.keys().map(ToString::to_string));
+    }
+    notes
+}

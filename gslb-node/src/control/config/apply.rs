@@ -1,0 +1,452 @@
+//! Sending and reading the declared configuration.
+
+use super::diff::diff;
+use super::dynamic_records;
+use super::dynamic_records::record_notes;
+use super::removal::{max_removal, refused_removal};
+use super::taken_back::taken_back;
+use crate::context::budget::off_requests;
+use crate::control::api::Turn;
+use crate::control::changes::effect::region_of;
+use crate::control::changes::make::propose;
+use crate::control::changes::plan;
+use crate::control::changes::safety_rule::freeze_warnings;
+use crate::control::changes::staying::{staying_after, staying_by};
+use crate::control::changes::summaries::OMITTED;
+use crate::control::{Api, ApiError, Operator, Params, Result, Text, now_ms};
+use crate::geoip::rule_check::unknown_places;
+use crate::health::secret_headers::withheld_notes;
+use crate::tsig;
+use axum::Json;
+use axum::http::HeaderName;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::IntoResponse;
+use gslb_api::{
+    ChangeKind, ConfigApplied, ConfigParams, ConfigSums, EXPORTED, ObjectChange, ReadParams,
+    StayingNames, TakenBack,
+};
+use gslb_model::document::parts::Part;
+use gslb_model::document::{self, Document, Doubts};
+use gslb_model::fault::lines;
+use gslb_model::moment::dated;
+use gslb_model::{Config, Fault, Faults, RegionId};
+use gslb_state::command::PutConfig;
+use gslb_state::{Command, Proposal, Reply, Revision, RuntimeWeight, State as Agreed};
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::sync::{Arc, PoisonError};
+use tokio::task::spawn_blocking;
+
+/// Says where the configuration last changed: what `expect` takes.
+const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
+
+/// `PUT /v1/config`: replaces the configuration; the body is a traffic file that names no other file. Every role may ask for a
+/// dry run: it changes nothing.
+pub(crate) async fn apply(
+    api: Api,
+    operator: Operator,
+    Params(params): Params<ConfigParams>,
+    Text(text): Text,
+) -> Result<Json<ConfigApplied>> {
+    let no_files = |name: &str| {
+        Err(format!("the node cannot read {name}: use gslbctl apply, which sends the file along"))
+    };
+    let turn = api.turn(&operator.who).await;
+    let (before, places) = (api.parts.cluster.state(), api.parts.local.places());
+    // Whoever may do everything vouches for all endpoints that a file has.
+    if params.one_zone && operator.who.grant.is_for_all() && !before.secrets_withheld.is_empty() {
+        return Err(ApiError::conflict(
+            "some endpoints wait for the secret headers of their monitors (gslbctl status names them): apply the whole \
+             traffic file first",
+        ));
+    }
+    let sent = sent_parts(&params, &before)?;
+    let (agreed, only) = (Arc::clone(&before), sent.clone());
+    let read = move || -> Result<_, Faults> {
+        let read = match &only {
+            None => document::read_new(&text, None, &no_files),
+            Some(parts) => document::read_parts(&text, &agreed.config, parts),
+        };
+        let Document { mut config, doubts, warnings } = read?;
+        document::reveal(&mut config, &agreed.config)?;
+        let mut notes = known_doubts(doubts, &agreed.config)?;
+        notes.extend(lines(&warnings));
+        notes.extend(unknown_places(&config, &places));
+        Ok((Arc::new(config), notes))
+    };
+    let read = api.within_memory("reading this file", read).await?;
+    let (config, notes) = read.map_err(|faults| {
+        ApiError::invalid(format!("{} faults; nothing was changed", faults.0.len()), faults)
+    })?;
+    // What was not sent is kept of the configuration that was compared, and of no other.
+    let kept_of = sent.map(|_| before.config_index);
+    let expect = expected(params.expect.as_deref(), &before)?.or(kept_of);
+    let (reason, overrules) = (params.reason.clone(), params.override_safety);
+    let command =
+        Command::PutConfig(PutConfig { expect, reason, overrules, ..PutConfig::new(config) });
+    replace(&api, operator, (before, command.into(), notes), &params, Some(turn)).await
+}
+
+/// The parts that were sent; none: the document is whole.
+fn sent_parts(params: &ConfigParams, state: &Agreed) -> Result<Option<BTreeSet<Part>>> {
+    let Some(of) = &params.parts_of else {
+        let what = "`parts` needs `parts_of`, from GET /v1/config/sums";
+        return if params.parts.is_empty() { Ok(None) } else { Err(ApiError::bad_request(what)) };
+    };
+    let now = config_revision(state);
+    if *of != now.to_string() {
+        return Err(ApiError::conflict(format!(
+            "the configuration changed at {now}, not at {of}: compare the parts again"
+        )));
+    }
+    let parts = params.parts.split(',').filter(|part| !part.is_empty()).map(str::parse);
+    parts.collect::<Result<_, String>>().map(Some).map_err(ApiError::bad_request)
+}
+
+/// `GET /v1/config/sums`: hashes of the parts of the configuration, so that only what differs need be sent.
+pub(crate) async fn sums(api: Api) -> Result<Json<ConfigSums>> {
+    let state = api.parts.cluster.state();
+    let config = config_revision(&state).to_string();
+    let work = move || {
+        let mut known = api.sums.lock().unwrap_or_else(PoisonError::into_inner);
+        *known = known.follow(&state.config);
+        known.told()
+    };
+    let sums = off_requests("cannot compute the checksums", work).await?;
+    Ok(Json(ConfigSums { config, sums }))
+}
+
+/// Replaces the configuration that a state has, or tells what that would do; `notes` go before what else is
+/// to be known of it.
+pub(crate) async fn replace(
+    api: &Api,
+    operator: Operator,
+    (before, proposal, mut notes): (Arc<Agreed>, Proposal, Vec<String>),
+    params: &ConfigParams,
+    turn: Option<Turn>,
+) -> Result<Json<ConfigApplied>> {
+    let (state, asked) = (Arc::clone(&before), proposal.clone());
+    // To go far back takes a while: off the threads that answer requests.
+    let resolved = spawn_blocking(move || state.resolved(&asked)).await;
+    let resolved = resolved.ok().transpose()?.flatten().unwrap_or_else(|| proposal.clone());
+    let Command::PutConfig(put) = resolved.command else {
+        return undo_change(api, operator, (before, proposal, resolved), params).await;
+    };
+    notes.extend(withheld_notes(&before, &put, &operator.who.grant));
+    let is_preview = params.dry_run || params.plan;
+    // Whoever was told what is lost, or overrules safety, is not held up by it.
+    let is_exempt = params.confirmed || params.override_safety || api.ends_fallback(&proposal);
+    let rule = max_removal(&before).filter(|_| !is_exempt);
+    let is_asked = is_preview || rule.is_some();
+    let removal = if is_asked { api.removal(&before, &put.config).await } else { None };
+    let barred = rule.zip(removal.as_ref()).filter(|(_, removal)| removal.is_grave());
+    if !is_preview {
+        before.may(&operator.who.name, &operator.who.grant, &proposal)?;
+        if let Some((rule, removal)) = barred {
+            return Err(refused_removal(rule, removal));
+        }
+        drop(turn);
+        return commit(api, operator, Put { before, proposal, put, notes }, params).await;
+    }
+    let mut reply = compared(&before, &put, params, notes).await?;
+    let work = consequences(&before, &put, &operator.who.name, params, &reply.changes);
+    off_requests("cannot compare the configurations", work).await?.add_to(&mut reply);
+    if put.expect.is_some_and(|index| index != before.config_index) {
+        let at = config_revision(&before);
+        return Err(ApiError::conflict(format!("the configuration changed at {at}")));
+    }
+    reply.notes.extend(dynamic_records::staying(&before, &put.config));
+    if params.plan {
+        if before.config.places != put.config.places {
+            reply.notes.push("the preview uses the current [[places]], not the new ones".into());
+        }
+        reply.plan = Some(plan::forecast(api, proposal.clone()).await?);
+    } else if !reply.changes.is_empty() {
+        foresee_refusal(api, &before, &proposal, &mut reply).await;
+    }
+    if let Some(((name, _), removal)) = barred {
+        let why = format!(
+            "safety rule {name} refuses this in scripts, unless they confirm it: --confirm-removal {}",
+            removal.names
+        );
+        reply.notes.push(why.clone());
+        reply.refused.get_or_insert(why);
+    }
+    reply.removal = removal;
+    drop(turn);
+    Ok(Json(with_trial(api, &before, &proposal, reply).await))
+}
+
+/// Adds the result of the trial to a preview.
+async fn with_trial(
+    api: &Api,
+    before: &Agreed,
+    proposal: &Proposal,
+    mut reply: ConfigApplied,
+) -> ConfigApplied {
+    if reply.refused.is_none()
+        && !reply.changes.is_empty()
+        && let Err(error) = api.preview_config(before, proposal).await
+    {
+        reply.notes.push(format!("this would be refused: {}", error.message()));
+        reply.refused = Some(error.body.message);
+    }
+    reply
+}
+
+/// A configuration that is about to be committed.
+struct Put {
+    before: Arc<Agreed>,
+    proposal: Proposal,
+    /// The proposal, resolved to the configuration that it leads to.
+    put: PutConfig,
+    notes: Vec<String>,
+}
+
+/// Commits a configuration, and only then describes it.
+async fn commit(
+    api: &Api,
+    operator: Operator,
+    Put { before, proposal, put, notes }: Put,
+    params: &ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    let actor = operator.who.name.clone();
+    let committed = match propose(api, proposal, operator).await {
+        Err(error) if !error.is_by_rule() => return Err(error),
+        committed => committed,
+    };
+    // Without a timeout: an empty list of changes means that nothing changed.
+    let compared = compared(&before, &put, params, notes).await;
+    let mut reply = match (committed, compared) {
+        (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
+        (Ok((revision, _)), Err(_)) => {
+            let reply = unchanged(&before, params, (Vec::new(), vec![OMITTED.into()], Vec::new()));
+            return Ok(Json(ConfigApplied { revision, ..reply }));
+        }
+        // A safety rule does not refuse a configuration that changes nothing.
+        (Err(_), Ok(reply)) if reply.changes.is_empty() => reply,
+        (Err(refusal), _) => return Err(refusal),
+    };
+    match api.summaries.compute(consequences(&before, &put, &actor, params, &reply.changes)).await {
+        Some(consequences) => consequences.add_to(&mut reply),
+        None => reply.notes.push(OMITTED.to_owned()),
+    }
+    Ok(Json(reply))
+}
+
+/// The parts of a reply that can cost much more than a comparison of two configurations.
+struct Consequences {
+    stays: Vec<StayingNames>,
+    takes_back: Result<Vec<TakenBack>, String>,
+}
+
+impl Consequences {
+    fn add_to(self, reply: &mut ConfigApplied) {
+        reply.notes.extend(StayingNames::in_words(&self.stays));
+        reply.stays = self.stays;
+        match self.takes_back {
+            Ok(takes_back) => reply.takes_back = takes_back,
+            Err(reason) => reply.notes.push(reason),
+        }
+    }
+}
+
+/// Returns the work that finds the consequences of a configuration.
+fn consequences(
+    before: &Arc<Agreed>,
+    put: &PutConfig,
+    actor: &str,
+    params: &ConfigParams,
+    changes: &[ObjectChange],
+) -> impl FnOnce() -> Consequences + use<> {
+    let (state, put) = (Arc::clone(before), Command::PutConfig(put.clone()));
+    let (actor, exported) = (actor.to_owned(), params.exported.clone());
+    let changed: BTreeSet<String> = changes.iter().map(|change| change.path.clone()).collect();
+    move || Consequences {
+        stays: staying_by(&state, &put),
+        takes_back: taken_back(&state, &actor, exported.as_deref(), &changed),
+    }
+}
+
+/// Builds the start of a reply: the objects that a configuration changes, and notes on runtime settings.
+async fn compared(
+    before: &Arc<Agreed>,
+    put: &PutConfig,
+    params: &ConfigParams,
+    mut notes: Vec<String>,
+) -> Result<ConfigApplied> {
+    let (state, next) = (Arc::clone(before), Arc::clone(&put.config));
+    let work = move || {
+        let notes = [runtime_notes(&state, &next), record_notes(&state, &next)].concat();
+        (diff(&state.config, &next), notes)
+    };
+    let failed = "cannot compare the configurations";
+    let (changes, of_both) = off_requests(failed, work).await?;
+    notes.extend(of_both);
+    let reply = unchanged(before, params, (changes, notes, Vec::new()));
+    Ok(ConfigApplied { compared: Some(config_revision(before).to_string()), ..reply })
+}
+
+/// The reply to a change before it is made.
+fn unchanged(
+    before: &Agreed,
+    params: &ConfigParams,
+    (changes, mut notes, stays): (Vec<ObjectChange>, Vec<String>, Vec<StayingNames>),
+) -> ConfigApplied {
+    notes.extend(StayingNames::in_words(&stays));
+    ConfigApplied {
+        dry_run: params.dry_run || params.plan,
+        revision: before.revision(),
+        changes,
+        notes,
+        stays,
+        plan: None,
+        removal: None,
+        refused: None,
+        takes_back: Vec::new(),
+        compared: None,
+    }
+}
+
+/// Undoes a change that was no apply by the command `inverse`, or tells what that would do.
+async fn undo_change(
+    api: &Api,
+    operator: Operator,
+    (before, proposal, inverse): (Arc<Agreed>, Proposal, Proposal),
+    params: &ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    tsig::keys::check_opens(&api.parts.identity, &inverse.command)?;
+    before.check_something_moves(&proposal)?;
+    let after = before.without_freezes().tried(&proposal)?;
+    let (was, is) = inverse.command.before_and_after(&before, &after);
+    let change = ObjectChange {
+        change: ChangeKind::Changed,
+        path: inverse.summary(),
+        lines: vec![format!("- {was}"), format!("+ {is}")],
+    };
+    let (state, region) = (Arc::clone(&before), region_of(&before, &inverse.command));
+    let find_stays = move || staying_after(&state, &after, region.as_ref());
+    if !(params.dry_run || params.plan) {
+        let (revision, _) = propose(api, proposal, operator).await?;
+        let stays = api.summaries.compute(find_stays).await;
+        let notes = stays.is_none().then(|| OMITTED.to_owned()).into_iter().collect();
+        let reply = unchanged(&before, params, (vec![change], notes, stays.unwrap_or_default()));
+        return Ok(Json(ConfigApplied { revision, ..reply }));
+    }
+    let stays = off_requests("cannot preview the change", find_stays).await?;
+    let mut reply = unchanged(&before, params, (vec![change], Vec::new(), stays));
+    if params.plan {
+        reply.plan = Some(plan::forecast(api, inverse).await?);
+    }
+    foresee_refusal(api, &before, &proposal, &mut reply).await;
+    Ok(Json(reply))
+}
+
+/// Adds to a preview the reasons why the change would be refused now.
+async fn foresee_refusal(
+    api: &Api,
+    before: &Arc<Agreed>,
+    proposal: &Proposal,
+    reply: &mut ConfigApplied,
+) {
+    reply.notes.extend(freeze_warnings(before, now_ms(before)));
+    reply.refused = would_be_refused(api, before, proposal).await;
+    reply.notes.extend(reply.refused.as_ref().map(|why| format!("this would be refused: {why}")));
+}
+
+/// Notes of what a new document may not say but the agreed configuration says already: it must not keep anybody
+/// from changing something else.
+fn known_doubts(doubts: Vec<Fault>, agreed: &Config) -> Result<Vec<String>, Faults> {
+    if doubts.is_empty() {
+        return Ok(Vec::new());
+    }
+    let agreed = Doubts::of(agreed);
+    let (known, new): (Vec<Fault>, _) = doubts.into_iter().partition(|doubt| agreed.has(doubt));
+    let note = |Fault { path, message, .. }: &Fault| format!("{path}: {message}");
+    Faults(new).or(known.iter().map(note).collect())
+}
+
+/// Why a change would be refused, by the state or for what regions can take; not for a freeze, which ends.
+async fn would_be_refused(api: &Api, before: &Arc<Agreed>, proposal: &Proposal) -> Option<String> {
+    if let Some(why) = plan::without_quorum(api) {
+        return Some(why);
+    }
+    let (state, tried) = (Arc::clone(before), proposal.clone());
+    let tried = move || state.without_freezes().tried(&tried).map(drop);
+    match tokio::task::spawn_blocking(tried).await.ok()? {
+        Err(Reply::Refused { message, .. }) => Some(dated(&message)),
+        _ => Some(api.refuse_overload(proposal).await.err()?.message().to_owned()),
+    }
+}
+
+/// `GET /v1/config`: the configuration as a traffic file; weights set at run time are comments above it.
+pub(crate) async fn export(api: Api, Params(ask): Params<ReadParams>) -> Result<impl IntoResponse> {
+    let (state, _) = api.read(ask.consistency).await?;
+    let at = config_revision(&state);
+    let mut text = format!("{EXPORTED}{at}\n");
+    for note in
+        runtime_notes(&state, &state.config).into_iter().chain(dynamic_records::listed(&state))
+    {
+        let _ = writeln!(text, "# {note}");
+    }
+    let mut shown = (*state.config).clone();
+    document::hide(&mut shown);
+    text.push_str(&document::write(&shown));
+    let headers =
+        [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
+    Ok((headers, text))
+}
+
+pub(crate) fn config_revision(state: &Agreed) -> Revision {
+    Revision { history: state.history, index: state.config_index }
+}
+
+/// The log index that `expect` means: `42`, or `1.42` of the present history.
+pub(crate) fn expected(text: Option<&str>, state: &Agreed) -> Result<Option<u64>> {
+    let Some(text) = text else { return Ok(None) };
+    let revision = revision(text, state)
+        .map_err(|expected| ApiError::bad_request(format!("`expect`: {expected}")))?;
+    if revision.history != state.history {
+        return Err(ApiError::conflict(format!(
+            "{revision} is from before the cluster was restored; the configuration is now at {}",
+            config_revision(state)
+        )));
+    }
+    Ok(Some(revision.index))
+}
+
+/// The revision that a text means: `42`, or `1.42`.
+pub(crate) fn revision(text: &str, state: &Agreed) -> Result<Revision, &'static str> {
+    let in_present = |index| Revision { history: state.history, index };
+    text.parse().map(in_present).or_else(|_| text.parse())
+}
+
+/// A line for each runtime weight: whether it stands over `next`, or ends with it; and for each override
+/// that ends with it.
+fn runtime_notes(state: &Agreed, next: &Config) -> Vec<String> {
+    let note = |region: &RegionId, of: &RuntimeWeight, pool: String| {
+        let flag = if pool.is_empty() { String::new() } else { format!(" --pool {pool}") };
+        let place = if pool.is_empty() { String::new() } else { format!(" in pool {pool}") };
+        let RuntimeWeight { weight, actor, .. } = of;
+        match next.regions.get(region).map(|region| region.weight) {
+            Some(declared) if declared == of.declared => format!(
+                "region {region}{place} has the runtime weight {weight} (by {actor}) instead of the declared \
+                 {declared}; to clear it: gslbctl set-weight {region} --clear{flag}"
+            ),
+            Some(declared) => format!(
+                "the runtime weight {weight} of region {region}{place} ends: the file now declares {declared}"
+            ),
+            None => format!(
+                "the runtime weight {weight} of region {region}{place} ends, because the region is removed"
+            ),
+        }
+    };
+    let regions = state.weights.regions.iter().map(|(r, w)| note(r, w, String::new()));
+    let pools = state.weights.pools.iter().map(|((p, r), w)| note(r, w, p.to_string()));
+    let lost = state.overrides.iter().filter(|(target, _)| !target.exists(next));
+    let lost = lost.map(|(target, of)| {
+        let (kind, owner, reason) = (of.kind, &of.owner, &of.reason);
+        format!("the {kind} on {target} (by {owner}: {reason}) ends, because {target} is no longer declared")
+    });
+    regions.chain(pools).chain(lost).collect()
+}

@@ -1,0 +1,155 @@
+//! The recently applied configurations, and undoing them.
+
+use super::apply;
+use super::apply::{expected, replace};
+use super::diff::diff;
+use crate::context::budget::off_requests;
+use crate::context::words::span_words;
+use crate::control::{Api, ApiError, Operator, Params, Result, Who, now_ms};
+use crate::trial::admission::rollback_warning;
+use axum::extract::Path;
+use axum::{Extension, Json};
+use gslb_api::{
+    AppliedLine, ChangeLine, ConfigApplied, ConfigParams, HistoryDiff, HistoryDiffParams,
+    HistoryReply, ReadParams,
+};
+use gslb_state::history::{AppliedConfig, Inverse, Past, Revert};
+use gslb_state::{Command, RefusalCode, Revision, State as Agreed};
+use std::sync::Arc;
+
+/// `GET /v1/history`: the changes that can be undone.
+pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<HistoryReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    check_kept(&state)?;
+    let applied = state.applied.iter().rev().map(|of| line(&state, of)).collect();
+    Ok(Json(HistoryReply {
+        revision: state.revision(),
+        read,
+        now_ms: now_ms(&state),
+        since: state.applied.since(),
+        applied,
+        changes: state.inverses.iter().rev().map(|of| change_line(&state, of)).collect(),
+    }))
+}
+
+fn change_line(state: &Agreed, of: &Inverse) -> ChangeLine {
+    let Inverse { revision, at_ms, .. } = *of;
+    let (actor, change) = (of.actor.clone(), of.change.clone());
+    let reason = state.audit.at(revision).map_or_else(String::new, |entry| entry.reason.clone());
+    ChangeLine { revision, at_ms, actor, change, reason }
+}
+
+fn line(state: &Agreed, of: &AppliedConfig) -> AppliedLine {
+    AppliedLine {
+        revision: of.revision,
+        at_ms: of.at_ms,
+        actor: of.actor.clone(),
+        reason: of.reason.clone(),
+        command: of.past.map_or_else(|| "apply".to_owned(), |past| past.to_string()),
+        added: of.added,
+        changed: of.changed,
+        removed: of.removed,
+        undone: state.applied.undone_by(of.revision).map(|by| by.revision.to_string()),
+    }
+}
+
+/// `GET /v1/history/diff`: what differs between the configurations of two revisions.
+pub(crate) async fn compare(
+    api: Api,
+    Extension(who): Extension<Who>,
+    Params(ask): Params<HistoryDiffParams>,
+) -> Result<Json<HistoryDiff>> {
+    let _turn = api.queues.turn(who.key()).await;
+    let state = api.parts.cluster.state();
+    check_kept(&state)?;
+    let (from, to) = (revision(&ask.from, &state)?, revision(&ask.to, &state)?);
+    let work =
+        move || -> Result<_, String> { Ok(diff(&state.config_at(from)?, &state.config_at(to)?)) };
+    let changes = off_requests("see the node's log", work).await?.map_err(ApiError::not_found)?;
+    Ok(Json(HistoryDiff { from, to, changes }))
+}
+
+/// `POST /v1/history/{revision}/undo`: undoes one change, `newest` the last apply; parameters and answer as of `PUT /v1/config`.
+pub(crate) async fn undo(
+    api: Api,
+    operator: Operator,
+    Path(of): Path<String>,
+    Params(mut params): Params<ConfigParams>,
+) -> Result<Json<ConfigApplied>> {
+    let state = newest(&api).await?;
+    let to = if of == "newest" {
+        // What was the newest when this was asked must be so when it applies.
+        params.expect.get_or_insert_with(|| state.config_index.to_string());
+        let none_left = "there is nothing left to undo: gslbctl history lists what was applied";
+        let newest = state.applied.newest_standing();
+        newest.ok_or_else(|| ApiError::not_found(none_left))?.revision
+    } else {
+        revision(&of, &state)?
+    };
+    revert(&api, operator, (state, Past::Undo(to)), params).await
+}
+
+/// `POST /v1/history/{revision}/restore`: goes back to the whole configuration of a revision; parameters and answer as of `PUT /v1/config`.
+pub(crate) async fn restore(
+    api: Api,
+    operator: Operator,
+    Path(at): Path<String>,
+    Params(params): Params<ConfigParams>,
+) -> Result<Json<ConfigApplied>> {
+    let state = newest(&api).await?;
+    let to = Past::At(revision(&at, &state)?);
+    revert(&api, operator, (state, to), params).await
+}
+
+async fn revert(
+    api: &Api,
+    operator: Operator,
+    (state, to): (Arc<Agreed>, Past),
+    params: ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    let expect = expected(params.expect.as_deref(), &state)?;
+    let (reason, overrules) = (params.reason.clone(), params.override_safety);
+    let command = Command::Revert(Revert { to, expect, reason, overrules });
+    let mut notes = notes(&state, to);
+    notes.extend(rollback_warning(&state, to));
+    // Undoing a drain or a weight must not wait for a large file that is being read.
+    let turn = match state.undoes_one_change(&command) {
+        true => None,
+        false => Some(api.turn(&operator.who).await),
+    };
+    replace(api, operator, (state, command.into(), notes), &params, turn).await
+}
+
+fn notes(state: &Agreed, to: Past) -> Vec<String> {
+    let Past::Undo(revision) = to else { return Vec::new() };
+    let Some(of) = state.applied.at(revision) else { return Vec::new() };
+    let now_ms = now_ms(state);
+    let ago = span_words(now_ms.saturating_sub(of.at_ms) / 1_000);
+    let why = if of.reason.is_empty() { String::new() } else { format!(": {}", of.reason) };
+    let taken = format!("this undoes what {} applied at {revision}, {ago} ago{why}", of.actor);
+    let again = of.ended().into_iter().map(|what| format!("restored: {what}"));
+    std::iter::once(taken).chain(again).collect()
+}
+
+/// The newest state, or without a quorum what this node has: then nothing is changed anyway.
+async fn newest(api: &Api) -> Result<Arc<Agreed>> {
+    let cluster = &api.parts.cluster;
+    let state = cluster.linearizable().await.unwrap_or_else(|_| cluster.state());
+    check_kept(&state)?;
+    Ok(state)
+}
+
+fn revision(text: &str, state: &Agreed) -> Result<Revision> {
+    let read = apply::revision(text, state);
+    read.map_err(|expected| ApiError::bad_request(format!("{text:?}: {expected}")))
+}
+
+/// Refuses while members of the version before keep nothing.
+fn check_kept(state: &Agreed) -> Result<()> {
+    if state.keeps_applied() {
+        return Ok(());
+    }
+    let what = "history is available once every node runs the new version: the upgrade is not \
+                finished, gslbctl status names the nodes that are behind";
+    Err(ApiError::refused(RefusalCode::UpgradeUnfinished, what))
+}

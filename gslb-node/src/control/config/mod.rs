@@ -1,0 +1,13 @@
+//! The routes of the declared configuration.
+//!
+//! ```text
+//! traffic file -> apply -> diff, removal, dynamic_records, taken_back -> preview, or a proposal
+//! history: undo, restore --^
+//! ```
+
+pub(crate) mod apply;
+mod diff;
+mod dynamic_records;
+pub(crate) mod history;
+mod removal;
+mod taken_back;

@@ -1,0 +1,56 @@
+//! Changes since a file was exported, which applying it would revert.
+
+use super::diff::diff;
+use gslb_api::TakenBack;
+use gslb_state::history::AppliedConfig;
+use gslb_state::{Revision, State};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Applied configurations that are compared one by one; a file that is older than so many is too old to tell.
+const STEPS_MAX: usize = 100;
+
+/// Returns the `changed` objects that somebody other than `actor` changed last, after the file was `exported`.
+pub(crate) fn taken_back(
+    state: &State,
+    actor: &str,
+    exported: Option<&str>,
+    changed: &BTreeSet<String>,
+) -> Result<Vec<TakenBack>, String> {
+    let Some(exported) = exported else { return Ok(Vec::new()) };
+    let since: Revision = exported.parse().map_err(|why| format!("{exported}: {why}"))?;
+    find(state, actor, since, changed).map_err(|why| {
+        format!("the file was exported from {since}, and what others changed since cannot be told: {why}")
+    })
+}
+
+fn find(
+    state: &State,
+    actor: &str,
+    since: Revision,
+    changed: &BTreeSet<String>,
+) -> Result<Vec<TakenBack>, String> {
+    let steps: Vec<&AppliedConfig> =
+        state.applied.iter().filter(|applied| applied.revision > since).collect();
+    if changed.is_empty() || steps.iter().all(|applied| applied.actor == actor) {
+        return Ok(Vec::new());
+    }
+    if steps.len() > STEPS_MAX {
+        return Err(format!("{} configurations were applied since", steps.len()));
+    }
+    let mut last: BTreeMap<String, TakenBack> = BTreeMap::new();
+    let mut before = state.config_at(since)?;
+    for of in steps {
+        let after = state.config_at(of.revision)?;
+        for path in diff(&before, &after).into_iter().map(|change| change.path) {
+            // Who has changed it since knows what it is now.
+            last.remove(&path);
+            if of.actor != actor && changed.contains(&path) {
+                let (actor, reason) = (of.actor.clone(), of.reason.clone());
+                let (revision, at_ms) = (of.revision, of.at_ms);
+                last.insert(path.clone(), TakenBack { path, actor, revision, at_ms, reason });
+            }
+        }
+        before = after;
+    }
+    Ok(last.into_values().collect())
+}

@@ -1,0 +1,313 @@
+//! Why a client gets the answer that it gets.
+
+use super::explain_reasons;
+use crate::context::budget::off_requests;
+use crate::control::{Api, ApiError, Params, Result};
+use axum::Json;
+use geo::Country;
+use gslb_api::{
+    AllDownAction, AnswerKind, DecidedBy, DecisionBasis, ExplainParams, ExplainReply,
+    ExplainedRegion, Explanation,
+};
+use gslb_data_path::compile::explain::{Asker, client_in, explain as decide};
+use gslb_data_path::compile::pool_view::Kind;
+use gslb_data_path::compile::subtract::without;
+use gslb_data_path::wire::code::rtype;
+use gslb_model::document::input::Address;
+use gslb_model::zone::write::presentation;
+use gslb_model::{Config, DnsName, Filter, Pool, RecordRef, RegionId, Target, Zone};
+use gslb_state::{Override, OverrideKind, OverrideTarget, State as Agreed};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+const FAILED: &str = "cannot explain the answer: see the node's log";
+const IN_FALLBACK: &str = "; this node serves the last state that worked, so other nodes may answer \
+                           differently (see gslbctl status)";
+
+/// `GET /v1/explain`: why a client gets the answer that it gets.
+pub(crate) async fn explain(
+    api: Api,
+    Params(params): Params<ExplainParams>,
+) -> Result<Json<ExplainReply>> {
+    let name = params.name.trim().parse::<DnsName>();
+    let name =
+        name.map_err(|error| ApiError::bad_request(format!("`name`: {}: {error}", params.name)))?;
+    let client = client(&api, &params.client).await?;
+    let resolver = params.resolver.as_deref().map(|text| address("resolver", text)).transpose()?;
+    let rtype = match params.rtype {
+        Some(rtype) => rtype.trim().to_ascii_uppercase(),
+        None => if client.is_ipv4() { "A" } else { "AAAA" }.to_owned(),
+    };
+    let without = params.without.as_deref().map(|text| region(&api, text)).transpose()?;
+    let asks = resolver.unwrap_or(client);
+    let country = api.parts.local.places().place_of(asks).0.country;
+    let sites = api.sites_reached(&api.parts.cluster.state(), country).await;
+    let is_in_fallback = !api.parts.pending.borrow().failed.is_empty();
+    let tell = move || tell(&api, name, client, resolver, rtype, without);
+    let mut reply = ExplainReply { sites, ..off_requests(FAILED, tell).await? };
+    if is_in_fallback {
+        reply.summary.push_str(IN_FALLBACK);
+    }
+    Ok(Json(reply))
+}
+
+fn served_state(api: &Api) -> Arc<Agreed> {
+    api.parts.local.without_failed_parts(&api.parts.cluster.state())
+}
+
+/// The state with a region down, whatever its probes and operators say.
+fn with_down(state: &Agreed, region: &RegionId) -> Arc<Agreed> {
+    let assumed = Override {
+        kind: OverrideKind::ForceDown,
+        reason: "assumed".to_owned(),
+        owner: String::new(),
+        since_ms: state.time_ms,
+        expires_ms: None,
+        changed: state.revision(),
+    };
+    let mut state = state.clone();
+    Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), assumed);
+    Arc::new(state)
+}
+
+fn region(api: &Api, text: &str) -> Result<RegionId> {
+    let state = served_state(api);
+    let found = state.config.regions.keys().find(|id| id.as_str() == text.trim());
+    found.cloned().ok_or_else(|| ApiError::not_found(format!("there is no region {text}")))
+}
+
+/// The address of a client, the first one of its prefix, or one in its country.
+async fn client(api: &Api, text: &str) -> Result<IpAddr> {
+    let text = text.trim();
+    let Some(country) = Country::named(text) else {
+        return address("client", text);
+    };
+    let places = api.parts.local.places();
+    off_requests(FAILED, move || client_in(&places, country)).await?.ok_or_else(|| {
+        ApiError::not_found(format!("the place data has no address in {text}: give an address"))
+    })
+}
+
+/// An address, or the first one of a prefix.
+fn address(whose: &str, text: &str) -> Result<IpAddr> {
+    let text = text.trim();
+    let address = text.split_once('/').map_or(text, |(address, _)| address);
+    address.parse().map(|Address(ip)| ip).map_err(|_| {
+        let expected = "expected an address or prefix, such as 203.0.113.7";
+        ApiError::bad_request(format!("`{whose}` is {text:?}; {expected}"))
+    })
+}
+
+fn tell(
+    api: &Api,
+    mut name: DnsName,
+    client: IpAddr,
+    resolver: Option<IpAddr>,
+    rtype: String,
+    out: Option<RegionId>,
+) -> ExplainReply {
+    let (agreed, table) = (served_state(api), api.parts.local.places());
+    let agreed = Arc::new(Agreed { config: agreed.served_config(), ..(*agreed).clone() });
+    let state = without(&agreed, &api.parts.local.subtracted());
+    let state = out.as_ref().map_or_else(|| Arc::clone(&state), |region| with_down(&state, region));
+    // An alias of a steered name is answered as that.
+    let end = steered_end(&state.config, &name);
+    let alias = std::mem::replace(&mut name, end);
+    let zone = state.config.zone_of(&name).cloned();
+    // A client is asked about as resolvers tell of it: its subnet may hold several places.
+    let subnet = Asker::Subnet { client, resolver: resolver.unwrap_or(client) };
+    let asker = resolver.map_or(subnet, Asker::Source);
+    let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
+    let lookup = api.parts.local.lookup(&name);
+    let decision = decide(&state, &table, &name, (asker, kind), lookup);
+    let is_by_place = |decision: &Explanation| {
+        let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
+        policy.is_some_and(|policy| policy.filters.iter().any(Filter::is_by_place))
+    };
+    let decided_by = match (&decision, resolver) {
+        (Some(decision), Some(_)) if is_by_place(decision) => DecidedBy::Resolver,
+        (Some(decision), None) if is_by_place(decision) => DecidedBy::Client,
+        _ => DecidedBy::Nobody,
+    };
+    let with_subnet = resolver.filter(|at| decided_by == DecidedBy::Resolver && *at != client);
+    let would_be = |asker| {
+        let decision = decide(&state, &table, &name, (asker, kind), lookup)?;
+        Some(summary(&state, &decision, &rtype))
+    };
+    let with_subnet = with_subnet.and_then(|_| would_be(subnet));
+    let is_by_client = decided_by == DecidedBy::Client;
+    let from_own_address = is_by_client.then(|| would_be(Asker::Source(client))).flatten();
+    let (kind, records) = match (&decision, &zone) {
+        (Some(_), _) => (AnswerKind::Steered, Vec::new()),
+        (None, Some(zone)) => (AnswerKind::Static, records(zone, &name)),
+        (None, None) => (AnswerKind::Outside, Vec::new()),
+    };
+    let mut summary = match (&decision, &zone) {
+        (Some(decision), _) => summary(&state, decision, &rtype),
+        (None, Some(zone)) => static_summary(zone, &name, &records),
+        (None, None) => format!("{name} is in no zone of this cluster: the nodes answer REFUSED"),
+    };
+    if alias != name {
+        summary = format!("{alias} is an alias (CNAME) of {name}; {summary}");
+    }
+    if let Some(region) = out.filter(|_| decision.is_some()) {
+        summary = format!("if {region} was down, {summary}");
+    }
+    ExplainReply {
+        with_subnet: with_subnet.filter(|with| *with != summary),
+        from_own_address: from_own_address.filter(|own| *own != summary),
+        summary,
+        resolver: resolver.map(|at| at.to_string()),
+        decided_by,
+        name: alias.to_string(),
+        rtype,
+        client: client.to_string(),
+        node: api.parts.identity.name.clone(),
+        revision: state.revision(),
+        zone: zone.map(|z| z.name.to_string()),
+        kind,
+        places: api.place_edition(),
+        reasons: decision.as_ref().map(|d| explain_reasons::tell(&state, d)).unwrap_or_default(),
+        decision,
+        records,
+        sites: Vec::new(),
+    }
+}
+
+/// The steered name at which the aliases of a name end, or the name itself.
+fn steered_end(config: &Config, name: &DnsName) -> DnsName {
+    let next = |at: &DnsName| {
+        let zone = config.zone_of(at).filter(|_| !config.names.contains_key(at))?;
+        let alias = zone.rrset(at, rtype::CNAME).next()?;
+        DnsName::from_wire(alias.rdata).ok().filter(|next| next.is_in(&zone.name))
+    };
+    // As many as the nodes follow.
+    let chain = std::iter::successors(Some(name.clone()), next).take(10);
+    chain.last().filter(|end| config.names.contains_key(end)).unwrap_or_else(|| name.clone())
+}
+
+fn records(zone: &Zone, name: &DnsName) -> Vec<String> {
+    let line = |record: RecordRef<'_>| {
+        let (rtype, data) = presentation(record);
+        format!("{name} {} {rtype} {data}", record.ttl)
+    };
+    zone.records_of(name).map(line).collect()
+}
+
+fn static_summary(zone: &Zone, name: &DnsName, records: &[String]) -> String {
+    if records.is_empty() {
+        format!(
+            "{name} is not a steered name, and zone {} has no records for it: every client gets the \
+             same wildcard, referral, NODATA or NXDOMAIN answer",
+            zone.name
+        )
+    } else {
+        format!("{name} is a static name of zone {}: every client gets the same records", zone.name)
+    }
+}
+
+fn summary(state: &Agreed, decision: &Explanation, rtype: &str) -> String {
+    let pool = state.config.pools.iter().find(|(id, _)| id.as_str() == decision.pool);
+    let families = pool.map(|(_, pool)| state.config.families_of(&decision.name, pool));
+    let has_type = families.is_none_or(|f| match rtype {
+        "A" => f.v4 || f.alias,
+        "AAAA" => f.v6 || f.alias,
+        "CNAME" => f.alias,
+        _ => false,
+    });
+    if !has_type {
+        let pool = &decision.pool;
+        return format!("NODATA: pool {pool} has no such endpoint, so there is no {rtype}");
+    }
+    let regions = shares(&decision.regions);
+    let host = pool.and_then(|(_, pool)| without_address(state, &decision.name, pool));
+    let why = match host {
+        Some(host) => format!("no address of {host} is known"),
+        None => format!("no region of pool {} is up", decision.pool),
+    };
+    if let Some(told) = fallback_summary(decision, &why) {
+        return told;
+    }
+    match decision.basis {
+        _ if decision.all_down == Some(AllDownAction::LastGood) => {
+            format!(
+                "all endpoints are down: this client gets the endpoints of {regions} that were up last"
+            )
+        }
+        DecisionBasis::Up => format!("this client is sent to {regions}"),
+        DecisionBasis::AllSick => format!(
+            "all endpoints are down: this client gets those of {regions} that no operator has drained or forced down"
+        ),
+        _ => format!(
+            "operators have taken out all endpoints: this client gets all endpoints of {regions}"
+        ),
+    }
+}
+
+fn shares(regions: &[ExplainedRegion]) -> String {
+    let mut shares: Vec<_> = regions.iter().filter(|r| r.share > 0.0).collect();
+    shares.sort_by(|a, b| b.share.total_cmp(&a.share));
+    let share = |r: &&ExplainedRegion| match r.share {
+        whole if whole >= 1.0 => r.id.clone(),
+        part => format!("{} ({:.1} %)", r.id, part * 100.0),
+    };
+    shares.iter().map(share).collect::<Vec<_>>().join(", ")
+}
+
+/// The host name that a name is answered by, if no address is known behind any of its pool.
+fn without_address(state: &Agreed, name: &DnsName, pool: &Pool) -> Option<DnsName> {
+    if !state.config.resolves_aliases(name, pool) {
+        return None;
+    }
+    let hosts: Option<Vec<DnsName>> = state
+        .with_addresses(pool)
+        .endpoints
+        .iter()
+        .map(|endpoint| match &endpoint.target {
+            Target::Alias(host) => Some(host.clone()),
+            Target::Address(_) => None,
+        })
+        .collect();
+    hosts?.into_iter().next()
+}
+
+/// What a client gets that is led to none of the regions of the pool.
+fn fallback_summary(decision: &Explanation, why: &str) -> Option<String> {
+    let what = match (decision.all_down.as_ref()?, &decision.fallback) {
+        (AllDownAction::Nodata, _) => "NODATA".to_owned(),
+        (AllDownAction::Servfail, _) => "SERVFAIL".to_owned(),
+        (_, Some(fallback)) => match &fallback.pool {
+            Some(pool) => {
+                format!("the fallback pool {pool}, regions {}", shares(&fallback.regions))
+            }
+            None => format!("the fallback {}", fallback.addresses.join(", ")),
+        },
+        _ => return None,
+    };
+    Some(format!("{why}: this client gets {what}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+
+    #[test]
+    fn an_alias_is_explained_as_the_steered_name_at_its_end() {
+        let text = "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
+                    ns1 60 A 192.0.2.53\nfar 60 CNAME near\nnear 60 CNAME WWW\nplain 60 CNAME ns1\nloop 60 CNAME loop\n\
+                    \"\"\"\n[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
+                    endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
+                    [[names]]\nname = \"www.a.example\"\npool = \"web\"\n";
+        let config = declared(text).config;
+        let end = |name: &str| {
+            let name: DnsName = format!("{name}.a.example").parse().unwrap();
+            steered_end(&config, &name).to_string()
+        };
+        assert_eq!(["far", "near", "www"].map(end), ["www.a.example."; 3]);
+        assert_eq!(
+            ["plain", "loop", "x"].map(end),
+            ["plain.a.example.", "loop.a.example.", "x.a.example."]
+        );
+    }
+}

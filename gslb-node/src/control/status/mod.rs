@@ -1,0 +1,21 @@
+//! The routes that combine the views of all features: status, health, explanations, readiness and metrics.
+//!
+//! ```text
+//! features -> own_report -> other nodes -+-> overview: regions, endpoints, warnings, summary
+//!         |                              `-> wait
+//!         `-> clients, explain, ready, metrics
+//! ```
+
+pub(crate) mod clients;
+pub(crate) mod endpoints;
+pub(crate) mod explain;
+mod explain_reasons;
+mod health_filter;
+pub(crate) mod metrics;
+pub(crate) mod overview;
+mod own_report;
+pub(crate) mod ready;
+pub(crate) mod regions;
+pub(crate) mod summary;
+mod traffic_metrics;
+pub(crate) mod wait;

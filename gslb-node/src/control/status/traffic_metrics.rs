@@ -1,0 +1,138 @@
+//! Metrics of pools, regions and tiers that lack something; healthy ones have no series.
+
+use gslb_model::RegionId;
+use gslb_state::State;
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crate::telemetry::{Exposition, Labels};
+use gslb_data_path::compile::shortage::{all_down_names, short_tiers};
+
+pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+    let mut down: BTreeMap<Labels, f64> = BTreeMap::new();
+    for of in all_down_names(state) {
+        let gets = of.all_down_answer.word().to_owned();
+        let labels = vec![("pool", of.pool.to_string()), ("all_down", gets)];
+        *down.entry(labels).or_default() += of.names.len() as f64;
+    }
+    let help = "Names whose pool has no region up, by what clients get instead";
+    out.gauges("all_down_names", help, down)?;
+    let left = state.awaiting_failback.keys().map(|(pool, region)| {
+        let known = state.config.pools.get(pool);
+        let is_up = known.is_some_and(|pool| state.region_in(pool, region).is_up());
+        let labels = vec![("pool", pool.to_string()), ("region", region.to_string())];
+        (labels, f64::from(is_up))
+    });
+    let help = "Regions under manual failback: 1 once recovered and awaiting gslbctl failback, 0 while still down";
+    out.gauges("region_left", help, left)?;
+    let tiers = short_tiers(state).into_iter().map(|tier| {
+        let regions = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(",");
+        let (policy, pool) = (tier.policy.to_string(), tier.pool.to_string());
+        let labels = vec![("policy", policy), ("pool", pool), ("tier", regions)];
+        (labels, f64::from(tier.kept) / 1_000.0)
+    });
+    let help =
+        "Failover tiers with too few endpoints up, and the part of their traffic that they keep";
+    out.gauges("tier_kept_ratio", help, tiers)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::probe::declared;
+    use crate::telemetry::{Metrics, Source};
+    use gslb_model::EndpointId;
+    use gslb_state::Health;
+    use std::sync::Arc;
+
+    /// Pool `web` with two endpoints in each of `fra iad sin`, and names of several policies over it.
+    const DOCUMENT: &str = r#"
+[[zones]]
+name = "g.example"
+records = """
+@ 60 SOA ns1 hostmaster 10 3600 600 86400 60
+@ 60 NS ns1
+ns1 60 A 192.0.2.53
+"""
+[[regions]]
+id = "fra"
+[[regions]]
+id = "iad"
+[[regions]]
+id = "sin"
+[[monitors]]
+id = "m"
+kind = "icmp"
+[[pools]]
+id = "web"
+monitor = "m"
+endpoints = [
+  { id = "f1", region = "fra", address = "192.0.2.1" },
+  { id = "f2", region = "fra", address = "192.0.2.2" },
+  { id = "i1", region = "iad", address = "192.0.2.3" },
+  { id = "i2", region = "iad", address = "192.0.2.4" },
+  { id = "s1", region = "sin", address = "192.0.2.5" },
+]
+[[policies]]
+id = "tiers"
+all_down = "nodata"
+[[policies.filters]]
+kind = "failover"
+spill = "proportion"
+tiers = [{ regions = ["fra", "iad"], min_healthy = "100%" }, { regions = ["sin"] }]
+[[names]]
+name = "a.g.example"
+pool = "web"
+policy = "tiers"
+[[names]]
+name = "b.g.example"
+pool = "web"
+[[names]]
+name = "c.g.example"
+pool = "web"
+"#;
+
+    struct Of(State);
+
+    impl Source for Of {
+        fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
+            write(&self.0, out)
+        }
+    }
+
+    /// The values that are told while these endpoints are down and `fra` was left, if it was.
+    fn told(down: &[&str], left: bool) -> Vec<String> {
+        let mut state = State { config: declared(DOCUMENT), ..State::default() };
+        let fallen =
+            |id: &&str| (id.parse::<EndpointId>().unwrap(), Health { up: false, since_ms: 1 });
+        Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(fallen));
+        if left {
+            let key = ("web".parse().unwrap(), "fra".parse().unwrap());
+            Arc::make_mut(&mut state.awaiting_failback).insert(key, 1);
+        }
+        let metrics = Metrics::default();
+        metrics.attach(Box::new(Of(state)));
+        let names = ["gslb_all_down_names{", "gslb_region_left{", "gslb_tier_kept_ratio{"];
+        let text = metrics.encode();
+        let is_ours = |line: &&str| names.iter().any(|name| line.starts_with(name));
+        text.lines().filter(is_ours).map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn what_is_well_has_no_line_and_what_lacks_something_has_one() {
+        let left = |up| format!("gslb_region_left{{pool=\"web\",region=\"fra\"}} {up}.0");
+        let tier = |kept| {
+            format!("gslb_tier_kept_ratio{{policy=\"tiers\",pool=\"web\",tier=\"fra,iad\"}} {kept}")
+        };
+        let down = |gets, names| {
+            format!("gslb_all_down_names{{pool=\"web\",all_down=\"{gets}\"}} {names}.0")
+        };
+        assert_eq!(told(&[], false), [""; 0]);
+        assert_eq!(told(&["s1"], false), [""; 0]);
+        assert_eq!(told(&[], true), [left(1)]);
+        assert_eq!(told(&["f1", "f2"], true), [left(0), tier("0.5")]);
+        assert_eq!(told(&["i1"], false), [tier("0.75")]);
+        let all = ["f1", "f2", "i1", "i2", "s1"];
+        assert_eq!(told(&all, false), [down("all", 2), down("nodata", 1)]);
+    }
+}

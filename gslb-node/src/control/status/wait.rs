@@ -1,0 +1,141 @@
+//! What this node serves, and waiting until every node serves a revision.
+
+use crate::context::peers::ASK_WITHIN;
+use crate::control::{Api, ApiError, Params, Result};
+use axum::Json;
+use gslb_api::{
+    NodeBehind, NodeParams, NodeReport, NodeStatus, PendingChange, WaitParams, WaitReply, duration,
+};
+use gslb_state::Revision;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+/// Longest that one node holds a request back, ms.
+const HOLD_MS_MAX: u64 = 3_000;
+/// Longest wait of a caller, ms.
+const WAIT_MS_MAX: u64 = 300_000;
+/// Between two looks at what the observers said.
+const LOOK: Duration = Duration::from_millis(50);
+/// Between two tries to reach a node that did not answer.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// `GET /v1/node`: the state of this node, at once or when it serves a revision.
+pub(crate) async fn node(api: Api, Params(params): Params<NodeParams>) -> Result<Json<NodeReport>> {
+    if let Some(text) = &params.at_least {
+        let revision: Revision =
+            text.parse().map_err(|e| ApiError::bad_request(format!("`at_least`: {e}")))?;
+        let hold = Duration::from_millis(params.wait_ms.min(HOLD_MS_MAX));
+        let _ = timeout(hold, until_served(&api, revision)).await;
+    }
+    Ok(Json(api.report()))
+}
+
+/// `GET /v1/wait`: answers when every reachable node serves a revision, or at the timeout.
+pub(crate) async fn wait(api: Api, Params(params): Params<WaitParams>) -> Result<Json<WaitReply>> {
+    let limit_ms = duration("timeout", &params.timeout)?;
+    if limit_ms > WAIT_MS_MAX {
+        let what = format!("`timeout` is {}; the maximum is 5m", params.timeout);
+        return Err(ApiError::bad_request(what));
+    }
+    let start = Instant::now();
+    let until = start + Duration::from_millis(limit_ms);
+    let state = api.parts.cluster.state();
+    let follow = state.nodes.iter().map(async |(id, record)| {
+        let end = follow(&api, *id, params.revision, until).await;
+        (record.name.clone(), end)
+    });
+    let ends = futures::future::join_all(follow).await;
+    let (mut serving, mut behind, mut silent) = (Vec::new(), Vec::new(), Vec::new());
+    let observed = follow_observers(&api, params.revision, until).await;
+    for (name, end) in ends.into_iter().chain(observed) {
+        match end {
+            End::Serves => serving.push(name),
+            End::Behind(served) => {
+                behind.push(NodeBehind { name, served: served.map(|r| r.to_string()) });
+            }
+            End::Silent => silent.push(name),
+        }
+    }
+    let waited_ms = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
+    let (done, revision) = (behind.is_empty(), params.revision);
+    Ok(Json(WaitReply { done, revision, waited_ms, serving, behind, silent }))
+}
+
+/// Waits until every observer that is heard serves the revision, or the time is up.
+async fn follow_observers(api: &Api, revision: Revision, until: Instant) -> Vec<(String, End)> {
+    loop {
+        let observers = api.observers(&api.parts.cluster.state()).await;
+        let end = |status: &NodeStatus| match &status.report {
+            Some(report) if serves(api, report, revision) => End::Serves,
+            Some(report) if status.heard => End::Behind(Some(report.served)),
+            _ => End::Silent,
+        };
+        let ends: Vec<End> = observers.iter().map(end).collect();
+        let is_behind = ends.iter().any(|end| matches!(end, End::Behind(_)));
+        if !is_behind || Instant::now() + LOOK >= until {
+            return observers.into_iter().map(|status| status.node.name).zip(ends).collect();
+        }
+        sleep(LOOK).await;
+    }
+}
+
+/// Returns whether a node serves the change at `revision`.
+///
+/// A drain or a weight counts as served while an earlier large change is still being built.
+fn serves(api: &Api, report: &NodeReport, revision: Revision) -> bool {
+    report.served >= revision
+        || report.pending.as_ref().is_some_and(|pending| serves_early(api, pending, revision))
+}
+
+fn serves_early(api: &Api, pending: &PendingChange, revision: Revision) -> bool {
+    pending.traffic_served >= revision && api.parts.cluster.state().is_traffic_change(revision)
+}
+
+/// Waits until this node [serves] the change at `revision`.
+async fn until_served(api: &Api, revision: Revision) {
+    let (mut served, mut pending) = (api.parts.served.clone(), api.parts.pending.clone());
+    let whole = async { served.wait_for(|served| *served >= revision).await.is_ok() };
+    let early =
+        async { pending.wait_for(|pending| serves_early(api, pending, revision)).await.is_ok() };
+    tokio::select! {
+        true = whole => {}
+        true = early => {}
+        else => std::future::pending().await,
+    }
+}
+
+enum End {
+    Serves,
+    /// It was heard within 5 s, and served this when it was.
+    Behind(Option<Revision>),
+    /// It has not been heard for 5 s.
+    Silent,
+}
+
+/// Waits for one node until it serves the revision, is silent, or the time is up.
+async fn follow(api: &Api, id: u64, revision: Revision, until: Instant) -> End {
+    if id == api.node_id() {
+        return match timeout_at(until, until_served(api, revision)).await {
+            Ok(()) => End::Serves,
+            Err(_) => End::Behind(Some(api.served())),
+        };
+    }
+    loop {
+        let left = until.saturating_duration_since(Instant::now());
+        let hold = left.min(Duration::from_millis(HOLD_MS_MAX));
+        let path = format!("/v1/node?at_least={revision}&wait_ms={}", hold.as_millis());
+        let report = api.ask(id, &path, hold + ASK_WITHIN).await;
+        if report.as_ref().is_some_and(|report| serves(api, report, revision)) {
+            return End::Serves;
+        }
+        if report.is_none() && api.roll.is_silent(id) {
+            return End::Silent;
+        }
+        if Instant::now() + PAUSE >= until {
+            return End::Behind(api.roll.last(id).map(|s| s.report.served));
+        }
+        if report.is_none() {
+            sleep(PAUSE).await;
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The DNS listeners of this node, and the statistics of the queries that they answer.
+//!
+//! ```text
+//! serving set, cookies -> server (gslb-serve) -> counters -> answer_rates, metrics, warnings
+//!                                            `-> sampled queries -> sampler -> capacity, signing order
+//! ```
+
+pub(crate) mod answer_rates;
+pub(crate) mod cookies;
+pub(crate) mod sampler;
+pub(crate) mod server;
+pub(crate) mod warnings;

@@ -1,0 +1,119 @@
+//! Counts demand: collects the workers' samples each second, and sets their sampling rate.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+use super::server::Dns;
+use gslb_clock as clock;
+use gslb_data_path::answer::Counters;
+use gslb_data_path::demand::{SAMPLE_MAX, Sample, SampledQuery, WINDOW_S};
+
+/// How often what was noted is taken.
+const EVERY: Duration = Duration::from_secs(1);
+/// Samples a second that fill the sample within its window.
+const A_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
+
+/// The samples of this node; clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Demand {
+    steered: Arc<Mutex<Sample>>,
+    /// Of names that are not steered; without who asked.
+    statics: Arc<Mutex<Sample>>,
+}
+
+impl Demand {
+    pub(crate) fn sample(&self) -> Sample {
+        self.steered.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the recent queries per hour for each [key](gslb_data_path::compile::Steered::key) of a steered name.
+    pub(crate) fn queries_by_name(&self) -> HashMap<u64, u64> {
+        let mut rates: HashMap<u64, f64> = HashMap::new();
+        for (query, rate) in self.sample().rates() {
+            *rates.entry(query.name).or_default() += rate;
+        }
+        rates.into_iter().map(|(name, rate)| (name, (rate * 3_600.0) as u64)).collect()
+    }
+
+    /// The same of names that are not steered.
+    pub(crate) fn statics(&self) -> Sample {
+        self.statics.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Follows the workers for as long as the node lives; without `keep` nothing is ever noted.
+    pub(crate) async fn follow(self, dns: Arc<Dns>, keep: bool) {
+        let (started, mut seen, mut rate) = (Instant::now(), Vec::new(), Rate::default());
+        let mut others = Rate::default();
+        let mut tick = clock::ticks(EVERY);
+        loop {
+            tick.tick().await;
+            let steered = dns.total(Counters::steered);
+            // Whoever removes an alias takes it from those who ask for it.
+            let all = dns.total(|counters| {
+                let queries = counters.by_type().map(|(_, count)| count);
+                queries.sum::<u64>() + counters.aliased.get()
+            });
+            let (queries, others) =
+                (rate.count(steered), others.count(all.saturating_sub(steered)));
+            let every = if keep { rate.one_in(queries) } else { 0 };
+            for ring in dns.samples() {
+                ring.take(&mut seen);
+                ring.note_one_in(every);
+            }
+            let now_s = started.elapsed().as_secs();
+            let add = |sample: &Mutex<Sample>, queries, seen: &mut Vec<SampledQuery>| {
+                if keep {
+                    let mut sample = sample.lock().unwrap_or_else(PoisonError::into_inner);
+                    sample.add(now_s, queries, seen);
+                }
+                seen.clear();
+            };
+            add(&self.steered, queries, &mut seen);
+            for names in dns.statics() {
+                names.take(&mut seen);
+                names.note_one_in(every.min(1));
+            }
+            add(&self.statics, others, &mut seen);
+        }
+    }
+}
+
+/// How many queries there are in a second, lately.
+#[derive(Default)]
+struct Rate {
+    total: Option<u64>,
+    smooth: u64,
+}
+
+impl Rate {
+    /// Queries since the last call, by a count that only rises.
+    fn count(&mut self, total: u64) -> u64 {
+        let since = self.total.replace(total).unwrap_or(0);
+        total.saturating_sub(since)
+    }
+
+    /// One in how many fills the sample just so; it rises at once and falls slowly.
+    fn one_in(&mut self, queries: u64) -> u32 {
+        self.smooth = queries.max(self.smooth - self.smooth.div_ceil(8));
+        u32::try_from(self.smooth.div_ceil(A_SECOND).max(1)).unwrap_or(u32::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_queries_are_all_noted_and_of_many_as_many_as_the_sample_takes() {
+        let mut rate = Rate::default();
+        assert_eq!((rate.count(50), rate.count(50), rate.count(170)), (50, 0, 120));
+        assert_eq!(rate.one_in(0), 1);
+        assert_eq!(rate.one_in(A_SECOND), 1);
+        assert_eq!(rate.one_in(300_000), 2_753);
+        // A lull does not have all of the next burst noted.
+        assert_eq!(rate.one_in(0), 2_409);
+        assert_eq!((0..99).map(|_| rate.one_in(0)).min(), Some(1));
+    }
+}

@@ -1,0 +1,120 @@
+//! The threads that answer DNS, which run once there is something to answer by.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::available_parallelism;
+
+use crate::config::NodeConfig;
+use crate::node::start_error::StartError;
+use crate::query_log::QueryLogs;
+use gslb_data_path::answer::{Counters, Identity, SampleRing};
+use gslb_serve::{
+    CutNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
+    StreamCounters, TcpLimits, Tls,
+};
+
+pub(crate) struct Dns {
+    pub(crate) logs: QueryLogs,
+    config: ServeConfig,
+    publication: Arc<Publication>,
+    running: Mutex<Option<Running>>,
+}
+
+impl Dns {
+    pub(crate) fn new(
+        node: &NodeConfig,
+        name: &str,
+        publication: &Arc<Publication>,
+        operations: Arc<dyn Operations>,
+        tls: Option<Tls>,
+    ) -> Result<Self, StartError> {
+        let logs = QueryLogs::start(node, name);
+        let logs = logs.map_err(|error| StartError::System(error.to_string()))?;
+        let (config, anycast) = (&node.dns, &node.anycast);
+        let workers = match config.workers {
+            0 => available_parallelism().map_or(1, usize::from),
+            workers => workers,
+        };
+        let tcp = TcpLimits {
+            connections: config.tcp_connections,
+            connections_per_source: config.tcp_per_source,
+            idle_timeout: config.tcp_idle,
+            ..TcpLimits::default()
+        };
+        let default = RateLimit::default();
+        let answers = config.rate_limit.unwrap_or(default.answers);
+        let config = ServeConfig {
+            workers,
+            pin_workers: config.workers == 0,
+            steer_by_cpu: config.steer_by_cpu,
+            tcp,
+            tls,
+            taps: logs.taps(),
+            proxies: Proxies::new(&config.proxy_from),
+            rate_limit: RateLimit { answers, is_on: config.rate_limit.is_some() },
+            anycast: anycast.iter().flat_map(|of| &of.addresses).map(SocketAddr::ip).collect(),
+            identity: Identity::new(Some(name), None),
+            operations: Some(operations),
+            ..ServeConfig::new(config.listen.clone())
+        };
+        Ok(Self { logs, config, publication: Arc::clone(publication), running: Mutex::default() })
+    }
+
+    pub(crate) fn open(&self) -> Result<Vec<SocketAddr>, ServeError> {
+        let running = Running::start(self.config.clone(), Arc::clone(&self.publication))?;
+        let addresses = running.addresses().to_vec();
+        *self.running() = Some(running);
+        Ok(addresses)
+    }
+
+    /// Stops answering; blocks until the threads have ended.
+    pub(crate) fn close(&self) {
+        let running = self.running().take();
+        if let Some(running) = running {
+            running.stop();
+        }
+    }
+
+    /// The counters of each thread, with its transport.
+    pub(crate) fn counters(&self) -> Vec<(&'static str, Arc<Counters>)> {
+        let running = self.running();
+        let Some(running) = running.as_ref() else { return Vec::new() };
+        running.transports().iter().copied().zip(running.counters().iter().cloned()).collect()
+    }
+
+    pub(crate) fn samples(&self) -> Vec<Arc<SampleRing>> {
+        self.running().as_ref().map_or_else(Vec::new, |running| running.samples().to_vec())
+    }
+
+    /// Where each thread notes names that are not steered.
+    pub(crate) fn statics(&self) -> Vec<Arc<SampleRing>> {
+        self.running().as_ref().map_or_else(Vec::new, |running| running.statics().to_vec())
+    }
+
+    /// The sum of a count over all threads.
+    pub(crate) fn total(&self, count: impl Fn(&Counters) -> u64) -> u64 {
+        let running = self.running();
+        let counters = running.as_ref().map_or(&[][..], Running::counters);
+        counters.iter().map(|counters| count(counters)).sum()
+    }
+
+    pub(crate) fn receive_drops(&self) -> u64 {
+        self.running().as_ref().map_or(0, Running::receive_drops)
+    }
+
+    pub(crate) fn cut_networks(&self) -> Vec<CutNetwork> {
+        self.running().as_ref().map_or_else(Vec::new, Running::cut_networks)
+    }
+
+    pub(crate) fn streams(&self) -> Option<Arc<StreamCounters>> {
+        self.running().as_ref().map(|running| Arc::clone(running.stream_counters()))
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.running().is_some()
+    }
+
+    fn running(&self) -> MutexGuard<'_, Option<Running>> {
+        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

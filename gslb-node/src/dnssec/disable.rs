@@ -1,0 +1,124 @@
+//! A zone that is to be answered without signatures again stays signed until caches have forgotten its DS record and keys:
+//! the steps that the leader takes, and what operators are told meanwhile.
+
+use crate::context::words::span_words;
+use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
+use gslb_model::DnsName;
+use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZone};
+use gslb_state::{Command, State as Agreed};
+use std::collections::BTreeMap;
+
+/// The steps that are due, by what was seen at the parents.
+pub(crate) fn disable_steps(
+    state: &Agreed,
+    seen: &BTreeMap<DnsName, ParentLine>,
+    now_ms: u64,
+) -> Vec<Command> {
+    let step = |(zone, signed): (&DnsName, &SignedZone)| {
+        let of = signed.disabling?;
+        let at_parent = seen.get(zone).filter(|line| line.failed.is_none() && line.seen_ms > 0);
+        let has_ds = at_parent.map(|line| !line.keys.is_empty());
+        let (step, reason) = match (of.until_ms, has_ds) {
+            (None, _) if ds_seen_absent(of, at_parent) => {
+                let ttl_ms = ds_ttl_ms(state, zone, at_parent);
+                (DisableStep::DsRemoved { ttl_ms }, "the parent has no DS record any more")
+            }
+            (Some(_), Some(true)) => (DisableStep::DsBack, "the parent has a DS record again"),
+            (Some(until), _) if until <= now_ms => {
+                (DisableStep::End, "caches have forgotten the DS record and the keys")
+            }
+            _ => return None,
+        };
+        let (zone, reason) = (zone.clone(), reason.to_owned());
+        Some(Command::DisableZone(DisableZone { zone, step, reason }))
+    };
+    state.dnssec.iter().filter_map(step).collect()
+}
+
+pub(crate) fn disable_notes(state: &Agreed, command: &Command) -> Vec<String> {
+    let note = match command {
+        Command::DisableZone(DisableZone { zone, step: DisableStep::Begin, .. }) => format!(
+            "{zone} stays signed until caches have forgotten its DS record and keys. It now asks its parent to delete the \
+             record (CDS); if the parent does not follow CDS records, have it removed. gslbctl dnssec status says until when"
+        ),
+        Command::UnsignZone(UnsignZone { zone, .. }) if state.dnssec.contains_key(zone) => format!(
+            "{zone} is not signed any more: if its parent had a DS record lately, validating resolvers reject every answer \
+             until they have forgotten that record and the keys"
+        ),
+        Command::DisableZone(DisableZone { zone, step: DisableStep::Cancel, .. }) => format!(
+            "warning: {zone} keeps its key, because its parent may still have a DS record for it. To replace the key, run \
+             gslbctl dnssec roll {zone} --reason \"...\""
+        ),
+        Command::SignZone(SignZone { zone, .. }) if state.dnssec.contains_key(zone) => format!(
+            "{zone} gets a new key, because its parent has no DS record any more. Resolvers that still cache an old DS record \
+             reject the zone until that record expires"
+        ),
+        _ => return Vec::new(),
+    };
+    vec![note]
+}
+
+pub(crate) fn disabling_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
+    let warning = |(zone, signed): (&DnsName, &SignedZone)| {
+        Some(match signed.disabling?.until_ms {
+            None => format!(
+                "{zone} is being disabled (DNSSEC) and waits for its parent to remove the DS record. Once it has, run gslbctl \
+             dnssec disable {zone} --reason \"...\", unless the nodes watch the parent"
+            ),
+            Some(until_ms) => format!(
+                "{zone} is being disabled (DNSSEC): it stays signed for another {}, until caches have forgotten its DS record \
+             and keys",
+                span_words(until_ms.saturating_sub(now_ms).div_ceil(1_000))
+            ),
+        })
+    };
+    state.dnssec.iter().filter_map(warning).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dnssec::warnings::tests::signed;
+    use gslb_state::dnssec::Disabling;
+    use std::sync::Arc;
+
+    #[test]
+    fn a_zone_is_disabled_as_its_parent_and_the_caches_allow() {
+        let (zone, mut state) = signed(true);
+        let line = |keys: &[u16], ttl_s, failed: Option<&str>| {
+            let (keys, failed) = (keys.to_vec(), failed.map(str::to_owned));
+            BTreeMap::from([(zone.clone(), ParentLine { keys, ttl_s, seen_ms: 9, failed })])
+        };
+        let (gone, there) = (line(&[], 3_600, None), line(&[7], 3_600, None));
+        let mut due = |until_ms: Option<Option<u64>>, seen: &BTreeMap<_, _>| {
+            let of = until_ms.map(|until_ms| Disabling { since_ms: 5, until_ms });
+            Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().disabling = of;
+            let steps = disable_steps(&state, seen, 1_000);
+            assert!(steps.len() < 2);
+            steps.into_iter().next().map(|command| match command {
+                Command::DisableZone(of) => of.step,
+                other => panic!("{other:?}"),
+            })
+        };
+        let removed = |ttl_ms| Some(DisableStep::DsRemoved { ttl_ms });
+        assert_eq!(due(None, &gone), None);
+        assert_eq!(due(Some(None), &there), None);
+        assert_eq!(due(Some(None), &BTreeMap::new()), None, "an operator says it then");
+        assert_eq!(due(Some(None), &line(&[], 3_600, Some("no answer"))), None);
+        assert_eq!(due(Some(None), &gone), removed(3_600_000));
+        let mut stale = gone.clone();
+        stale.values_mut().for_each(|line| line.seen_ms = 4);
+        assert_eq!(due(Some(None), &stale), None, "seen before the zone was disabled");
+        assert_eq!(
+            due(Some(None), &line(&[], 0, None)),
+            removed(172_800_000),
+            "its TTL is unknown"
+        );
+        assert_eq!(due(Some(Some(1_001)), &gone), None);
+        assert_eq!(due(Some(Some(1_000)), &there), Some(DisableStep::DsBack));
+        assert_eq!(due(Some(Some(1_000)), &gone), Some(DisableStep::End));
+        assert_eq!(due(Some(Some(1_000)), &BTreeMap::new()), Some(DisableStep::End));
+        let told = disabling_warnings(&state, 400)[0].clone();
+        assert!(told.contains("stays signed for another 1 s,"), "{told}");
+    }
+}

@@ -1,0 +1,232 @@
+//! The signed zones with their keys. Members open the keys; observers have none, see [`super::fed_signatures`].
+
+use bytes::Bytes;
+use gslb_api::SigningReport;
+use gslb_consensus::follow::SignatureStore;
+use gslb_consensus::raft::WallClock;
+use gslb_data_path::compile::{Names, Sign, ZoneKeys, signing};
+use gslb_identity::{Identity, ZoneKey};
+use gslb_model::limits::REGIONS_MAX;
+use gslb_model::{DnsName, SigningAlgorithm, SteeredName};
+use gslb_state::State;
+use gslb_state::dnssec::SignedZone;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::served_keys::ServedKeys;
+use super::signatures::feed;
+use super::signatures::validity;
+use super::signatures::validity::SigningTime;
+use gslb_clock as clock;
+
+/// Knows what zones are signed with; clones are the same one.
+#[derive(Clone, Default)]
+pub(crate) struct Keyring(Arc<Inner>);
+
+#[derive(Default)]
+struct Inner {
+    /// None in tests, where nothing is signed.
+    identity: Option<Arc<Identity>>,
+    store: Arc<SignatureStore>,
+    /// Open keys by their public ones.
+    open: Mutex<BTreeMap<Vec<u8>, Arc<dyn Sign>>>,
+    last: Mutex<Arc<ZoneKeys>>,
+    served: Mutex<ServedKeys>,
+    clock: WallClock,
+    /// The last time that most voters' clocks confirmed, s since 1970; at the start, that of the stored signatures.
+    confirmed_s: AtomicU64,
+}
+
+/// How many signatures the signed zones need at most: one for each set of records and its proof, and for each steered
+/// name those of every region.
+pub(crate) fn needed(state: &State, keys: &ZoneKeys) -> usize {
+    let signed = |zone: &DnsName| keys.contains_key(zone);
+    let zones = keys.keys().filter_map(|apex| state.zone(apex));
+    let declared: usize = zones.map(|zone| 2 * zone.records.len() + 8).sum();
+    let records = declared + 2 * state.single_records.record_count();
+    // Those of names that did not change are not used again until all names are compiled, and must outlast the changes.
+    let records =
+        records + 2 * (records / 4).clamp(Names::LARGEST_OVERLAY / 4, Names::LARGEST_OVERLAY);
+    let regions = |name: &SteeredName| {
+        let pool = state.config.pools.get(&name.pool);
+        pool.map_or(0, |pool| pool.endpoints.len().min(REGIONS_MAX))
+    };
+    let names = state.config.names.values();
+    let names =
+        names.filter(|name| state.config.zone_of(&name.name).is_some_and(|of| signed(&of.name)));
+    let by_two = keys.values().flatten().any(|key| key.signing_too().is_some());
+    let all = records + names.map(|name| 3 * (2 + regions(name))).sum::<usize>();
+    if by_two { 2 * all } else { all }
+}
+
+fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
+    of.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Keyring {
+    pub(crate) fn new(identity: &Arc<Identity>, store: &Arc<SignatureStore>) -> Self {
+        let confirmed_s = validity::confirmed_s(feed::inceptions(store)).into();
+        let (identity, store) = (Some(Arc::clone(identity)), Arc::clone(store));
+        Self(Arc::new(Inner { identity, store, confirmed_s, ..Inner::default() }))
+    }
+
+    /// The keys of the signed zones of a state; an observer was `fed` them.
+    pub(crate) fn of(&self, state: &State, fed: Option<ZoneKeys>) -> Arc<ZoneKeys> {
+        let keys = fed.unwrap_or_else(|| {
+            let keys = self.own(state);
+            // Before there is a state nothing is known of signed zones: observers must not take that for none.
+            let is_known = state.index > 0;
+            let told = if is_known { feed::told(&keys) } else { Bytes::new() };
+            self.0.store.set_zones(told);
+            keys
+        });
+        if !keys.is_empty() {
+            self.0.store.need(needed(state, &keys));
+        }
+        let mut last = lock(&self.0.last);
+        if **last != keys {
+            *last = Arc::new(keys);
+        }
+        Arc::clone(&last)
+    }
+
+    /// Records that the node answers with these keys.
+    pub(crate) fn note_served(&self, keys: &Arc<ZoneKeys>) {
+        lock(&self.0.served).note(keys, clock::now());
+    }
+
+    /// Returns whether a zone lacks its key, or would be signed for another period now.
+    pub(crate) fn need_renewal(&self, state: &State, keys: &ZoneKeys) -> bool {
+        let time = self.signing_time(state);
+        keys.iter().any(|(zone, key)| {
+            key.as_ref().is_none_or(|key| (key.inception, key.expiration) != time.validity(zone))
+        })
+    }
+
+    /// What the node says of the signatures that it answers with; none: it signs nothing.
+    pub(crate) fn report(&self) -> Option<SigningReport> {
+        lock(&self.0.served).report(self.0.clock.voters_ms() / 1_000, clock::now())
+    }
+
+    /// The signed zones without a key that can be opened.
+    pub(crate) fn zones_without(&self) -> Vec<DnsName> {
+        lock(&self.0.served).zones_without()
+    }
+
+    /// The clock that is compared with those of the other voters.
+    pub(crate) fn clock(&self) -> WallClock {
+        self.0.clock.clone()
+    }
+
+    /// The keys that a member opens.
+    pub(crate) fn own(&self, state: &State) -> ZoneKeys {
+        let time = self.signing_time(state);
+        let key = |(zone, signed): (&DnsName, &SignedZone)| {
+            let (inception, expiration) = time.validity(zone);
+            let other = |public: &[u8], sealed: &[u8], dnskey: Vec<u8>| {
+                let signer = self.open((public, sealed))?;
+                Some(signing::OtherKey { dnskey: dnskey.into(), signer })
+            };
+            let second = signed.rollover.as_ref().map(|of| {
+                Some(signing::SecondKey {
+                    key: other(&of.public, &of.sealed, of.dnskey())?,
+                    signs_all: of.changes_algorithm(signed),
+                    is_published: of.is_published(),
+                })
+            });
+            let signing = signed.zone_signing.as_ref();
+            let for_records = signing
+                .and_then(|of| of.current.as_ref())
+                .map(|of| other(&of.public, &of.sealed, of.dnskey()));
+            // Without a key that signs, the zone cannot be answered.
+            let signer = self.open((&signed.public, &signed.sealed));
+            let signer = signer
+                .filter(|_| !(matches!(second, Some(None)) || matches!(for_records, Some(None))));
+            let published = signing.and_then(|of| of.published());
+            let key = signer.map(|signer| signing::ZoneKey {
+                dnskey: signed.dnskey().into(),
+                inception,
+                expiration,
+                cds: match () {
+                    () if signed.disabling.is_some() => signing::Cds::Delete,
+                    () if signed.ds_allowed => signing::Cds::Key,
+                    () => signing::Cds::None,
+                },
+                hashes_names: signed.hides_names,
+                signer,
+                second: second.flatten(),
+                for_records: for_records.flatten(),
+                published: published.map(|of| of.dnskey().into()),
+            });
+            (zone.clone(), key)
+        };
+        state.dnssec.iter().map(key).collect()
+    }
+
+    fn signing_time(&self, state: &State) -> SigningTime {
+        // A clock that is behind the agreed time is wrong.
+        let seconds = |ms: u64| ms.max(state.time_ms) / 1_000;
+        if let Some(now_s) = self.0.clock.confirmed_ms().map(seconds) {
+            self.0.confirmed_s.store(now_s, Ordering::Relaxed);
+            return SigningTime { now_s, confirmed_s: now_s };
+        }
+        let confirmed_s = seconds(self.0.confirmed_s.load(Ordering::Relaxed) * 1_000);
+        SigningTime { now_s: seconds(self.0.clock.voters_ms()), confirmed_s }
+    }
+
+    fn open(&self, (public, sealed): (&[u8], &[u8])) -> Option<Arc<dyn Sign>> {
+        let mut open = lock(&self.0.open);
+        if let Some(known) = open.get(public) {
+            return Some(Arc::clone(known));
+        }
+        let cluster = self.0.identity.as_ref()?.cluster_key().ok().flatten()?;
+        match ZoneKey::open(&cluster, SigningAlgorithm::of_key(public), sealed) {
+            Ok(key) => {
+                let key: Arc<dyn Sign> =
+                    Arc::new(OpenKey { key, store: Arc::clone(&self.0.store) });
+                open.insert(public.to_vec(), Arc::clone(&key));
+                Some(key)
+            }
+            Err(error) => {
+                tracing::error!(%error, "cannot open the key of a signed zone: it is answered with SERVFAIL");
+                None
+            }
+        }
+    }
+}
+
+/// A key that signs what was not signed yet.
+#[derive(Debug)]
+struct OpenKey {
+    key: ZoneKey,
+    store: Arc<SignatureStore>,
+}
+
+impl Sign for OpenKey {
+    fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>> {
+        let name = SignatureStore::name(data);
+        if let Some(signature) = self.store.get(&name) {
+            return Some(signature);
+        }
+        let signature: Arc<[u8]> = self.key.sign(data).ok()?.into();
+        self.store.put(name, &signature);
+        Some(signature)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_has_no_state_yet_does_not_say_that_no_zone_is_signed() {
+        let keyring = Keyring::default();
+        // From its data folder: it may be old.
+        keyring.0.store.set_zones(Bytes::from_static(b"before"));
+        keyring.of(&State::default(), None);
+        assert!(keyring.0.store.zones().borrow().is_empty());
+        keyring.of(&State { index: 1, ..State::default() }, None);
+        assert_eq!(&keyring.0.store.zones().borrow()[..], [0], "a list of none");
+    }
+}

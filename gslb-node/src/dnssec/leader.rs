@@ -1,0 +1,215 @@
+//! Takes the steps of signed zones that wait for caches: when the parent can have the DS record, and when a
+//! rollover goes on.
+
+use super::disable::disable_steps;
+use super::key_generation::{new_key, seal_for_one};
+use super::steps::steps;
+use crate::control::Api;
+use crate::control::status::overview::known_nodes;
+use crate::leader::propose;
+use crate::tsig;
+use gslb_api::{NodeStatus, ParentLine};
+use gslb_data_path::compile::signing::key_tag;
+use gslb_model::DnsName;
+use gslb_state::dnssec::{ConfirmDs, RecordKey, SetZoneSigning, SignedZone, Stage, StartRollover};
+use gslb_state::{Command, State as Agreed};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// How often the leader looks whether a step is due.
+const LOOK: Duration = Duration::from_secs(5);
+/// How often it looks whether keys are to be replaced by plan.
+const PLANNED: Duration = Duration::from_secs(60);
+
+/// The zones whose key is to be replaced by plan now.
+fn planned_rollovers(state: &Agreed, now_ms: u64) -> impl Iterator<Item = &DnsName> {
+    let due = state.dnssec.iter().filter(move |(zone, signed)| {
+        signed.key_plan.is_some_and(|plan| plan.due_ms() <= now_ms)
+            && signed.ds_allowed
+            && state.config.zones.contains_key(*zone)
+            && signed.rollover.is_none()
+            && signed.disabling.is_none()
+    });
+    due.map(|(zone, _)| zone)
+}
+
+/// What follows from the parents: an old key can go where the parent has the DS record of the new one alone.
+fn confirmed(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<Command> {
+    let confirm = |(zone, signed): (&DnsName, &SignedZone)| {
+        let old = signed.rollover.as_ref().filter(|of| of.stage == Stage::Previous)?;
+        let at_parent = seen.get(zone)?;
+        let new = key_tag(&signed.dnskey());
+        let old = key_tag(&old.dnskey());
+        let has = |tag| at_parent.keys.contains(&tag);
+        // With none at all the operator may be about to add one, perhaps the old one: gslbctl dnssec roll ends that.
+        let is_done = at_parent.failed.is_none() && has(new) && !has(old);
+        let ds_ttl_ms = u64::from(at_parent.ttl_s) * 1_000;
+        let reason = "the parent has the new DS record".to_owned();
+        is_done.then(|| Command::ConfirmDs(ConfirmDs { zone: zone.clone(), ds_ttl_ms, reason }))
+    };
+    state.dnssec.iter().filter_map(confirm).collect()
+}
+
+pub(crate) async fn follow(api: &Api) {
+    // By which agreed state this leader saw first what a step waits for: the nodes must answer by that one.
+    let mut seen: BTreeMap<(DnsName, u64), u64> = BTreeMap::new();
+    let mut planned: Option<Instant> = None;
+    loop {
+        sleep(LOOK).await;
+        let (state, raft) = (api.parts.cluster.state(), api.parts.cluster.status());
+        let parents = api.parts.local.parents();
+        let disabled = disable_steps(&state, &parents, api.parts.cluster.voters_ms());
+        for command in confirmed(&state, &parents).into_iter().chain(disabled) {
+            propose(api, command).await;
+        }
+        if planned.is_none_or(|at| at.elapsed() >= PLANNED) {
+            planned = Some(Instant::now());
+            for command in planned_keys(api, &state) {
+                if api.try_scheduled_keys(&command).await {
+                    propose(api, command).await;
+                }
+            }
+        }
+        let (steps, sealed_for_one) = (steps(&state), new_cluster_key(api, &state));
+        if steps.is_empty() && sealed_for_one.is_none() {
+            seen.clear();
+            continue;
+        }
+        let (mut nodes, observers) = known_nodes(api, &state, &raft).await;
+        let mut all_answer = |of: (DnsName, u64), nodes: &[NodeStatus]| {
+            let index = *seen.entry(of).or_insert(state.index);
+            nodes.iter().all(|node| node.report.as_ref().is_some_and(|of| of.served.index >= index))
+        };
+        if let Some((issuer, commands)) = sealed_for_one
+            && all_answer((DnsName::root(), issuer), &nodes)
+            && nodes.iter().all(opens_keys)
+        {
+            for command in commands {
+                propose(api, command).await;
+            }
+        }
+        nodes.extend(observers);
+        let Some(own) = api.parts.local.signing() else { continue };
+        for step in steps {
+            let is_due = step.at_ms <= api.parts.cluster.voters_ms()
+                && nodes.iter().all(|node| step.held_up(&own, node).is_none());
+            if all_answer((step.zone.clone(), step.since_ms), &nodes) && is_due {
+                propose(api, step.command).await;
+            }
+        }
+    }
+}
+
+/// The secrets of the agreed state are for two cluster keys, until every node has the new one: by which signing key of
+/// the nodes that began, and what ends it.
+fn new_cluster_key(api: &Api, state: &Agreed) -> Option<(u64, Vec<Command>)> {
+    let (issuer, identity) = (state.joining.issuer.as_ref()?, &api.parts.identity);
+    let of_zones = seal_for_one(state, identity).map(Command::SealZoneKeys);
+    let of_updates = tsig::keys::seal_for_one(state, identity).map(Command::SealTsigKeys);
+    let commands: Vec<Command> = of_zones.into_iter().chain(of_updates).collect();
+    (!commands.is_empty()).then_some((issuer.ends_s, commands))
+}
+
+fn planned_keys(api: &Api, state: &Agreed) -> Vec<Command> {
+    let (now_ms, mut commands) = (api.parts.cluster.voters_ms(), Vec::new());
+    let mut add =
+        |zone: &DnsName, command: &dyn Fn(RecordKey) -> Command| match new_key(api, zone, None) {
+            Ok(key) => commands.push(command(key)),
+            Err(error) => {
+                let error = error.body.message;
+                tracing::warn!(%zone, error, "cannot make the next key of a signed zone");
+            }
+        };
+    let reason = || "planned".to_owned();
+    // One after the other: each change of the keys has the other wait anew.
+    let settled = state.dnssec.iter().filter(|(_, signed)| signed.rollover.is_none());
+    let signings = settled.filter_map(|(zone, signed)| Some((zone, signed.zone_signing.as_ref()?)));
+    for (zone, of) in signings.filter(|(_, of)| of.is_due(now_ms)) {
+        add(zone, &|key| {
+            let (zone, every_ms) = (zone.clone(), of.every_ms);
+            let (key, reason) = (Some(key), reason());
+            Command::SetZoneSigning(SetZoneSigning { zone, key, every_ms, reason })
+        });
+    }
+    for zone in planned_rollovers(state, now_ms) {
+        add(zone, &|RecordKey { public, sealed }| {
+            let (zone, reason) = (zone.clone(), reason());
+            Command::StartRollover(StartRollover { zone, public, sealed, reason })
+        });
+    }
+    commands
+}
+
+fn opens_keys(node: &NodeStatus) -> bool {
+    node.heard && node.report.as_ref().is_some_and(|report| report.sealed.is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dnssec::warnings::tests::signed;
+    use crate::members::alarms::tests::node;
+    use gslb_state::dnssec::{KeyPlan, Rollover};
+    use std::sync::Arc;
+
+    #[test]
+    fn a_node_opens_keys_if_it_is_heard_and_has_the_cluster_key() {
+        let mut node = node(1, BTreeMap::new());
+        assert!(opens_keys(&node));
+        node.report.as_mut().unwrap().sealed = Some("it has no cluster.key".to_owned());
+        assert!(!opens_keys(&node));
+        node.report.as_mut().unwrap().sealed = None;
+        node.heard = false;
+        assert!(!opens_keys(&node));
+    }
+
+    /// A signed zone whose key is replaced by plan, once `now_ms` is 101,000.
+    fn planned(ds_allowed: bool) -> (DnsName, Agreed) {
+        let (zone, mut state) = signed(ds_allowed);
+        let plan = KeyPlan { every_ms: 1_000, from_ms: 100_000 };
+        of(&mut state, &zone).key_plan = Some(plan);
+        (zone, state)
+    }
+
+    fn of<'s>(state: &'s mut Agreed, zone: &DnsName) -> &'s mut SignedZone {
+        Arc::make_mut(&mut state.dnssec).get_mut(zone).unwrap()
+    }
+
+    fn previous() -> Rollover {
+        let (public, sealed, stage) = (vec![8; 32], Vec::new(), Stage::Previous);
+        Rollover { public, sealed, stage, since_ms: 0, until_ms: 0 }
+    }
+
+    #[test]
+    fn a_planned_rollover_begins_when_it_is_due_and_the_one_before_is_over() {
+        let due = |state: &Agreed, now_ms| planned_rollovers(state, now_ms).count();
+        let (zone, mut state) = planned(true);
+        assert_eq!((due(&state, 100_999), due(&state, 101_000)), (0, 1));
+        assert_eq!(due(&planned(false).1, 101_000), 0, "the parent cannot have a DS record yet");
+        let gone = Agreed { config: Arc::default(), ..state.clone() };
+        assert_eq!(due(&gone, 101_000), 0, "the zone is not in the traffic file");
+        of(&mut state, &zone).rollover = Some(previous());
+        assert_eq!(due(&state, 101_000), 0);
+    }
+
+    #[test]
+    fn an_old_key_goes_once_the_parent_names_it_no_more() {
+        let (zone, mut state) = planned(true);
+        let (new, old) = (key_tag(&state.dnssec[&zone].dnskey()), key_tag(&previous().dnskey()));
+        of(&mut state, &zone).rollover = Some(previous());
+        let ttl_ms = |keys: &[u16], failed: Option<&str>| {
+            let (keys, failed) = (keys.to_vec(), failed.map(str::to_owned));
+            let seen = ParentLine { keys, ttl_s: 60, seen_ms: 1, failed };
+            let confirmed = confirmed(&state, &[(zone.clone(), seen)].into()).pop();
+            confirmed.map(|command| match command {
+                Command::ConfirmDs(confirm) => confirm.ds_ttl_ms,
+                other => panic!("{other:?}"),
+            })
+        };
+        assert_eq!(ttl_ms(&[new], None), Some(60_000));
+        assert_eq!(ttl_ms(&[], None), None, "somebody may add the old one again");
+        assert_eq!(ttl_ms(&[new], Some("timed out")), None);
+        assert_eq!((ttl_ms(&[old], None), ttl_ms(&[new, old], None)), (None, None));
+    }
+}

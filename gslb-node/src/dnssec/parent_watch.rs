@@ -1,0 +1,93 @@
+//! Looks up the DS records at the parents of the zones: with a wrong one, resolvers reject every answer.
+
+use futures::stream::{self, StreamExt};
+use gslb_api::ParentLine;
+use gslb_clock as clock;
+use gslb_model::DnsName;
+use gslb_state::State;
+use gslb_state::dnssec::Stage;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::config::DnsServer;
+
+/// How often each parent is asked, and how often while a key is being replaced there.
+const LOOK: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(10));
+/// Zones whose parents are asked at a time.
+const AT_ONCE: usize = 8;
+
+/// The DS records at the parents, by zone.
+pub(crate) type ParentRecords = Arc<BTreeMap<DnsName, ParentLine>>;
+
+pub(crate) async fn follow(
+    servers: Vec<DnsServer>,
+    mut states: watch::Receiver<Arc<State>>,
+    seen: watch::Sender<ParentRecords>,
+) {
+    let at = |server: &DnsServer| match server {
+        DnsServer::At(address) => Some(*address),
+        DnsServer::System => None,
+    };
+    let fixed: Vec<SocketAddr> = servers.iter().filter_map(at).collect();
+    loop {
+        let state = Arc::clone(&states.borrow_and_update());
+        let before = Arc::clone(&seen.borrow());
+        let asked = zones(&state).into_iter().map(async |zone| {
+            let found = gslbctl::ds_at_parent(&zone.to_string(), &fixed).await;
+            let last = before.get(&zone).cloned().unwrap_or_default();
+            (zone, told(last, found))
+        });
+        let found = stream::iter(asked).buffer_unordered(AT_ONCE).collect::<BTreeMap<_, _>>();
+        seen.send_replace(Arc::new(found.await));
+        let is_awaited = state.dnssec.values().any(|signed| {
+            signed.rollover.as_ref().is_some_and(|of| of.stage == Stage::Previous)
+                || signed.disabling.is_some_and(|of| of.until_ms.is_none())
+        });
+        let pause = if is_awaited { LOOK.1 } else { LOOK.0 };
+        let is_other = |now: &Arc<State>| {
+            !Arc::ptr_eq(&now.dnssec, &state.dnssec) || zones(now) != zones(&state)
+        };
+        if let Ok(Err(_)) = timeout(pause, states.wait_for(is_other)).await {
+            return;
+        }
+    }
+}
+
+/// The zones that are served, and those that were and have a key.
+fn zones(state: &State) -> BTreeSet<DnsName> {
+    state.config.zones.keys().chain(state.dnssec.keys()).cloned().collect()
+}
+
+/// What is known after a look; `last` is what was before.
+fn told(last: ParentLine, found: Result<(BTreeSet<u16>, u32), String>) -> ParentLine {
+    match found {
+        // Caches may have an earlier record with its longer TTL.
+        Ok((keys, ttl_s)) => ParentLine {
+            keys: keys.into_iter().collect(),
+            ttl_s: ttl_s.max(last.ttl_s),
+            seen_ms: clock::unix_ms(),
+            failed: None,
+        },
+        Err(why) => ParentLine { failed: Some(why), ..last },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_seen_stays_while_the_parent_is_silent_and_so_does_the_longest_ttl() {
+        let first = told(ParentLine::default(), Ok((BTreeSet::from([7]), 3_600)));
+        assert_eq!((&first.keys[..], first.ttl_s, &first.failed), (&[7][..], 3_600, &None));
+        let silent = told(first.clone(), Err("no answer".to_owned()));
+        assert_eq!((&silent.keys, silent.seen_ms), (&first.keys, first.seen_ms));
+        assert_eq!(silent.failed.as_deref(), Some("no answer"));
+        let gone = told(silent, Ok((BTreeSet::new(), 0)));
+        assert_eq!((gone.keys.len(), gone.ttl_s, gone.failed), (0, 3_600, None));
+    }
+}

@@ -1,0 +1,139 @@
+//! For how long the node has answered with the keys that each signed zone has now.
+
+use gslb_api::{ServedZone, SigningReport};
+use gslb_data_path::compile::{ZoneKeys, signing};
+use gslb_model::DnsName;
+use gslb_model::digest::{hex, sha256};
+use gslb_model::limits::CACHED_MS_MAX;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// How many zones are told one by one; the others are as old as the last of them, at least.
+const CHANGED_MAX: usize = 1_000;
+/// No cache keeps anything for longer: zones whose keys changed earlier need not be told.
+const CACHED: Duration = Duration::from_millis(CACHED_MS_MAX);
+
+/// The keys that are answered with, and since when.
+#[derive(Default)]
+pub(crate) struct ServedKeys {
+    keys: Arc<ZoneKeys>,
+    /// Since when, for the zones that are not in `changed`; none: nothing was answered yet.
+    since: Option<Instant>,
+    /// The zones whose keys were changed last, newest first.
+    changed: VecDeque<(DnsName, Instant)>,
+}
+
+fn known(key: Option<&signing::ZoneKey>) -> Vec<u8> {
+    let Some(key) = key else { return Vec::new() };
+    let others = key.for_records.iter().chain(key.signing_too());
+    key.dnskeys().chain(others.map(|of| &*of.dnskey)).flatten().copied().collect()
+}
+
+impl ServedKeys {
+    pub(crate) fn note(&mut self, keys: &Arc<ZoneKeys>, now: Instant) {
+        let before = std::mem::replace(&mut self.keys, Arc::clone(keys));
+        if self.since.is_none() {
+            self.since = Some(now);
+            return;
+        }
+        if Arc::ptr_eq(&before, keys) {
+            return;
+        }
+        for (zone, key) in keys.iter() {
+            let is_same =
+                before.get(zone).is_some_and(|of| known(of.as_ref()) == known(key.as_ref()));
+            if !is_same {
+                self.changed.retain(|(of, _)| of != zone);
+                self.changed.push_front((zone.clone(), now));
+            }
+        }
+        let is_old = |of: Option<&(DnsName, Instant)>| {
+            of.is_some_and(|(_, at)| now.saturating_duration_since(*at) > CACHED)
+        };
+        while self.changed.len() > CHANGED_MAX || is_old(self.changed.back()) {
+            self.since = self.changed.pop_back().map(|(_, at)| at);
+        }
+    }
+
+    /// The zones that have none, and so get SERVFAIL.
+    pub(crate) fn zones_without(&self) -> Vec<DnsName> {
+        let without = self.keys.iter().filter(|(_, key)| key.is_none());
+        without.map(|(zone, _)| zone.clone()).collect()
+    }
+
+    /// What the node says of them at a time, s since 1970; none: it signs nothing.
+    pub(crate) fn report(&self, time_s: u64, now: Instant) -> Option<SigningReport> {
+        let ends_s = self.keys.values().flatten().map(|key| u64::from(key.expiration)).min()?;
+        let mut told = Vec::new();
+        for (zone, key) in self.keys.iter() {
+            told.extend(zone.wire());
+            told.extend(known(key.as_ref()));
+        }
+        let for_s = |at: Instant| now.saturating_duration_since(at).as_secs();
+        let changed = self.changed.iter();
+        let changed =
+            changed.map(|(zone, at)| ServedZone { zone: zone.to_string(), for_s: for_s(*at) });
+        Some(SigningReport {
+            keys: hex(&sha256(&told)),
+            ends_in_s: ends_s.saturating_sub(time_s),
+            for_s: self.since.map_or(0, for_s),
+            changed: changed.collect(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dnssec::signatures::feed::FedSigner;
+
+    fn key(dnskey: u16, expiration: u32) -> Option<signing::ZoneKey> {
+        Some(signing::ZoneKey {
+            dnskey: dnskey.to_be_bytes().as_slice().into(),
+            inception: 0,
+            expiration,
+            cds: signing::Cds::None,
+            hashes_names: false,
+            signer: FedSigner::strict(&Arc::default()),
+            second: None,
+            for_records: None,
+            published: None,
+        })
+    }
+
+    fn zone(number: usize) -> DnsName {
+        format!("z{number}.example").parse().unwrap()
+    }
+
+    #[test]
+    fn each_zone_is_as_old_as_its_keys_and_signatures_made_anew_change_nothing() {
+        let begin = Instant::now();
+        let at = |s: u64| begin + Duration::from_secs(s);
+        let mut served = ServedKeys::default();
+        assert_eq!(served.report(0, begin), None);
+        let mut keys: ZoneKeys = (0..3_000).map(|of| (zone(of), key(1, 900))).collect();
+        served.note(&Arc::new(keys.clone()), begin);
+        let ages = |served: &ServedKeys, now| {
+            let report = served.report(100, now).unwrap();
+            [0, 1, 2].map(|of| report.served_for_s(&zone(of)))
+        };
+        assert_eq!(ages(&served, at(50)), [50, 50, 50]);
+        keys.insert(zone(0), key(2, 900));
+        served.note(&Arc::new(keys.clone()), at(60));
+        keys.insert(zone(0), key(2, 500));
+        keys.insert(zone(1), key(1, 500));
+        served.note(&Arc::new(keys.clone()), at(70));
+        assert_eq!(ages(&served, at(100)), [40, 100, 100]);
+        assert_eq!(served.report(100, at(100)).unwrap().ends_in_s, 400);
+        // So many that not all are told.
+        (2..3_000).for_each(|of| drop(keys.insert(zone(of), key(3, 900))));
+        served.note(&Arc::new(keys), at(100));
+        let report = served.report(100, at(130)).unwrap();
+        assert_eq!(report.changed.len(), CHANGED_MAX);
+        assert!(
+            (0..3_000).all(|of| report.served_for_s(&zone(of)) == 30),
+            "never more than it was"
+        );
+    }
+}

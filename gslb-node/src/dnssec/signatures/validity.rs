@@ -1,0 +1,81 @@
+//! The inception and expiration of the signatures of a zone (RFC 4034, section 3.1.5).
+
+use gslb_data_path::compile::Steered;
+use gslb_model::DnsName;
+
+const DAY_S: u64 = 86_400;
+/// How often signatures are renewed.
+const PERIOD_S: u64 = 3 * DAY_S;
+/// How long they are valid, from the start of a period.
+const LIFE_S: u64 = 14 * DAY_S;
+/// How far the inception is backdated: clocks of resolvers differ.
+const EARLY_S: u64 = 3_600;
+/// The least remaining validity of a signature that a node serves.
+pub(crate) const GOOD_FOR_S: u64 = LIFE_S - PERIOD_S - DAY_S;
+/// The largest clock error that signatures cover: a wrong year. They can be replayed for as long as they are valid.
+const CLOCK_ERROR_MAX_S: u64 = 400 * DAY_S;
+
+/// The time to sign by, s since 1970. The two differ only while this node has not compared its clock with the others.
+#[derive(Clone, Copy)]
+pub(crate) struct SigningTime {
+    pub(crate) now_s: u64,
+    /// The last time that most voters' clocks confirmed.
+    pub(crate) confirmed_s: u64,
+}
+
+impl SigningTime {
+    /// Inception and expiration. They cover both times: a node cannot tell a wrong clock from a long downtime, and
+    /// resolvers cache that an answer was bogus.
+    pub(crate) fn validity(self, zone: &DnsName) -> (u32, u32) {
+        let Self { now_s, confirmed_s } = self;
+        let is_covered = now_s.abs_diff(confirmed_s) <= CLOCK_ERROR_MAX_S;
+        let other_s = if is_covered { confirmed_s } else { now_s };
+        // Not all zones in the same hour.
+        let jitter = Steered::key_of(zone.wire()) % PERIOD_S;
+        let period = |at_s: u64| ((at_s + jitter) / PERIOD_S * PERIOD_S).saturating_sub(jitter);
+        let seconds = |at_s: u64| u32::try_from(at_s).unwrap_or(u32::MAX);
+        (
+            seconds(period(now_s.min(other_s)).saturating_sub(EARLY_S)),
+            seconds(period(now_s.max(other_s)) + LIFE_S),
+        )
+    }
+}
+
+/// The time that was confirmed when signatures with these inceptions were made, to a period; 0 if there are none.
+pub(crate) fn confirmed_s(inceptions: impl Iterator<Item = u32>) -> u64 {
+    inceptions.max().map_or(0, |latest| u64::from(latest) + EARLY_S)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW_S: u64 = 1_800_000_000;
+
+    fn validities(now_s: u64, confirmed_s: u64) -> Vec<(u32, u32)> {
+        let zones = (0..50).map(|number| format!("z{number}.example").parse().unwrap());
+        zones.map(|zone| SigningTime { now_s, confirmed_s }.validity(&zone)).collect()
+    }
+
+    #[test]
+    fn signatures_are_valid_by_both_times_up_to_the_limit() {
+        for apart_s in [0, 1, DAY_S, 40 * DAY_S, CLOCK_ERROR_MAX_S] {
+            let later_s = NOW_S + apart_s;
+            assert_eq!(validities(NOW_S, later_s), validities(later_s, NOW_S));
+            for (inception, expiration) in validities(later_s, NOW_S) {
+                assert!(u64::from(inception) + EARLY_S <= NOW_S, "{apart_s}");
+                assert!(u64::from(expiration) >= later_s + GOOD_FOR_S, "{apart_s}");
+                assert!(u64::from(expiration) <= later_s + LIFE_S, "{apart_s}");
+            }
+        }
+        let beyond_s = NOW_S + CLOCK_ERROR_MAX_S + 1;
+        assert_eq!(validities(beyond_s, NOW_S), validities(beyond_s, beyond_s));
+    }
+
+    #[test]
+    fn a_node_that_restarts_alone_can_use_its_stored_signatures() {
+        let stored = validities(NOW_S, NOW_S);
+        let confirmed_s = confirmed_s(stored.iter().map(|(inception, _)| *inception));
+        assert_eq!(validities(NOW_S, confirmed_s), stored);
+    }
+}

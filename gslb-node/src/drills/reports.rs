@@ -1,0 +1,189 @@
+//! Starts and stops drills, and reports on them.
+
+use crate::capacity::loads::{PATIENCE, is_representative, shares_per_mille};
+use crate::capacity::projection::{Projection, check_abort_shares, without};
+use crate::context::words::{node_name, span_words};
+use crate::control::changes::make::{proposal, propose};
+use crate::control::changes::staying::staying_after;
+use crate::control::{Api, Body, Operator, Params, Result, now_ms};
+use axum::Json;
+use gslb_api::{
+    ChangeRequest, DrillEnd, DrillRefusal, DrillReport, DrillRequest, DrillStarted, DrillStep,
+    DrillsReply, ReadParams,
+};
+use gslb_state::State as Agreed;
+use gslb_state::anycast::SiteDrill;
+use gslb_state::drill::plan::WHOLE;
+use gslb_state::drill::{Drill, End, Ended, Phase, Refusal, TakenStep};
+
+/// `GET /v1/drills`: the drills that run or have ended lately.
+pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<DrillsReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    Ok(Json(DrillsReply {
+        revision: state.revision(),
+        read,
+        now_ms: now_ms(&state),
+        running: running(&state),
+        ended: ended(&state),
+    }))
+}
+
+pub(crate) fn running(state: &Agreed) -> Vec<DrillReport> {
+    let regions = state.drills.running.values().map(|drill| report(state, drill));
+    regions.chain(state.site_drills.running.iter().map(site_report)).collect()
+}
+
+fn ended(state: &Agreed) -> Vec<DrillReport> {
+    let regions = state.drills.ended.iter().map(|drill| report(state, drill));
+    let sites = state.site_drills.ended.iter().map(|drill| site_report(drill));
+    let mut ended: Vec<DrillReport> = regions.chain(sites).collect();
+    ended.sort_by_key(|drill| drill.ended.as_ref().map(|ended| ended.at_ms));
+    ended
+}
+
+/// `POST /v1/drills`: starts a drill.
+pub(crate) async fn start(
+    api: Api,
+    operator: Operator,
+    Body(ask): Body<DrillRequest>,
+) -> Result<Json<DrillStarted>> {
+    let start = ask.start()?;
+    let checked = check_abort_shares(&api, &start).await?;
+    let proposal = proposal(&api, &ChangeRequest::Drill(ask))?;
+    let change = proposal.summary();
+    let before = api.parts.cluster.state();
+    let (revision, id) = propose(&api, proposal, operator).await?;
+    let (id, after) = (id.unwrap_or(0), without(&before, 0, &start.region, start.pool.as_ref()));
+    let find_stays = {
+        let after = after.clone();
+        move || staying_after(&before, &after, Some(&start.region))
+    };
+    let projection = async { if checked.is_some() { checked } else { project(&api, after).await } };
+    let (stays, projection) = tokio::join!(api.summaries.compute(find_stays), projection);
+    let Projection { shares: projected, is_measured: measured } = projection.unwrap_or_default();
+    let stays = stays.unwrap_or_default();
+    Ok(Json(DrillStarted { id, revision, change, projected, measured, stays }))
+}
+
+/// Estimates the shares of the regions in a state. Returns `None` if they are not ready in time.
+async fn project(api: &Api, state: Agreed) -> Option<Projection> {
+    let measured = api.asked_lately(PATIENCE).await.filter(|cells| is_representative(cells));
+    let shared = api.clone();
+    let work = move || {
+        let is_measured = measured.is_some();
+        let cells = measured.unwrap_or_else(|| shared.alike.of(&state));
+        Projection { shares: shares_per_mille(&cells, &state), is_measured }
+    };
+    api.summaries.compute(work).await
+}
+
+/// How long it is told that a drill was given up, ms.
+const TOLD_MS: u64 = 3_600_000;
+
+/// What operators should have in mind: what runs, and until when; and what did not go as planned.
+pub(crate) fn drill_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
+    let told = state.drills.running.values().map(|drill| {
+        let left = drill.ends_ms().unwrap_or(now_ms).saturating_sub(now_ms);
+        let left = span_words(left.div_ceil(1_000));
+        let (scope, phase, kept) = (drill.scope(), drill.phase(), f64::from(drill.keep) / 10.0);
+        let Drill { id, owner, reason, .. } = drill;
+        format!(
+            "drill {id} is running on {scope}: {phase}, traffic at {kept:.1} %, ends in {left} (by {owner}: {reason})"
+        )
+    });
+    // One that went well since, or runs, is what counts.
+    let is_last = |drill: &Drill| {
+        let ended = state.drills.ended.iter().map(|drill| &**drill);
+        let mut others = ended.chain(state.drills.running.values());
+        !others.any(|other| other.region == drill.region && other.id > drill.id)
+    };
+    let ended = state.drills.ended.iter().filter(|drill| is_last(drill)).filter_map(|drill| {
+        let ended = drill.ended.as_ref().filter(|ended| ended.how == End::Aborted)?;
+        let ago_ms = now_ms.saturating_sub(ended.at_ms);
+        let (id, scope, why) = (drill.id, drill.scope(), &ended.why);
+        let ago = span_words(ago_ms / 1_000);
+        let told = format!(
+            "drill {id} on {scope} was aborted {ago} ago: {why} (gslbctl drill report {id})"
+        );
+        (ago_ms < TOLD_MS).then_some(told)
+    });
+    let of_site = state.site_drills.running.iter().map(|drill| {
+        let left = span_words(drill.ends_ms().saturating_sub(now_ms).div_ceil(1_000));
+        let SiteDrill { id, site, owner, reason, .. } = drill;
+        format!("drill {id} is running on site {site}, ends in {left} (by {owner}: {reason})")
+    });
+    told.chain(of_site).chain(ended).collect()
+}
+
+fn report(state: &Agreed, drill: &Drill) -> DrillReport {
+    let step = |step: &TakenStep| {
+        let note = step.note.clone().unwrap_or_default();
+        DrillStep {
+            kept_per_mille: step.keep,
+            at_ms: step.at_ms,
+            revision: step.revision,
+            served_ms: note.served_ms.iter().map(|(id, ms)| (node_name(state, *id), *ms)).collect(),
+            shares: note.shares.iter().map(|(region, s)| (region.to_string(), *s)).collect(),
+        }
+    };
+    let refused =
+        |Refusal { at_ms, actor, change, why }| DrillRefusal { at_ms, actor, change, why };
+    DrillReport {
+        id: drill.id,
+        region: drill.region.to_string(),
+        site: None,
+        pool: drill.pool.as_ref().map(ToString::to_string),
+        owner: drill.owner.clone(),
+        reason: drill.reason.clone(),
+        schedule: drill.schedule.clone(),
+        phase: drill.phase().to_string(),
+        kept_per_mille: drill.keep,
+        for_ms: drill.for_ms,
+        ramp_ms: drill.ramp_ms,
+        abort_if: drill.abort_if.as_ref().map(ToString::to_string),
+        started_ms: drill.started_ms,
+        started: drill.started,
+        next_ms: drill.next_ms(),
+        ends_ms: drill.ends_ms(),
+        steps: drill.taken.iter().map(step).collect(),
+        refused: drill.refused.iter().cloned().map(refused).collect(),
+        refused_more: drill.refused_more,
+        ended: drill.ended.as_ref().map(end),
+        record: drill.record,
+        seal: (drill.phase() == Phase::Ended).then(|| drill.seal()),
+    }
+}
+
+/// The same of an anycast site: it has no steps, and gets nothing while its drill runs.
+fn site_report(drill: &SiteDrill) -> DrillReport {
+    let is_over = drill.ended.is_some();
+    DrillReport {
+        id: drill.id,
+        region: String::new(),
+        site: Some(drill.site.clone()),
+        pool: None,
+        owner: drill.owner.clone(),
+        reason: drill.reason.clone(),
+        schedule: None,
+        phase: if is_over { Phase::Ended } else { Phase::Holding }.to_string(),
+        kept_per_mille: if is_over { WHOLE } else { 0 },
+        for_ms: drill.for_ms,
+        ramp_ms: 0,
+        abort_if: None,
+        started_ms: drill.started_ms,
+        started: drill.started,
+        next_ms: (!is_over).then(|| drill.ends_ms()),
+        ends_ms: (!is_over).then(|| drill.ends_ms()),
+        steps: Vec::new(),
+        refused: Vec::new(),
+        refused_more: 0,
+        ended: drill.ended.as_ref().map(end),
+        record: drill.record,
+        seal: is_over.then(|| drill.seal()),
+    }
+}
+
+fn end(ended: &Ended) -> DrillEnd {
+    let Ended { how, why, at_ms, revision } = ended.clone();
+    DrillEnd { how, why, at_ms, revision }
+}

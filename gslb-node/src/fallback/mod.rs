@@ -1,0 +1,308 @@
+//! Keeps a node alive when a committed change kills it, for example by exhausting its memory.
+//!
+//! ```text
+//! build begins --> journal: the parts that are new --> build ends: entry removed
+//!                                 `--> node dies twice --> those parts come from the last state that worked
+//! ```
+//!
+//! All other parts, and the traffic state, follow the cluster as usual. The node tries again when a failed part is
+//! replaced, or after an orderly restart.
+//!
+//! An observer may die before any build, while it receives the state. Its follower then delivers a
+//! [partial](State::is_partial) state, and the missing parts come from the last state that worked too.
+
+mod files;
+mod journal;
+mod parts;
+#[cfg(test)]
+mod tests;
+
+use gslb_api::ServingPart;
+use gslb_clock as clock;
+use gslb_data_path::compile::pending_change::{
+    has_same_structure, has_same_traffic, with_structure_of, with_zones_of,
+};
+use gslb_state::{Revision, State};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use crate::compiling::aside;
+use files::Header;
+use journal::Journal;
+use parts::{Suspect, Versions};
+
+/// After writing the state, the node rests this many times as long: each DNS update changes the state.
+const REST_FACTOR: u32 = 100;
+const SHORTEST_REST: Duration = Duration::from_secs(1);
+
+/// A shared handle.
+#[derive(Clone)]
+pub(crate) struct Fallback(Arc<Shared>);
+
+struct Shared {
+    data: PathBuf,
+    /// Deaths are only counted at the start, so this does not change.
+    has_failures: bool,
+    journal: Mutex<Journal>,
+    worked: Mutex<Worked>,
+    /// The versions in the file. The lock is held while the file is written.
+    stored: Mutex<Versions>,
+    changed: Notify,
+    traffic_changed: Notify,
+}
+
+/// The last serving state that worked.
+#[derive(Clone)]
+struct Worked {
+    header: Header,
+    /// `None` until this process has served a state, or has needed the stored one.
+    state: Option<Arc<State>>,
+}
+
+/// Marks a build as running until it is dropped.
+pub(crate) struct Attempt {
+    fallback: Fallback,
+    suspects: Vec<Suspect>,
+}
+
+impl Fallback {
+    pub(crate) fn open(data: &Path) -> Self {
+        let journal = Journal::open(data);
+        let has_failures = journal.has_failures();
+        let state = has_failures.then(|| files::read_state(data)).flatten().map(Arc::new);
+        let header = files::read_header(data).filter(|_| !has_failures || state.is_some());
+        let header = header.unwrap_or_else(Header::empty);
+        if has_failures {
+            let revision = header.revision;
+            tracing::error!(%revision, "a change has killed this node twice: using the last state that worked");
+        }
+        Self(Arc::new(Shared {
+            data: data.to_owned(),
+            has_failures,
+            journal: Mutex::new(journal),
+            worked: Mutex::new(Worked { header, state }),
+            stored: Mutex::new(header.versions),
+            changed: Notify::new(),
+            traffic_changed: Notify::new(),
+        }))
+    }
+
+    /// Returns the state without the parts that have killed this node, whether they are active or about to be.
+    pub(crate) fn filter(&self, committed: &Arc<State>) -> Arc<State> {
+        let (active, next) = (self.failed_in(committed), self.failed_next(committed));
+        if active.is_empty() && next.is_empty() {
+            return Arc::clone(committed);
+        }
+        let worked = self.worked_state();
+        let mut state = State { is_partial: false, ..State::clone(committed) };
+        for part in active.into_iter().chain(committed.is_partial.then_some(ServingPart::Latency)) {
+            match part {
+                ServingPart::Configuration | ServingPart::Records => {
+                    state = with_zones_of(&state, &worked).state;
+                }
+                ServingPart::Keys => state.dnssec = Arc::clone(&worked.dnssec),
+                ServingPart::Geoip => {
+                    Arc::make_mut(&mut state.places).active = worked.places.active.clone()
+                }
+                ServingPart::Latency => {
+                    Arc::make_mut(&mut state.latency).measured =
+                        Arc::clone(&worked.latency.measured);
+                }
+            }
+        }
+        if next.contains(&ServingPart::Geoip) {
+            Arc::make_mut(&mut state.places).next = None;
+        }
+        if next.contains(&ServingPart::Latency) {
+            Arc::make_mut(&mut state.latency).next = None;
+        }
+        Arc::new(state)
+    }
+
+    /// Returns the last state that worked. The first call blocks if the state has to be read from its file.
+    fn worked_state(&self) -> Arc<State> {
+        let mut worked = lock(&self.0.worked);
+        let Worked { header, state } = &mut *worked;
+        Arc::clone(state.get_or_insert_with(|| {
+            let stored = files::read_state(&self.0.data);
+            if stored.is_none() {
+                *header = Header::empty();
+            }
+            Arc::new(stored.unwrap_or_default())
+        }))
+    }
+
+    /// Lists the parts that [`Self::filter`] replaces or drops.
+    pub(crate) fn failed_parts(&self, committed: &State) -> BTreeSet<ServingPart> {
+        &self.failed_in(committed) | &self.failed_next(committed)
+    }
+
+    /// Returns whether building `state` would kill this node again.
+    pub(crate) fn replaces_part_of(&self, state: &State) -> bool {
+        !self.failed_in(state).is_empty()
+    }
+
+    fn failed_in(&self, state: &State) -> BTreeSet<ServingPart> {
+        if !self.0.has_failures && !state.is_partial {
+            return BTreeSet::new();
+        }
+        let (versions, worked) = (Versions::new(state), lock(&self.0.worked).header.versions);
+        let skipped = match versions.differs(&worked, ServingPart::Configuration) {
+            true => ServingPart::Configuration,
+            false => ServingPart::Records,
+        };
+        let journal = lock(&self.0.journal);
+        let parts = journal.failed(&versions).map(|suspect| suspect.part);
+        parts
+            .filter(|part| versions.differs(&worked, *part))
+            .chain(state.is_partial.then_some(skipped))
+            .collect()
+    }
+
+    /// Returns the failed parts among the GeoIP files and the latency table that wait for their activation.
+    fn failed_next(&self, state: &State) -> BTreeSet<ServingPart> {
+        if !self.0.has_failures {
+            return BTreeSet::new();
+        }
+        let (mut next, mut waiting) = (state.clone(), BTreeSet::new());
+        if let Some(rollout) = &state.places.next {
+            Arc::make_mut(&mut next.places).active = rollout.clone();
+            waiting.insert(ServingPart::Geoip);
+        }
+        if let Some(measured) = &state.latency.next {
+            Arc::make_mut(&mut next.latency).measured = Arc::clone(measured);
+            waiting.insert(ServingPart::Latency);
+        }
+        &self.failed_in(&next) & &waiting
+    }
+
+    /// Records that the node begins to load or build `state`. It blocks.
+    pub(crate) fn attempt(&self, state: &State) -> Attempt {
+        let worked = lock(&self.0.worked).clone();
+        let suspects = Versions::new(state).suspects(&worked.header.versions);
+        let is_suspect = |part| suspects.iter().any(|suspect| suspect.part == part);
+        let is_large = !suspects.is_empty() && !is_suspect(ServingPart::Records);
+        if is_large {
+            self.store(|stored, now| {
+                now.suspects(stored).iter().any(|suspect| suspect.part != ServingPart::Records)
+            });
+        }
+        // The new configuration drops the health and the drains of the endpoints that it removes.
+        if let Some(state) = worked.state.filter(|_| is_suspect(ServingPart::Configuration)) {
+            self.store_traffic(&state);
+        }
+        if !suspects.is_empty() {
+            lock(&self.0.journal).begin(&suspects);
+        }
+        if is_large {
+            let parts: Vec<_> = suspects.iter().map(|suspect| suspect.part).collect();
+            tracing::info!(?parts, "building a large change");
+        }
+        Attempt { fallback: self.clone(), suspects }
+    }
+
+    /// Runs `work`, which loads or builds a part of `state`, as one [attempt](Self::attempt).
+    pub(crate) fn attempting<T>(&self, state: &State, work: impl FnOnce() -> T) -> T {
+        let _attempt = self.attempt(state);
+        work()
+    }
+
+    /// Returns the revision up to which every change has been served.
+    pub(crate) fn revision(&self) -> Revision {
+        lock(&self.0.worked).header.revision
+    }
+
+    /// Records that the node serves `state`, with every change up to `revision`.
+    pub(crate) fn note_served(&self, state: &Arc<State>, revision: Revision) {
+        let versions = Versions::new(state);
+        let mut worked = lock(&self.0.worked);
+        let known = worked.header.revision;
+        // While a node replays its log, it may serve states that are older than the stored one.
+        if state.index == 0 || (revision.history == known.history && revision < known) {
+            return;
+        }
+        *worked = Worked { header: Header { revision, versions }, state: Some(Arc::clone(state)) };
+        drop(worked);
+        lock(&self.0.journal).acquit(&versions);
+        self.0.changed.notify_one();
+        self.0.traffic_changed.notify_one();
+    }
+
+    /// Records a new traffic state for the structure that is served.
+    pub(crate) fn note_traffic(&self, state: &Arc<State>) {
+        let mut worked = lock(&self.0.worked);
+        if let Some(known) = &mut worked.state
+            && has_same_structure(known, state)
+        {
+            *known = Arc::clone(state);
+            self.0.traffic_changed.notify_one();
+        }
+    }
+
+    /// Writes the state after it has changed, for as long as the node runs.
+    pub(crate) async fn keep_in_file(self) {
+        loop {
+            self.0.changed.notified().await;
+            let (fallback, began) = (self.clone(), clock::now());
+            let _ = aside(move || fallback.store(|stored, now| stored != now)).await;
+            let took = clock::now().saturating_duration_since(began);
+            sleep((took * REST_FACTOR).max(SHORTEST_REST)).await;
+        }
+    }
+
+    /// Writes the traffic state after it has changed. An observer needs this: it may die before [`Self::attempt`].
+    pub(crate) async fn keep_traffic_in_file(self) {
+        let mut written: Option<State> = None;
+        loop {
+            self.0.traffic_changed.notified().await;
+            let Some(state) = lock(&self.0.worked).state.clone() else { continue };
+            if written.as_ref().is_some_and(|written| has_same_traffic(written, &state)) {
+                continue;
+            }
+            // A copy with the structure would keep an old configuration in memory.
+            written = Some(with_structure_of(&state, &State::default()).state);
+            let fallback = self.clone();
+            let _ = aside(move || fallback.store_traffic(&state)).await;
+            sleep(SHORTEST_REST).await;
+        }
+    }
+
+    fn store_traffic(&self, state: &State) {
+        let _stored = lock(&self.0.stored);
+        if let Err(error) = files::write_traffic(&self.0.data, state) {
+            tracing::warn!(%error, "cannot store the health of the last state that worked");
+        }
+    }
+
+    /// Writes the state if `is_due` accepts the stored and the current versions. It blocks.
+    fn store(&self, is_due: impl Fn(&Versions, &Versions) -> bool) {
+        let mut stored = lock(&self.0.stored);
+        let Worked { header, state } = lock(&self.0.worked).clone();
+        let Some(state) = state.filter(|_| is_due(&stored, &header.versions)) else { return };
+        match files::write_structure(&self.0.data, header, &state) {
+            Ok(()) => *stored = header.versions,
+            Err(error) => tracing::warn!(%error, "cannot store the last state that worked"),
+        }
+    }
+
+    /// Forgets all deaths, so that a node that is stopped in order tries again, perhaps with more memory.
+    pub(crate) fn close(&self) {
+        lock(&self.0.journal).close();
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        if !self.suspects.is_empty() {
+            lock(&self.fallback.0.journal).end(&self.suspects);
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,43 @@
+//! Switches all nodes to new GeoIP data at once, when the reachable members have built it.
+
+use crate::context;
+use crate::context::activation::Pending;
+use crate::control::Api;
+use crate::leader::propose;
+use gslb_api::NodeReport;
+use gslb_state::places::{Rollout, UsePlaces};
+use gslb_state::{Command, State};
+use std::time::Duration;
+use tokio::time::sleep;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) async fn follow(api: &Api) {
+    loop {
+        sleep(POLL_INTERVAL).await;
+        let places = api.parts.cluster.state().places.clone();
+        if let Some(next) = &places.next
+            && context::activation::wait(api, next).await
+            && propose(api, Command::UsePlaces(UsePlaces { index: next.index })).await
+        {
+            tracing::info!(files = next.files.len(), "the new GeoIP data is active");
+        }
+    }
+}
+
+impl Pending for Rollout {
+    const NAME: &'static str = "GeoIP rollout";
+
+    fn is_pending(&self, state: &State) -> bool {
+        state.places.next.as_ref().is_some_and(|next| next.index == self.index)
+    }
+
+    fn is_built(&self, report: &NodeReport, _: Duration) -> bool {
+        report.places.next == Some(self.index)
+    }
+
+    /// The files are not in the log. If no member has loaded them, they may be lost.
+    fn is_usable_unbuilt(&self) -> bool {
+        self.files.is_empty()
+    }
+}

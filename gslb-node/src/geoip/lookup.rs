@@ -1,0 +1,189 @@
+//! Where an address is, and who would move with other place data.
+
+use super::routes::may_roll_out;
+use crate::context::budget::off_requests;
+use crate::control::{Api, ApiError, Operator, Params, Result};
+use axum::Json;
+use axum::body::{Body as Upload, HttpBody as _};
+use bytes::Bytes;
+use futures::StreamExt;
+use geo::{LoadError, PlaceTable};
+use gslb_api::{LookupParams, LookupReply, PlaceDiff, PlaceDiffParams};
+use gslb_consensus::follow::PLACE_FILE_BYTES_MAX;
+use gslb_consensus::raft::free_bytes;
+use gslb_data_path::compile::Compiler;
+use gslb_data_path::demand::place_diff;
+use gslb_state::{RefusalCode, Reply};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tempfile::TempDir;
+use tokio::fs::File;
+use tokio::io::AsyncWriteExt;
+
+const FAILED: &str = "cannot read the place data: see the node's log";
+
+/// `GET /v1/place-data/lookup`: the place of an address, as this node steers by it.
+pub(crate) async fn lookup(
+    api: Api,
+    Params(ask): Params<LookupParams>,
+) -> Result<Json<LookupReply>> {
+    let address = ask.address.to_canonical();
+    let look = move || {
+        let (table, state) = (api.parts.local.places(), api.parts.cluster.state());
+        let (place, prefix) = table.place_of(address);
+        let declared = state.config.places.iter().map(|of| of.prefix);
+        let declared = declared.filter(|of| of.contains(address)).max_by_key(|of| of.length());
+        let data = table.edition().label.clone();
+        LookupReply { address, place: place.clone(), prefix, declared, data }
+    };
+    Ok(Json(off_requests(FAILED, look).await?))
+}
+
+/// `POST /v1/place-data/diff`: which of this node's clients would move with the files in the body; keeps nothing.
+///
+/// The files come to the node because the addresses of its clients do not leave it.
+pub(crate) async fn diff(
+    api: Api,
+    operator: Operator,
+    Params(ask): Params<PlaceDiffParams>,
+    body: Upload,
+) -> Result<Json<PlaceDiff>> {
+    may_roll_out(&api, &operator)?;
+    let lengths: Option<Vec<u32>> =
+        ask.lengths.split(',').map(|of| of.trim().parse().ok()).collect();
+    let lengths =
+        lengths.ok_or_else(|| ApiError::bad_request("`lengths`: expected numbers with commas"))?;
+    let total: u64 = lengths.iter().copied().map(u64::from).sum();
+    if total > PLACE_FILE_BYTES_MAX {
+        let what = format!("the files are larger than {} MiB together", PLACE_FILE_BYTES_MAX >> 20);
+        return Err(ApiError::bad_request(what));
+    }
+    if body.size_hint().exact().is_some_and(|length| length != total) {
+        return Err(wrong_length());
+    }
+    // One comparison at a time takes disk space and memory.
+    let turn = api.queues.turn("place data diff".to_owned()).await;
+    let folder = api.parts.places.folder().map_err(disk_error)?;
+    let reserved_bytes = api.parts.cluster.status().space.wanted_bytes;
+    if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(folder)) {
+        // A client that is still sending would get a closed connection instead of the refusal.
+        discard(body, total).await;
+        return Err(refusal);
+    }
+    let directory = TempDir::new_in(folder).map_err(disk_error)?;
+    let paths = save_files(body, &lengths, directory.path()).await?;
+    let node = api.clone();
+    let compare = move || {
+        let (_turn, _directory) = (turn, directory);
+        let invalid = |error: LoadError| ApiError::bad_request(format!("a file: {}", error.fault));
+        let new = Arc::new(PlaceTable::load(&paths).map_err(invalid)?);
+        let (state, local) = (api.parts.cluster.state(), &api.parts.local);
+        let new = Compiler::new(0).places(&state, &new).map_err(ApiError::internal)?;
+        Ok(Json(place_diff(&state, &local.demand(), &local.places(), &new)))
+    };
+    node.within_memory("comparing these files", compare).await?
+}
+
+/// Refuses files that would take the disk space that is reserved for the Raft log.
+fn check_space(file_bytes: u64, reserved_bytes: u64, free_bytes: Option<u64>) -> Result<()> {
+    let needed = file_bytes.saturating_add(reserved_bytes);
+    let Some(free) = free_bytes.filter(|free| *free < needed) else { return Ok(()) };
+    let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);
+    Err(no_space(&format!("{needed} MiB are needed, including a reserve, and {free} MiB are free")))
+}
+
+fn no_space(detail: &str) -> ApiError {
+    let message = format!(
+        "the node's data directory has no space for the files ({detail}): free some space, or choose another node with --node"
+    );
+    Reply::refused(RefusalCode::NoSpace, message).into()
+}
+
+/// Reads and drops up to `bytes` of a body.
+async fn discard(body: Upload, mut bytes: u64) {
+    let mut stream = body.into_data_stream();
+    while bytes > 0
+        && let Some(Ok(piece)) = stream.next().await
+    {
+        bytes = bytes.saturating_sub(piece.len() as u64);
+    }
+}
+
+/// Streams a body into one file for each length, and returns their paths.
+async fn save_files(body: Upload, lengths: &[u32], directory: &Path) -> Result<Vec<PathBuf>> {
+    let (mut stream, mut rest, mut paths) = (body.into_data_stream(), Bytes::new(), Vec::new());
+    for length in lengths {
+        let path = directory.join(paths.len().to_string());
+        let mut file = File::create(&path).await.map_err(disk_error)?;
+        let mut left = *length as usize;
+        while left > 0 {
+            if rest.is_empty() {
+                rest = stream.next().await.ok_or_else(wrong_length)?.map_err(|_| wrong_length())?;
+            }
+            let piece = rest.split_to(left.min(rest.len()));
+            file.write_all(&piece).await.map_err(disk_error)?;
+            left -= piece.len();
+        }
+        file.flush().await.map_err(disk_error)?;
+        paths.push(path);
+    }
+    while rest.is_empty() {
+        let Some(piece) = stream.next().await else { return Ok(paths) };
+        rest = piece.map_err(|_| wrong_length())?;
+    }
+    Err(wrong_length())
+}
+
+fn wrong_length() -> ApiError {
+    ApiError::bad_request("the body is not as long as `lengths` says")
+}
+
+fn disk_error(error: io::Error) -> ApiError {
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => no_space(&error.to_string()),
+        _ => ApiError::internal(format!("cannot store the files: {error}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::TestNode;
+    use std::fs;
+
+    #[tokio::test]
+    async fn a_body_is_split_into_files_and_must_match_their_lengths() {
+        let directory = tempfile::tempdir().unwrap();
+        let body = || {
+            let pieces = ["ab", "", "cde", "f"].map(Ok::<_, io::Error>);
+            Upload::from_stream(futures::stream::iter(pieces))
+        };
+        let paths = save_files(body(), &[3, 0, 3], directory.path()).await.unwrap();
+        let contents: Vec<_> = paths.iter().map(|path| fs::read_to_string(path).unwrap()).collect();
+        assert_eq!(contents, ["abc", "", "def"]);
+        for lengths in [[3, 1], [3, 2], [3, 4]] {
+            let error = save_files(body(), &lengths, directory.path()).await.unwrap_err();
+            assert_eq!(error.message(), wrong_length().message());
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_refused_diff_leaves_no_file() {
+        let node = TestNode::start().await;
+        let path = "/v1/place-data/diff?lengths=4";
+        let message = node.refused("POST", path, "junk", (400, "bad_request")).await;
+        assert!(message.starts_with("a file: is not a valid MaxMind DB file"), "{message}");
+        assert_eq!(fs::read_dir(node.api.parts.places.folder().unwrap()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn files_must_leave_the_reserved_disk_space_free() {
+        let check = |free| check_space(1 << 20, 2 << 20, free);
+        assert!(check(Some(3 << 20)).is_ok() && check(None).is_ok());
+        let error = check(Some((3 << 20) - 1)).unwrap_err();
+        assert!(error.message().contains("3 MiB are needed"), "{}", error.message());
+        assert_eq!(error.body.code, "no_space");
+        assert_eq!(disk_error(io::ErrorKind::StorageFull.into()).body.code, "no_space");
+    }
+}

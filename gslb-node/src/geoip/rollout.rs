@@ -1,0 +1,170 @@
+//! Place data that is rolled out to all nodes: fetched from a member that has it, and loaded before it counts.
+
+use geo::PlaceTable;
+use gslb_consensus::follow::PlaceStore;
+use gslb_consensus::raft::Cluster;
+use gslb_state::State;
+use gslb_state::feed::PlaceFile;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::files::{PlaceFiles, PlaceReport, report_of};
+use super::routes::piece_from_members;
+use super::tables::{PlaceTables, RolledOut};
+use crate::compiling::{Compiling, aside};
+use crate::fallback::Fallback;
+use crate::latency::builds::BuildProgress;
+
+/// When it is tried again to fetch or load what could not be.
+const AGAIN: Duration = Duration::from_secs(2);
+
+pub(crate) struct PlaceRollout {
+    cluster: Cluster,
+    compiling: Compiling,
+    fallback: Fallback,
+    pub(crate) progress: BuildProgress,
+    pub(crate) store: PlaceStore,
+    tables: watch::Sender<PlaceTables>,
+    /// What became of the node's own files.
+    own: watch::Receiver<PlaceReport>,
+    /// The data that it answers by.
+    pub(crate) reports: watch::Sender<PlaceReport>,
+}
+
+impl PlaceRollout {
+    pub(crate) fn new(
+        own: &PlaceFiles,
+        cluster: &Cluster,
+        compiling: &Compiling,
+        fallback: &Fallback,
+        data: &Path,
+    ) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            compiling: compiling.clone(),
+            fallback: fallback.clone(),
+            progress: BuildProgress::default(),
+            store: PlaceStore::new(data),
+            tables: own.tables.clone(),
+            own: own.reports.subscribe(),
+            reports: watch::Sender::new(own.reports.borrow().clone()),
+        }
+    }
+
+    /// Follows the agreed state until the node ends.
+    pub(crate) async fn follow(mut self) {
+        let mut states = self.cluster.watch();
+        let mut told = None;
+        loop {
+            let committed = Arc::clone(&states.borrow_and_update());
+            let state = self.fallback.filter(&committed);
+            self.progress.start_geoip();
+            let loaded = self.load(&state).await;
+            self.progress.finish_geoip();
+            let is_whole = loaded.is_ok();
+            if !is_whole {
+                self.tables.send_if_modified(|tables| {
+                    !std::mem::replace(&mut tables.has_load_failed, true)
+                });
+            }
+            if let Err(why) = &loaded
+                && told.as_ref() != Some(why)
+            {
+                tracing::error!(error = why, "cannot load the place data for all nodes; retrying");
+            }
+            self.report(&state, loaded.as_ref().err());
+            told = loaded.err();
+            let is_changed = |now: &Arc<State>| now.places != committed.places;
+            tokio::select! {
+                changed = states.wait_for(is_changed) => if changed.is_err() { return },
+                changed = self.own.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                    if !state.places.active.files.is_empty() {
+                        tracing::warn!("new place files on this node are not used: what was rolled out to all nodes counts");
+                    }
+                }
+                () = sleep(AGAIN), if !is_whole => {}
+            }
+        }
+    }
+
+    /// Loads what is active and what comes next, and builds ahead what answers by the latter take.
+    async fn load(&self, state: &State) -> Result<(), String> {
+        let places = &state.places;
+        // Active files that no node has must not block the rollout that replaces them.
+        let active = self.load_files(state).await;
+        let next = places.next.clone().map(|next| {
+            let mut state = state.clone();
+            Arc::make_mut(&mut state.places).active = next;
+            state
+        });
+        if let Some(next) = &next {
+            self.load_files(next).await?;
+        }
+        // The previous files stay in use until the active ones are loaded.
+        let is_needed = |files: &[PlaceFile]| {
+            files == places.active.files
+                || places.next.as_ref().is_some_and(|next| files == next.files)
+                || (active.is_err() && places.before.as_deref() == Some(files))
+        };
+        self.tables.send_if_modified(|tables| tables.keep(is_needed));
+        if let Some(next) = next {
+            let table = Arc::clone(self.tables.borrow().of(&next));
+            let (compiling, fallback) = (self.compiling.clone(), self.fallback.clone());
+            // Errors are reported when the files become active.
+            let _ = aside(move || fallback.attempting(&next, || compiling.try_next(&next, &table)))
+                .await;
+        }
+        active
+    }
+
+    /// Fetches and loads the active files of `state`, unless they are loaded already.
+    async fn load_files(&self, state: &State) -> Result<(), String> {
+        let files = &state.places.active.files;
+        if self.tables.borrow().has(files) {
+            return Ok(());
+        }
+        let ask = |hash, from| piece_from_members(&self.cluster, hash, from);
+        let paths = self.store.download(files, &ask).await?;
+        self.store.add_edition(files, self.needed_files()).await?;
+        let tried = self.tables.borrow().tried.clone().filter(|tried| tried.files == *files);
+        if let Some(tried) = tried {
+            self.tables.send_modify(|tables| tables.add(tried));
+            return Ok(());
+        }
+        let (to_load, fallback, state) = (paths.clone(), self.fallback.clone(), state.clone());
+        let table =
+            aside(move || fallback.attempting(&state, || PlaceTable::load(&to_load))).await?;
+        let table = Arc::new(table.map_err(|error| error.to_string())?);
+        let loaded = RolledOut { files: files.clone(), paths, table };
+        self.tables.send_modify(|tables| tables.add(loaded));
+        Ok(())
+    }
+
+    /// Returns the files of the pending, the active and the previous rollout, and those that the node has fallen back to.
+    fn needed_files(&self) -> Vec<PlaceFile> {
+        let committed = self.cluster.state();
+        let served = self.fallback.filter(&committed);
+        committed.places.file_sets().chain(served.places.file_sets()).flatten().cloned().collect()
+    }
+
+    fn report(&self, state: &State, refused: Option<&String>) {
+        let places = &state.places;
+        let tables = self.tables.borrow();
+        let mut report = match tables.rolled_out(&places.active.files) {
+            Some(of) => report_of(&of.table, &of.paths),
+            None => self.own.borrow().clone(),
+        };
+        if let Some(why) = refused {
+            report.refused = Some(why.clone());
+        }
+        report.next =
+            places.next.as_ref().filter(|next| tables.has(&next.files)).map(|next| next.index);
+        self.reports.send_if_modified(|known| std::mem::replace(known, report) != *known);
+    }
+}

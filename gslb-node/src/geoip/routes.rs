@@ -1,0 +1,203 @@
+//! Place data for all nodes: files that operators send, and how far a rollout is.
+//!
+//! ```text
+//! PUT /v1/place-data/files/NAME   a file, kept by the node that is asked
+//! PUT /v1/place-data              its hash, for all nodes (RollOutPlaces): they fetch it from each other and load it
+//! GET /v1/place-data              what they answer by, and what each has
+//! ```
+
+use crate::context::words::heard_reports;
+use crate::control::status::overview::{hear_all, known_nodes};
+use crate::control::{Api, ApiError, Operator, Params, Result};
+use axum::Json;
+use axum::body::{Body, HttpBody as _};
+use axum::extract::Path;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use geo::PlaceTable;
+use gslb_api::{
+    Applied, ChangeRequest, NodePlaces, PlaceDataReply, PlaceFileLine, ReadParams, RolloutLine,
+};
+use gslb_consensus::follow::{FollowError, PLACE_FILE_BYTES_MAX};
+use gslb_consensus::raft::Cluster;
+use gslb_model::digest::{hex, unhex_hash};
+use gslb_state::Command;
+use gslb_state::feed::PlaceFile;
+use gslb_state::places::{RollOutPlaces, Rollout, names};
+use serde::Deserialize;
+use std::path::PathBuf;
+use std::slice::from_ref;
+use std::sync::atomic::Ordering;
+use tempfile::NamedTempFile;
+use tokio::io::AsyncWriteExt;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+/// Where members fetch files from each other, by hash.
+pub(crate) const PEER_PATH: &str = "/v1/place-data/";
+
+/// `PUT /v1/place-data/files/{name}`: a place file, to be rolled out afterwards.
+pub(crate) async fn upload(
+    api: Api,
+    operator: Operator,
+    Path(name): Path<String>,
+    body: Body,
+) -> Result<Json<PlaceFileLine>> {
+    may_roll_out(&api, &operator)?;
+    let too_large = || {
+        ApiError::bad_request(format!("{name} is larger than {} MiB", PLACE_FILE_BYTES_MAX >> 20))
+    };
+    if body.size_hint().lower() > PLACE_FILE_BYTES_MAX {
+        return Err(too_large());
+    }
+    let store = api.parts.places.clone();
+    let disk = |error: std::io::Error| ApiError::internal(format!("cannot keep the file: {error}"));
+    let written = NamedTempFile::new_in(store.folder().map_err(disk)?).map_err(disk)?;
+    let mut file = tokio::fs::File::from_std(written.reopen().map_err(disk)?);
+    let (mut stream, mut bytes) = (body.into_data_stream(), 0);
+    while let Some(piece) = stream.next().await {
+        let piece = piece.map_err(|error| ApiError::bad_request(format!("{name}: {error}")))?;
+        bytes += piece.len() as u64;
+        if bytes > PLACE_FILE_BYTES_MAX {
+            return Err(too_large());
+        }
+        file.write_all(&piece).await.map_err(disk)?;
+    }
+    file.flush().await.map_err(disk)?;
+    let state = api.parts.cluster.state();
+    if api.parts.local.lacks_rollout(&state) {
+        api.rollout_in_repair.store(state.places.active.index, Ordering::Relaxed);
+    }
+    let limits = api.budget().exploring_limits();
+    let take = move || {
+        let path = written.path().to_owned();
+        let no_place =
+            |error: geo::LoadError| ApiError::bad_request(format!("{name} {}", error.fault));
+        // A file that is too large to check here is refused by the trial of its rollout, with its cost.
+        let loaded = gslb_budget::run(limits, || PlaceTable::load(from_ref(&path)).map(drop));
+        loaded.result.unwrap_or(Ok(())).map_err(no_place)?;
+        store.take(&path, &name).map_err(ApiError::bad_request)
+    };
+    let taken = spawn_blocking(take).await.map_err(ApiError::internal)??;
+    Ok(Json(line(&taken)))
+}
+
+/// Returns the reply to a rollout of the active files if their upload has supplied files that were missing.
+///
+/// Such a rollout changes no replicated state: the nodes keep trying to load the active files, and now succeed.
+pub(crate) fn repaired_rollout(
+    api: &Api,
+    operator: &Operator,
+    request: &ChangeRequest,
+) -> Option<Applied> {
+    let ChangeRequest::PlaceData(request) = request else { return None };
+    let state = api.parts.cluster.state();
+    let files = &state.places.active.files;
+    let is_repair = state.places.next.is_none()
+        && !files.is_empty()
+        && files.iter().map(line).eq(request.files.iter().cloned())
+        && files.iter().all(|file| api.parts.places.contains(file))
+        && may_roll_out(api, operator).is_ok()
+        && api.rollout_in_repair.swap(0, Ordering::Relaxed) == state.places.active.index;
+    is_repair.then(|| {
+        let change = format!("supply the missing GeoIP files {}", names(files));
+        tracing::info!(by = operator.who.name, change, "repaired the active rollout");
+        Applied::new(state.revision(), change)
+    })
+}
+
+/// Files take disk or memory of a node: only who may roll them out may send them.
+pub(crate) fn may_roll_out(api: &Api, operator: &Operator) -> Result<()> {
+    let (files, reason) = (Vec::new(), String::new());
+    let roll_out = Command::RollOutPlaces(RollOutPlaces { files, reason });
+    let who = &operator.who;
+    Ok(api.parts.cluster.state().may(&who.name, &who.grant, &roll_out.into())?)
+}
+
+/// `GET /v1/place-data`: the place data that all nodes use, and what is being rolled out.
+pub(crate) async fn place_data(
+    api: Api,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<PlaceDataReply>> {
+    let began = Instant::now();
+    hear_all(&api).await;
+    let (state, read) = api.read(ask.consistency).await?;
+    let (members, observers) = known_nodes(&api, &state, &api.parts.cluster.status()).await;
+    // A member counts as heard for some seconds after it stops, but its last report may predate a rollout.
+    let waited_ms = began.elapsed().as_millis();
+    let silent = members
+        .iter()
+        .filter(|member| member.heard_ms_ago.is_none_or(|ms| u128::from(ms) > waited_ms));
+    let silent = silent.chain(observers.iter().filter(|observer| !observer.heard));
+    let unreachable = silent.map(|status| status.node.name.clone()).collect();
+    let nodes = [members, observers].concat();
+    let node = |report: &gslb_api::NodeReport| NodePlaces {
+        node: report.name.clone(),
+        places: report.places.clone(),
+    };
+    Ok(Json(PlaceDataReply {
+        revision: state.revision(),
+        read,
+        active: rollout(&state.places.active),
+        next: state.places.next.as_ref().map(rollout),
+        before: state.places.before.as_ref().map(|files| files.iter().map(line).collect()),
+        nodes: heard_reports(&nodes).map(node).collect(),
+        unreachable,
+    }))
+}
+
+fn rollout(of: &Rollout) -> RolloutLine {
+    let files = of.files.iter().map(line).collect();
+    let (by, reason) = (of.by.clone(), of.reason.clone());
+    RolloutLine { files, by, reason, at_ms: of.at_ms, id: of.index }
+}
+
+fn line(file: &PlaceFile) -> PlaceFileLine {
+    PlaceFileLine { name: file.name.clone(), sha256: hex(&file.sha256), bytes: file.bytes }
+}
+
+#[derive(Deserialize)]
+pub(crate) struct From {
+    #[serde(default)]
+    from: u64,
+}
+
+/// A piece of a file, for another member.
+pub(crate) async fn piece(
+    api: Api,
+    Path(sha256): Path<String>,
+    Params(ask): Params<From>,
+) -> Result<Vec<u8>> {
+    let sha256 = unhex_hash(&sha256).ok_or_else(|| ApiError::bad_request("expected a SHA-256"))?;
+    api.parts.places.read(sha256, ask.from).await.map_err(ApiError::not_found)
+}
+
+/// Fetches a piece of a file from the first member that has it.
+pub(crate) fn piece_from_members(
+    cluster: &Cluster,
+    hash: String,
+    from: u64,
+) -> BoxFuture<'static, Result<Bytes, FollowError>> {
+    let cluster = cluster.clone();
+    async move {
+        let path = format!("{PEER_PATH}{hash}?from={from}");
+        let state = cluster.state();
+        for id in state.nodes.keys().filter(|id| **id != cluster.status().node_id) {
+            if let Ok((200, piece)) = cluster.peer(*id).get(&path).await {
+                return Ok(piece);
+            }
+        }
+        Err(FollowError::Lost("no node that can be reached has it".to_owned()))
+    }
+    .boxed()
+}
+
+impl Api {
+    /// Returns the paths of uploaded GeoIP files, after fetching those that were sent to another member.
+    pub(crate) async fn geoip_paths(&self, files: &[PlaceFile]) -> Result<Vec<PathBuf>> {
+        let ask = |hash, from| piece_from_members(&self.parts.cluster, hash, from);
+        let missing = |error| ApiError::not_found(format!("{error}; upload the file again"));
+        self.parts.places.download(files, &ask).await.map_err(missing)
+    }
+}

@@ -1,0 +1,198 @@
+//! Subdivisions and cities that the rules of a configuration name, held against the place data of this node.
+
+use crate::context::words::first_and_more;
+use geo::{Country, Place, PlaceTable, Selector};
+use gslb_model::document::input::closest;
+use gslb_model::{Config, Filter, Geo};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the place data has of one country.
+#[derive(Default)]
+struct Known<'t> {
+    subdivisions: Names<'t>,
+    cities: Names<'t>,
+}
+
+/// Names by their lower-case form.
+type Names<'t> = BTreeMap<String, &'t str>;
+
+/// The number of notes that suggest a name. Each suggestion looks at all names of a country.
+const SUGGESTIONS_MAX: usize = 50;
+
+/// A note for each rule that no client would match: its country has places of that kind, but none of that name.
+///
+/// Place data differs by node and edition, so that this is no reason to refuse a file.
+pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String> {
+    let filters = config.policies.values().flat_map(|p| p.filters.iter().map(move |f| (p, f)));
+    let rules = filters.flat_map(|(policy, filter)| match filter {
+        Filter::Geo(Geo { rules }) => rules.iter().map(|rule| (&policy.id, &rule.places)).collect(),
+        _ => Vec::new(),
+    });
+    let narrow: Vec<_> = rules.filter(|(_, places)| places.narrowness() > 2).collect();
+    if narrow.is_empty() {
+        return Vec::new();
+    }
+    let (mut has_subdivisions, mut has_cities) = (false, false);
+    for place in table.places() {
+        has_subdivisions |= place.subdivision.is_some();
+        has_cities |= place.city.is_some();
+    }
+    let countries = narrow.iter().filter_map(|(_, places)| country(places));
+    let known = known(countries.collect(), table.places());
+    let declared = declared_names(config);
+    let is_declared = |name: &str| declared.contains(&name.to_ascii_lowercase());
+    let (mut notes, mut blind) = (BTreeSet::new(), BTreeMap::<_, Vec<&Selector>>::new());
+    for (policy, places) in narrow {
+        let lacking = match places {
+            Selector::Subdivision(_, part) if !has_subdivisions && !is_declared(part.as_str()) => {
+                Some("subdivision codes")
+            }
+            Selector::City(_, city) if !has_cities && !is_declared(city) => Some("cities"),
+            _ => None,
+        };
+        if let Some(lacking) = lacking {
+            blind.entry((policy, lacking)).or_default().push(places);
+            continue;
+        }
+        let unknown = country(places).and_then(|country| missing(known.get(&country)?, places));
+        if let Some((name, all)) = unknown.filter(|(name, _)| !is_declared(name)) {
+            let meant =
+                (notes.len() < SUGGESTIONS_MAX).then(|| closest(name, all.values().copied()));
+            let meant = meant
+                .flatten()
+                .map_or_else(String::new, |meant| format!("; did you mean {meant:?}?"));
+            notes.insert(format!(
+                "policy {policy}: the place data of this node does not contain {places}, so no client \
+                 matches the rule{meant}"
+            ));
+        }
+    }
+    notes.extend(blind.into_iter().map(|((policy, lacking), rules)| {
+        let rules = first_and_more(&rules);
+        format!(
+            "policy {policy}: the place data of this node contains no {lacking}, so no client matches the rule for \
+             {rules}: install an edition that has them ([place] in node.toml)"
+        )
+    }));
+    notes.into_iter().collect()
+}
+
+fn country(places: &Selector) -> Option<Country> {
+    match places {
+        Selector::Subdivision(country, _) | Selector::City(country, _) => Some(*country),
+        _ => None,
+    }
+}
+
+fn known(countries: BTreeSet<Country>, all: &[Place]) -> BTreeMap<Country, Known<'_>> {
+    let mut known: BTreeMap<Country, Known<'_>> = BTreeMap::new();
+    for place in all {
+        let Some(country) = place.country.filter(|country| countries.contains(country)) else {
+            continue;
+        };
+        let here = known.entry(country).or_default();
+        let subdivision = place.subdivision.as_ref().map(|part| part.as_str());
+        here.subdivisions.extend(subdivision.map(|name| (name.to_ascii_lowercase(), name)));
+        here.cities.extend(place.city.as_deref().map(|name| (name.to_ascii_lowercase(), name)));
+    }
+    known
+}
+
+/// Returns the cities and subdivisions that the operator declares for prefixes, in lower case.
+fn declared_names(config: &Config) -> BTreeSet<String> {
+    let names = config.places.iter().flat_map(|place| {
+        [place.city.as_deref(), place.subdivision.as_ref().map(|part| part.as_str())]
+    });
+    names.flatten().map(str::to_ascii_lowercase).collect()
+}
+
+/// Returns the name in a rule and the known names of its kind, if there are some and it is not among them.
+fn missing<'k>(known: &'k Known<'_>, places: &'k Selector) -> Option<(&'k str, &'k Names<'k>)> {
+    let (name, all) = match places {
+        Selector::Subdivision(_, part) => (part.as_str(), &known.subdivisions),
+        Selector::City(_, city) => (city.as_str(), &known.cities),
+        _ => return None,
+    };
+    (!all.is_empty() && !all.contains_key(&name.to_ascii_lowercase())).then_some((name, all))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+    use geo::{PlacePatch, Prefix};
+
+    fn table() -> PlaceTable {
+        let place = |country: &str, subdivision: Option<&str>, city: Option<&str>| PlacePatch {
+            country: country.parse().ok(),
+            subdivision: subdivision.map(|part| part.parse().unwrap()),
+            city: city.map(Into::into),
+            ..PlacePatch::default()
+        };
+        let places = [
+            place("IN", Some("MH"), Some("Mumbai")),
+            place("US", Some("HI"), Some("Honolulu")),
+            place("DE", None, Some("Frankfurt am Main")),
+            place("FR", None, None),
+        ];
+        let prefixes = (1_u8..).map(|n| Prefix::containing([10, n, 0, 0].into(), 16).unwrap());
+        let overlay: Vec<(Prefix, PlacePatch)> = prefixes.zip(places).collect();
+        PlaceTable::empty().with_overlay(&overlay).unwrap()
+    }
+
+    fn notes(rule: &str) -> Vec<String> {
+        notes_by(&table(), rule)
+    }
+
+    fn notes_by(table: &PlaceTable, rule: &str) -> Vec<String> {
+        let text = format!(
+            "[[regions]]\nid = \"fra\"\n[[policies]]\nid = \"near\"\n[[policies.filters]]\nkind = \"geo\"\n\
+             rules = [{{ {rule}, regions = [\"fra\"] }}]\n\
+             [[places]]\nprefix = \"10.9.0.0/16\"\ncity = \"Our Office\"\n"
+        );
+        unknown_places(&declared(&text).config, table)
+    }
+
+    #[test]
+    fn a_city_or_subdivision_that_the_data_does_not_have_is_noted_with_what_is_meant() {
+        for (rule, meant) in [
+            (
+                "country = \"IN\", city = \"Mumbay\"",
+                "city IN/Mumbay, so no client matches the rule; did you mean \"Mumbai\"?",
+            ),
+            ("country = \"DE\", city = \"Frankfurt\"", "did you mean \"Frankfurt am Main\"?"),
+            ("country = \"US\", subdivision = \"XX\"", "subdivision US-XX, so no client matches"),
+        ] {
+            let notes = notes(rule);
+            assert!(notes.len() == 1 && notes[0].contains(meant), "{rule}: {notes:?}");
+        }
+    }
+
+    #[test]
+    fn data_without_any_city_or_subdivision_is_noted() {
+        for (rule, what) in [
+            ("country = \"US\", subdivision = \"CA\"", "contains no subdivision codes"),
+            ("country = \"US\", city = \"Seattle\"", "contains no cities"),
+        ] {
+            let notes = notes_by(&PlaceTable::empty(), rule);
+            assert!(notes.len() == 1 && notes[0].contains(what), "{rule}: {notes:?}");
+        }
+        assert_eq!(notes_by(&PlaceTable::empty(), "country = \"US\""), [""; 0]);
+    }
+
+    #[test]
+    fn what_the_data_has_or_knows_nothing_of_is_not_noted() {
+        for rule in [
+            "country = \"in\", city = \"mumbai\"",
+            "country = \"US\", subdivision = \"HI\"",
+            "subdivision = \"us-hi\"",
+            "country = \"FR\", city = \"Paris\"",
+            "country = \"DE\", subdivision = \"HE\"",
+            "country = \"DE\", city = \"Our Office\"",
+            "country = \"DE\"",
+            "anywhere = true",
+        ] {
+            assert_eq!(notes(rule), [""; 0], "{rule}");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Keeps DNS closed at startup until the rolled-out GeoIP files are served, unless they cannot be obtained.
+
+use futures::future::join_all;
+use gslb_model::digest::hex;
+use gslb_state::feed::PlaceFile;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+use crate::control::{Api, LocalStatus as _, PLACE_DATA_PEER_PATH};
+use crate::node::local_status::LocalStatus;
+
+/// Time to download, load and compile the files. Afterwards the node answers with the data that it has.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(crate) async fn wait_for_rollout(api: &Api, local: &LocalStatus) {
+    let served = async {
+        let mut compiled = local.laid.clone();
+        while local.lacks_rollout(&local.fallback.filter(&api.parts.cluster.state())) {
+            // The state may also change to a rollout that is served already.
+            if let Ok(Err(_)) = timeout(POLL_INTERVAL, compiled.changed()).await {
+                return;
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        () = served => {}
+        file = unavailable_file(api) => {
+            tracing::warn!(file, "no reachable node has this rolled-out GeoIP file: using this node's own data");
+        }
+        () = sleep(TIMEOUT) => {
+            tracing::warn!("timed out waiting for the rolled-out GeoIP files: using this node's own data");
+        }
+    }
+}
+
+/// Returns the name of a file of the active rollout once that file turns out to be unavailable.
+async fn unavailable_file(api: &Api) -> String {
+    loop {
+        for file in &api.parts.cluster.state().places.active.files {
+            if !may_be_available(api, file).await {
+                return file.name.clone();
+            }
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns false if neither this node nor a reachable member has the file, as after the restore of a backup without it.
+async fn may_be_available(api: &Api, file: &PlaceFile) -> bool {
+    if api.parts.places.contains(file) {
+        return true;
+    }
+    let (cluster, state) = (&api.parts.cluster, api.parts.cluster.state());
+    let status = cluster.status();
+    // The chunk at the end of a file is empty.
+    let path = format!("{PLACE_DATA_PEER_PATH}{}?from={}", hex(&file.sha256), file.bytes);
+    let may_have = async |id: u64| match cluster.peer(id).get(&path).await {
+        Ok((code, _)) => code != 404,
+        // The leader was reachable a moment ago, and usually has the file.
+        Err(_) => status.leader == Some(id),
+    };
+    let others = state.nodes.keys().copied().filter(|id| *id != status.node_id);
+    join_all(others.map(may_have)).await.contains(&true)
+}

@@ -1,0 +1,46 @@
+//! What an operator should know of the nodes' place data.
+
+use crate::context::words::heard_reports;
+use gslb_api::{NodeReport, NodeStatus};
+use gslb_state::State;
+use gslb_state::places::names;
+use std::collections::BTreeSet;
+
+pub(crate) fn differing_warnings(nodes: &[NodeStatus]) -> Vec<String> {
+    let editions: BTreeSet<&str> = heard_reports(nodes).map(|r| r.places.id.as_str()).collect();
+    if editions.len() < 2 {
+        return Vec::new();
+    }
+    let label = |r: &NodeReport| format!("{} on {}", r.places.label, r.name);
+    let list = heard_reports(nodes).map(label).collect::<Vec<_>>().join(", ");
+    vec![format!(
+        "the nodes use different place data and may give different answers: {list}. Install the same files on all"
+    )]
+}
+
+pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<String> {
+    let serving = heard_reports(nodes).filter(|report| !report.places.lacks_rollout);
+    let refused = serving.filter_map(|r| Some((r, r.places.refused.as_ref()?)));
+    refused
+        .map(|(r, why)| {
+            let (name, label) = (&r.name, &r.places.label);
+            format!("node {name} rejected its new place data and still uses {label}: {why}")
+        })
+        .collect()
+}
+
+/// Warns of nodes that steer by other data than the active rollout.
+pub(crate) fn missing_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+    let files = names(&state.places.active.files);
+    let warning = |report: &NodeReport| {
+        let (name, label) = (&report.name, &report.places.label);
+        let reason = match &report.places.refused {
+            None => "it is still loading them".to_owned(),
+            Some(error) => format!("{error}. Roll out these or newer files: gslbctl geo rollout"),
+        };
+        format!(
+            "node {name} steers by {label} instead of the rolled-out GeoIP files ({files}): {reason}"
+        )
+    };
+    heard_reports(nodes).filter(|report| report.places.lacks_rollout).map(warning).collect()
+}

@@ -1,0 +1,44 @@
+//! Sends the reports of the probes to the cluster.
+
+use gslb_consensus::raft::{Cluster, Origin};
+use gslb_state::{Caller, Command, Reply};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+use crate::probe::{Hears, Sink};
+use crate::telemetry::Metrics;
+
+/// A report, or a question, that is not answered within is given up; the next one says what then differs.
+const WITHIN: Duration = Duration::from_secs(2);
+
+/// Proposes what the probes say under one origin: its numbers make each apply once.
+pub fn sink(cluster: &Cluster, metrics: &Metrics) -> Sink {
+    let node = cluster.status().node_id;
+    let client = Origin::new(format!("node {node}")).client;
+    let (cluster, metrics) = (cluster.clone(), metrics.clone());
+    Arc::new(move |seq: u64, command: Command| {
+        let (cluster, metrics) = (cluster.clone(), metrics.clone());
+        let (actor, caller) = (format!("node {node}"), Caller::default());
+        let origin = Origin { client, seq, actor, caller };
+        Box::pin(async move {
+            let why = match cluster.propose_within(command, origin, WITHIN).await {
+                Ok(Reply::Done { revision, .. }) => return Ok(revision),
+                Ok(Reply::Refused { message, .. }) => message,
+                Err(error) => error.to_string(),
+            };
+            metrics.report_failed();
+            Err(why)
+        })
+    })
+}
+
+pub(crate) fn hears(cluster: &Cluster) -> Hears {
+    let cluster = cluster.clone();
+    Arc::new(move |node| {
+        let peer = cluster.peer(node);
+        Box::pin(
+            async move { matches!(timeout(WITHIN, peer.get("/v1/node")).await, Ok(Ok((200, _)))) },
+        )
+    })
+}

@@ -1,0 +1,117 @@
+//! Probe measurements, health transitions, frozen verdicts and heartbeats.
+
+use crate::context::peers::ASK_WITHIN;
+use crate::control::{Api, ApiError, Operator, Params, Result, now_ms};
+use axum::Json;
+use axum::extract::Path;
+use futures::future::join_all;
+use gslb_api::{FrozenPool, ProbeLine, PulseReply, ReadParams, TurnLine, TurnsReply};
+use gslb_model::{EndpointId, PoolId};
+use gslb_state::{HealthTransition, Role, State as Agreed};
+use tokio::time::timeout;
+
+/// `GET /v1/turns`: health transitions with their reasons, newest first.
+pub(crate) async fn transitions(
+    api: Api,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<TurnsReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    let line = |transition: &HealthTransition| TurnLine {
+        index: transition.index,
+        at_ms: transition.at_ms,
+        endpoint: transition.endpoint.to_string(),
+        up: transition.up,
+        ups: transition.votes.0,
+        downs: transition.votes.1,
+        reason: transition.reason.clone(),
+    };
+    Ok(Json(TurnsReply {
+        revision: state.revision(),
+        read,
+        now_ms: now_ms(&state),
+        turns: state.health_transitions.newest().map(line).collect(),
+    }))
+}
+
+/// `POST /v1/pulses/{endpoint}`: the heartbeat of an endpoint (`push`), to any node.
+pub(crate) async fn heartbeat(
+    api: Api,
+    operator: Operator,
+    Path(endpoint): Path<String>,
+) -> Result<Json<PulseReply>> {
+    let state = api.parts.cluster.state();
+    let unknown = || ApiError::not_found(format!("there is no endpoint {endpoint}"));
+    let id: EndpointId = endpoint.parse().map_err(|_| unknown())?;
+    let region = &state.config.endpoint(&id).ok_or_else(unknown)?.1.region;
+    let grant = &operator.who.grant;
+    let is_outside = grant.is_limited() && !grant.regions.contains(region);
+    if grant.role < Role::Operator || (grant.role == Role::Operator && is_outside) {
+        let who = &operator.who.name;
+        let what = format!("{who} is {grant}; push reports need the role operator for {region}");
+        return Err(ApiError::forbidden(what));
+    }
+    let own = api.parts.local.heartbeat(&id).then_some(api.node_id());
+    let told = join_all(api.others().into_iter().map(|node| tell(&api, node, &id))).await;
+    let heard_by: Vec<u64> = own.into_iter().chain(told.into_iter().flatten()).collect();
+    if heard_by.is_empty() {
+        let what = format!("{id} has no push monitor: see `kind = \"push\"`");
+        return Err(ApiError::not_found(what));
+    }
+    Ok(Json(PulseReply { heard_by }))
+}
+
+/// Tells another node of a heartbeat; its number if it took it down.
+async fn tell(api: &Api, node: u64, endpoint: &EndpointId) -> Option<u64> {
+    if api.roll.is_silent(node) {
+        return None;
+    }
+    let (peer, path) = (api.parts.cluster.peer(node), format!("/v1/pulses/{endpoint}"));
+    let told = timeout(ASK_WITHIN, peer.post(&path, "")).await;
+    matches!(told, Ok(Ok((200, _)))).then_some(node)
+}
+
+/// What the probes of every node measured, of those that answer.
+pub(crate) async fn measured(api: &Api) -> Vec<ProbeLine> {
+    let mut all = api.parts.local.probes();
+    let others = api.others().into_iter().filter(|node| !api.roll.is_silent(*node));
+    let asked = join_all(others.map(|node| measured_by(api, node))).await;
+    all.extend(asked.into_iter().flatten());
+    all.sort_by_cached_key(|line| (line.endpoint.clone(), line.monitor.clone(), line.node));
+    all
+}
+
+async fn measured_by(api: &Api, node: u64) -> Vec<ProbeLine> {
+    let peer = api.parts.cluster.peer(node);
+    match timeout(ASK_WITHIN, peer.get("/v1/probes")).await {
+        Ok(Ok((200, body))) => serde_json::from_slice(&body).unwrap_or_default(),
+        _ => Vec::new(),
+    }
+}
+
+pub(crate) fn frozen(state: &Agreed) -> Vec<FrozenPool> {
+    let frozen = state.brakes.pools.keys().filter_map(|id| Some((id, state.brakes.since(id)?)));
+    let line = |(id, since_ms): (&PoolId, u64)| FrozenPool {
+        pool: id.to_string(),
+        since_ms,
+        held: state.held_by_brake(id).iter().map(ToString::to_string).collect(),
+    };
+    frozen.map(line).collect()
+}
+
+pub(crate) fn frozen_alarms(state: &Agreed) -> Vec<String> {
+    let told = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
+        let (count, mut held) = (held.len(), held);
+        if count > 5 {
+            held.truncate(4);
+            held.push(format!("{} others", count - 4));
+        }
+        let held = held.join(", ");
+        format!(
+            "mass-failure brake: the health of pool {pool} is frozen, because too many endpoints \
+             failed in every region at once. {count} failed endpoints stay in the answers ({held}). \
+             If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by \
+             itself. If they are really down: gslbctl unfreeze {pool} --reason \"...\""
+        )
+    });
+    told.collect()
+}

@@ -1,0 +1,54 @@
+//! Endpoints whose probes lack the secret headers of their monitor, which may be why a check fails.
+
+use crate::context::words::first_and_more;
+use gslb_model::{EndpointId, MonitorId};
+use gslb_state::command::PutConfig;
+use gslb_state::{Grant, State};
+use std::collections::BTreeMap;
+
+pub(crate) fn withheld_warnings(state: &State) -> Vec<String> {
+    let told = |(monitor, endpoints): (&MonitorId, Vec<&EndpointId>)| {
+        format!(
+            "probes of {} do not send the secret headers of monitor {monitor}: somebody who may not change the \
+             monitor set the address. Whoever may change it can check the address and apply the configuration again",
+            first_and_more(&endpoints)
+        )
+    };
+    withheld(state, None).into_iter().map(told).collect()
+}
+
+/// What a new configuration changes about it, if somebody with these rights applies it.
+pub(crate) fn withheld_notes(now: &State, put: &PutConfig, grant: &Grant) -> Vec<String> {
+    let next = now.put_by(put, grant);
+    let lost = withheld(&next, Some(now)).into_iter().map(|(monitor, endpoints)| {
+        format!(
+            "probes of {} will not send the secret headers of monitor {monitor}, which you may not change: the check \
+             may fail until somebody who may change it applies the configuration",
+            first_and_more(&endpoints)
+        )
+    });
+    let sent = withheld(now, Some(&next)).into_iter().filter_map(|(monitor, mut endpoints)| {
+        endpoints.retain(|id| next.config.endpoint(id).is_some());
+        let names = (!endpoints.is_empty()).then(|| first_and_more(&endpoints))?;
+        Some(format!(
+            "probes of {names} will send the secret headers of monitor {monitor} from now on"
+        ))
+    });
+    lost.chain(sent).collect()
+}
+
+/// The endpoints without secrets by monitor; without those that lack them in `other`, too.
+fn withheld<'s>(
+    state: &'s State,
+    other: Option<&State>,
+) -> BTreeMap<&'s MonitorId, Vec<&'s EndpointId>> {
+    let mut found: BTreeMap<&MonitorId, Vec<&EndpointId>> = BTreeMap::new();
+    for endpoint in &*state.secrets_withheld {
+        let known = other.map(|other| other.withheld_from(endpoint)).unwrap_or_default();
+        let monitors = state.withheld_from(endpoint).into_iter();
+        monitors
+            .filter(|monitor| !known.contains(monitor))
+            .for_each(|monitor| found.entry(monitor).or_default().push(endpoint));
+    }
+    found
+}

@@ -1,0 +1,130 @@
+//! Probing nodes that have long disagreed with the others: the endpoint is seldom at fault.
+
+use crate::context::words::{first_and_more, node_name, span_words};
+use gslb_api::NodeStatus;
+use gslb_model::{EndpointId, PoolId};
+use gslb_state::State;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A probing node that differs for less is told by `gslbctl health` only.
+const LONG_MS: u64 = 600_000;
+
+#[derive(Default)]
+struct Dissent<'s> {
+    endpoints: Vec<&'s EndpointId>,
+    pools: BTreeSet<&'s PoolId>,
+    /// Since when the first of them, agreed ms since 1970, and what its last probe said.
+    first: Option<(u64, &'s str)>,
+}
+
+/// One line for each probing node that has differed for more than ten minutes, and by that keeps TTLs short.
+pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let mut by_node: BTreeMap<(u64, bool), Dissent<'_>> = BTreeMap::new();
+    let pools = state.config.pools.values();
+    let disputes = pools.flat_map(|pool| state.disputes(pool).map(|endpoint| (&pool.id, endpoint)));
+    for (pool, endpoint) in disputes {
+        let agreed = state.health.agreed.get(endpoint);
+        let (up, agreed_since) = agreed.map_or((true, 0), |health| (health.up, health.since_ms));
+        for (node, vote) in state.counted(endpoint).filter(|(_, vote)| vote.up != up) {
+            let since = vote.since_ms.max(agreed_since);
+            if now_ms.saturating_sub(since) <= LONG_MS {
+                continue;
+            }
+            let dissent = by_node.entry((node, vote.up)).or_default();
+            dissent.endpoints.push(endpoint);
+            dissent.pools.insert(pool);
+            if dissent.first.is_none_or(|(first, _)| since < first) {
+                dissent.first = Some((since, &vote.reason));
+            }
+        }
+    }
+    let told = by_node.into_iter().map(|((node, up), of)| {
+        let name = node_name(state, node);
+        let (since, reason) = of.first.unwrap_or_default();
+        let word = if up { "up" } else { "down" };
+        let pools = of.pools.iter().map(|pool| pool.as_str()).collect::<Vec<_>>().join(", ");
+        format!(
+            "node {name} has seen {} {word} for {} ({reason}), unlike the other nodes: check the \
+             network from {name} to there (gslbctl health). Until this is resolved, answers from pool \
+             {pools} have the short TTL (ttl_min)",
+            first_and_more(&of.endpoints),
+            span_words(now_ms.saturating_sub(since) / 1_000)
+        )
+    });
+    told.collect()
+}
+
+/// Nodes that run and whose verdicts do not count all the same.
+pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+    if state.config.pools.values().all(|pool| pool.monitor.is_none()) {
+        return Vec::new();
+    }
+    let is_out = |node: &&NodeStatus| {
+        let probing_node = state.health.probing_nodes.get(&node.node.id);
+        node.heard && probing_node.is_some_and(|probing_node| !probing_node.live)
+    };
+    let told = nodes.iter().filter(is_out).map(|node| {
+        format!(
+            "the probe results of node {} are ignored. If this persists, check that it reaches one of \
+             its `references`",
+            node.node.name
+        )
+    });
+    told.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use gslb_state::{NodeRecord, ProbingNode, Vote};
+    use std::sync::Arc;
+
+    const MINUTE: u64 = 60_000;
+
+    /// Nodes 1 and 2 call both endpoints of a pool up, and node 3 down: one since minute 5, the other 6.
+    fn disputed() -> State {
+        let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
+        let probed = format!("{probed}[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n");
+        let mut state = declared(&probed);
+        let health = Arc::make_mut(&mut state.health);
+        for node in 1..=3 {
+            let (name, at) = (format!("n{node}"), String::new());
+            let record = NodeRecord { name, raft: at.clone(), api: at };
+            Arc::make_mut(&mut state.nodes).insert(node, record);
+            health.probing_nodes.insert(node, ProbingNode { incarnation: 1, seq: 1, live: true });
+        }
+        for (id, since) in [("web-fra-1", 5), ("web-iad-1", 6)] {
+            let vote = |node| {
+                let reason = if node == 3 { "no route to host" } else { "200" };
+                let since_ms = if node == 3 { since * MINUTE } else { 0 };
+                let (reason, is_confirmed) = (reason.to_owned(), false);
+                (node, Vote { up: node < 3, since_ms, reason, is_confirmed })
+            };
+            let id: EndpointId = id.parse().unwrap();
+            health.votes.insert(id.clone(), (1..=3).map(vote).collect());
+            Arc::make_mut(&mut state.disputed).insert(id);
+        }
+        state
+    }
+
+    #[test]
+    fn a_probing_node_that_differs_for_long_is_told_once_with_all_that_it_says() {
+        let state = disputed();
+        assert_eq!(dispute_warnings(&state, 15 * MINUTE), Vec::<String>::new());
+        let one = dispute_warnings(&state, 15 * MINUTE + 1);
+        let told = "node n3 has seen web-fra-1 down for 10 minutes (no route to host)";
+        assert!(one.len() == 1 && one[0].starts_with(told), "{one:?}");
+        let both = dispute_warnings(&state, 20 * MINUTE);
+        assert!(both.len() == 1 && both[0].contains("web-fra-1 and 1 more down"), "{both:?}");
+        assert!(both[0].contains("answers from pool web have the short TTL"), "{both:?}");
+    }
+
+    #[test]
+    fn a_probing_node_that_is_silent_says_nothing_different() {
+        let mut state = disputed();
+        let health = Arc::make_mut(&mut state.health);
+        health.probing_nodes.get_mut(&3).unwrap().live = false;
+        assert!(dispute_warnings(&state, 60 * MINUTE).is_empty());
+    }
+}

@@ -1,0 +1,44 @@
+//! Agrees on the addresses behind host names, by what the nodes find.
+
+use crate::control::Api;
+use crate::hosts::{Found, agreed, foreign_names};
+use crate::leader::propose;
+use gslb_model::DnsName;
+use gslb_state::Command;
+use gslb_state::hosts::PutHosts;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+
+const LOOK: Duration = Duration::from_secs(1);
+
+pub(crate) async fn follow(api: &Api) {
+    let mut names: (Option<Arc<_>>, BTreeSet<DnsName>) = (None, BTreeSet::new());
+    loop {
+        sleep(LOOK).await;
+        let state = api.parts.cluster.state();
+        if names.0.as_ref().is_none_or(|known| !Arc::ptr_eq(known, &state.config)) {
+            names = (Some(Arc::clone(&state.config)), foreign_names(&state.config));
+        }
+        let names = &names.1;
+        if names.is_empty() && state.hosts.is_empty() {
+            continue;
+        }
+        let told = api.found_hosts().await;
+        let mut hosts: BTreeMap<DnsName, Option<Vec<_>>> = BTreeMap::new();
+        for name in names {
+            let found: Vec<&Found> = told.iter().filter_map(|of| of.get(name)).collect();
+            let before = state.hosts.get(name);
+            let now = agreed(before, &found, state.nodes.len());
+            if now.as_ref() != before {
+                hosts.insert(name.clone(), now);
+            }
+        }
+        let unused = state.hosts.keys().filter(|name| !names.contains(*name));
+        hosts.extend(unused.map(|name| (name.clone(), None)));
+        if !hosts.is_empty() {
+            propose(api, Command::PutHosts(PutHosts { hosts })).await;
+        }
+    }
+}

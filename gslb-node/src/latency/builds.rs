@@ -1,0 +1,122 @@
+//! Builds the next latency table before it becomes active, and tracks such builds for the node's report.
+
+use gslb_api::PendingBuilds;
+use gslb_model::latency::Measured;
+use gslb_state::State;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::compiling::{Compiling, aside};
+use crate::fallback::Fallback;
+use crate::geoip::tables::PlaceTables;
+
+/// The progress of this node with pending latency tables and GeoIP rollouts. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct BuildProgress(Arc<Mutex<Progress>>);
+
+#[derive(Default)]
+struct Progress {
+    /// The latency table that was built last.
+    latency_built: Weak<Measured>,
+    latency_since: Option<Instant>,
+    geoip_since: Option<Instant>,
+}
+
+impl BuildProgress {
+    /// Returns the builds that this node has not finished at `state`.
+    pub(crate) fn report(&self, state: &State) -> PendingBuilds {
+        let progress = self.lock();
+        let elapsed_ms =
+            |since: Instant| since.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
+        // The task may not have seen the table yet.
+        let is_due = progress.unbuilt_table(state).is_some();
+        PendingBuilds {
+            latency_ms: progress.latency_since.map(elapsed_ms).or(is_due.then_some(0)),
+            geoip_ms: progress.geoip_since.map(elapsed_ms),
+        }
+    }
+
+    /// Records that GeoIP files are being fetched, loaded or built.
+    pub(crate) fn start_geoip(&self) {
+        self.lock().geoip_since = Some(Instant::now());
+    }
+
+    pub(crate) fn finish_geoip(&self) {
+        self.lock().geoip_since = None;
+    }
+
+    /// Builds the serving set for each pending latency table, until the node ends.
+    pub(crate) async fn build_latency_tables(
+        self,
+        compiling: Compiling,
+        fallback: Fallback,
+        mut states: watch::Receiver<Arc<State>>,
+        tables: watch::Receiver<PlaceTables>,
+    ) {
+        loop {
+            let has_unbuilt = |state: &Arc<State>| self.lock().unbuilt_table(state).is_some();
+            let Ok(state) = states.wait_for(has_unbuilt).await.map(|state| Arc::clone(&state))
+            else {
+                return;
+            };
+            let Some(table) = state.latency.next.clone() else { continue };
+            let mut next = State::clone(&fallback.filter(&state));
+            if next.latency.next.is_none() {
+                // Such a table has killed this node. The others need not wait for it.
+                self.lock().latency_built = Arc::downgrade(&table);
+                continue;
+            }
+            Arc::make_mut(&mut next.latency).measured = Arc::clone(&table);
+            let (compiling, places) = (compiling.clone(), Arc::clone(tables.borrow().of(&next)));
+            self.lock().latency_since = Some(Instant::now());
+            // A failed build counts as finished: waiting would not change the result.
+            let fallback = fallback.clone();
+            let build = move || fallback.attempting(&next, || compiling.try_next(&next, &places));
+            if let Err(error) = aside(build).await.flatten() {
+                tracing::warn!(error, "cannot build the next latency table");
+            }
+            let mut progress = self.lock();
+            (progress.latency_built, progress.latency_since) = (Arc::downgrade(&table), None);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Progress> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Progress {
+    fn unbuilt_table<'s>(&self, state: &'s State) -> Option<&'s Arc<Measured>> {
+        state.latency.next.as_ref().filter(|next| Arc::as_ptr(next) != self.latency_built.as_ptr())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dnssec::keyring::Keyring;
+
+    fn with_next_table() -> Arc<State> {
+        let mut state = State::default();
+        Arc::make_mut(&mut state.latency).next = Some(Arc::default());
+        Arc::new(state)
+    }
+
+    #[tokio::test]
+    async fn a_latency_table_is_reported_as_pending_until_that_table_is_built() {
+        let (progress, first) = (BuildProgress::default(), with_next_table());
+        assert_eq!(progress.report(&State::default()), PendingBuilds::default());
+        assert_eq!(progress.report(&first).latency_ms, Some(0));
+
+        // Without senders the task ends once it has nothing left to build.
+        let (_, states) = watch::channel(Arc::clone(&first));
+        let (_, tables) = watch::channel(PlaceTables::new(geo::PlaceTable::empty()));
+        let compiling = Compiling::new(0, Keyring::default());
+        let data = tempfile::tempdir().unwrap();
+        let fallback = Fallback::open(data.path());
+        progress.clone().build_latency_tables(compiling, fallback, states, tables).await;
+        assert_eq!(progress.report(&first).latency_ms, None);
+        assert_eq!(progress.report(&with_next_table()).latency_ms, Some(0));
+    }
+}

@@ -1,0 +1,153 @@
+//! Makes the table of measured round trips that all nodes answer by, of what load balancers reported to any of them.
+
+use super::rtt::hour;
+use crate::context;
+use crate::context::activation::Pending;
+use crate::control::Api;
+use crate::leader::propose;
+use crate::trial::admission::Subject;
+use gslb_api::NodeReport;
+use gslb_clock::unix_ms;
+use gslb_model::latency::{Measured, Samples};
+use gslb_state::command::StageChunk;
+use gslb_state::latency::{Latency, PutMeasured, UseMeasured};
+use gslb_state::{Command, Generation, Revision, State};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+
+/// How often a table may replace another one, ms.
+const EVERY_MS: u64 = 600_000;
+/// How often it looks whether there is a first one.
+const LOOK: Duration = Duration::from_secs(2);
+
+/// The rows that a member of an older release is assumed to build in a second.
+const UNREPORTED_ROWS_PER_S: u64 = 10_000;
+
+/// A table that is replicated but not active yet.
+pub(crate) struct PendingTable {
+    pub(crate) table: Arc<Measured>,
+    /// A revision that has this table. Reports from earlier revisions may be about another table.
+    pub(crate) seen_at: Revision,
+    /// The time allowed to members of older releases, which build the table but do not report that.
+    pub(crate) unreported_build_time: Duration,
+}
+
+impl Pending for PendingTable {
+    const NAME: &'static str = "latency table";
+
+    fn is_pending(&self, state: &State) -> bool {
+        state.latency.next.as_ref().is_some_and(|next| Arc::ptr_eq(next, &self.table))
+    }
+
+    fn is_built(&self, report: &NodeReport, waited: Duration) -> bool {
+        match report.building {
+            Some(building) => report.revision >= self.seen_at && building.latency_ms.is_none(),
+            None => waited >= self.unreported_build_time,
+        }
+    }
+
+    fn is_usable_unbuilt(&self) -> bool {
+        true
+    }
+}
+
+/// The table that was pending or active at the last poll.
+struct NewestTable(Arc<Measured>);
+
+impl NewestTable {
+    /// Records the newest table, and returns whether a rollback has replaced the previous one.
+    ///
+    /// `held` does not show a rollback that was resumed between two polls.
+    fn was_rolled_back(&mut self, latency: &Latency) -> bool {
+        let newest = latency.next.as_ref().unwrap_or(&latency.measured);
+        let previous = std::mem::replace(&mut self.0, Arc::clone(newest));
+        latency.next.is_none() && !Arc::ptr_eq(&previous, newest)
+    }
+}
+
+pub(crate) async fn follow(api: &Api) {
+    let (mut looked, mut is_due): (Option<Instant>, bool) = (None, false);
+    let mut newest = NewestTable(Arc::clone(&api.parts.cluster.state().latency.measured));
+    loop {
+        sleep(LOOK).await;
+        let state = api.parts.cluster.state();
+        let latency = &state.latency;
+        is_due |= newest.was_rolled_back(latency);
+        if state.generation < Generation::FOURTEENTH || latency.held.is_some() {
+            // Once an operator lets new tables come, one is due.
+            is_due = true;
+            continue;
+        }
+        if let Some(next) = &latency.next {
+            let rows = next.extra.rows().len() as u64;
+            let pending = PendingTable {
+                table: Arc::clone(next),
+                seen_at: state.revision(),
+                unreported_build_time: Duration::from_secs(rows / UNREPORTED_ROWS_PER_S),
+            };
+            if context::activation::wait(api, &pending).await {
+                propose(api, Command::UseMeasured(UseMeasured {})).await;
+            }
+            continue;
+        }
+        let every = Duration::from_millis(EVERY_MS);
+        let is_new = unix_ms().saturating_sub(latency.at_ms) < EVERY_MS;
+        let is_early = is_new || looked.is_some_and(|at| at.elapsed() < every);
+        let is_forced = api.latency_override.take();
+        let is_refused = api.refusals.is_recent(&Subject::Latency);
+        if (is_refused || (!latency.measured.is_empty() && is_early)) && !(is_due || is_forced) {
+            continue;
+        }
+        (looked, is_due) = (Some(Instant::now()), false);
+        let samples = api.all_round_trips().await;
+        let (places, before) = (api.parts.local.places(), latency.measured.clone());
+        let config = state.config.clone();
+        let work = move || {
+            let place_of = |network: geo::Prefix| places.place_of(network.address()).0.clone();
+            let samples = Samples::new(&config.regions, samples, place_of);
+            let measured = samples.estimate(&before, hour());
+            measured.differs(&before).then(|| Arc::new(measured))
+        };
+        if let Ok(Some(measured)) = spawn_blocking(work).await
+            && api.try_latency(&measured, is_forced).await
+        {
+            put(api, &measured).await;
+        }
+    }
+}
+
+async fn put(api: &Api, measured: &Measured) {
+    let (chunks, put) = PutMeasured::of(measured);
+    for bytes in chunks {
+        if !propose(api, Command::StageChunk(StageChunk { bytes })).await {
+            return;
+        }
+    }
+    if propose(api, Command::PutMeasured(put)).await {
+        let (networks, regions) = (measured.networks, measured.reporting.len());
+        tracing::info!(networks, regions, "new table of measured round trips");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rollback_that_was_resumed_between_two_polls_is_detected() {
+        let (old, new) = (Arc::<Measured>::default(), Arc::<Measured>::default());
+        let latency = |measured: &Arc<Measured>, next: Option<&Arc<Measured>>| Latency {
+            measured: Arc::clone(measured),
+            next: next.cloned(),
+            ..Latency::default()
+        };
+        let (pending, active, resumed) =
+            (latency(&old, Some(&new)), latency(&new, None), latency(&old, None));
+        let mut newest = NewestTable(Arc::clone(&old));
+        let polls = [&pending, &active, &active, &resumed, &resumed, &pending, &resumed];
+        let detected = polls.map(|latency| newest.was_rolled_back(latency));
+        assert_eq!(detected, [false, false, false, true, false, false, true]);
+    }
+}

@@ -1,0 +1,100 @@
+//! Accepts and shows the round trips that load balancers measured.
+
+use super::rtt::hour;
+use crate::control::{Api, ApiError, Body, Operator, Params, Result};
+use axum::Json;
+use gslb_api::{
+    DetourLine, LatencyReply, LatencyReport, LatencyTaken, MeasuredLatency, MeasuredNetwork,
+    ReadParams, RolledBack,
+};
+use gslb_model::latency::{Detour, Measured, Sample, least_tenths};
+use gslb_state::Role;
+
+/// Most networks of one report.
+const NETWORKS_MAX: usize = 1_000;
+
+/// `POST /v1/latency/reports`: round trips that a load balancer measured, to any node.
+pub(crate) async fn report(
+    api: Api,
+    operator: Operator,
+    Body(report): Body<LatencyReport>,
+) -> Result<Json<LatencyTaken>> {
+    let state = api.parts.cluster.state();
+    let (who, grant, id) = (&operator.who.name, &operator.who.grant, &report.region);
+    let is_outside = grant.is_limited() && !grant.regions.contains(id);
+    if grant.role == Role::Viewer || is_outside {
+        let what = format!("{who} is {grant}; this needs the role reporter for {id}");
+        return Err(ApiError::forbidden(what));
+    }
+    let Some(region) = state.config.regions.get(id) else {
+        return Err(ApiError::not_found(format!("there is no region {id}")));
+    };
+    if report.networks.len() > NETWORKS_MAX {
+        let what = format!("a report has at most {NETWORKS_MAX} networks: send several");
+        return Err(ApiError::bad_request(what));
+    }
+    let (places, hour) = (api.parts.local.places(), hour());
+    let (mut samples, mut taken) = (Vec::new(), LatencyTaken::default());
+    for MeasuredNetwork { clients, ms, connections } in report.networks {
+        let site = if clients.address().is_ipv4() { 24 } else { 48 };
+        if clients.length() != site {
+            let what = format!("{clients}: expected a /24 of IPv4 or a /48 of IPv6 addresses");
+            return Err(ApiError::bad_request(what));
+        }
+        if !(0.0..=6_000.0).contains(&ms) {
+            return Err(ApiError::bad_request(format!("{ms} is not within 0 to 6000 ms")));
+        }
+        let tenths = (ms * 10.0).round() as u16;
+        // It counts, too: a region of which much is impossible is not believed in the rest either.
+        let (place, _) = places.place_of(clients.address());
+        if u32::from(tenths) >= least_tenths(place, region) {
+            taken.taken += 1;
+        } else {
+            taken.impossible += 1;
+        }
+        samples.push(Sample { network: clients, region: id.clone(), tenths, connections, hour });
+    }
+    let reporter = if report.reporter.is_empty() { who } else { &report.reporter };
+    api.round_trips.add(reporter, samples);
+    Ok(Json(taken))
+}
+
+/// `GET /v1/latency`: what load balancers measured, and where another region than the nearest is faster.
+pub(crate) async fn latency(
+    api: Api,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<LatencyReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    let latency = &state.latency;
+    let rolled_back = latency.held.as_ref();
+    Ok(Json(LatencyReply {
+        revision: state.revision(),
+        read,
+        measured: told(&latency.measured),
+        at_ms: Some(latency.at_ms).filter(|at| *at > 0),
+        rolled_back: rolled_back
+            .map(|of| RolledBack { by: of.by.clone(), reason: of.reason.clone() }),
+    }))
+}
+
+pub(crate) fn told(measured: &Measured) -> MeasuredLatency {
+    let weight = |of: &Detour| f64::from(of.per_mille);
+    let all: f64 = measured.detours.iter().map(weight).sum();
+    let gain: f64 = measured.detours.iter().map(|of| weight(of) * f64::from(of.gain_tenths)).sum();
+    let line = |of: &Detour| DetourLine {
+        country: of.country.map(|code| code.to_string()),
+        nearest: of.nearest.to_string(),
+        fastest: of.fastest.to_string(),
+        gain_ms: f64::from(of.gain_tenths) / 10.0,
+        percent: weight(of) / 10.0,
+    };
+    MeasuredLatency {
+        reporting: measured.reporting.iter().map(ToString::to_string).collect(),
+        doubted: measured.doubted.iter().map(ToString::to_string).collect(),
+        networks: measured.networks,
+        // No part at all is summed up to a negative 0.
+        detour_percent: all.max(0.0) / 10.0,
+        gain_ms: if all > 0.0 { (gain / all).round() / 10.0 } else { 0.0 },
+        detours: measured.detours.iter().map(line).collect(),
+    }
+}

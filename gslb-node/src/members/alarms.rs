@@ -1,0 +1,390 @@
+//! What an operator should know of the members of the cluster, and what to do.
+
+use super::upgrade::generations;
+use crate::context::words::{Members, span_words};
+use gslb_api::MemberKind;
+use gslb_state::{Generation, Revision};
+use std::collections::BTreeSet;
+
+impl Members<'_> {
+    /// What is wrong with the members, or on its way, the most pressing first. The agreed state is at `at`, and
+    /// written in the format of `generation`.
+    pub(crate) fn alarms(&self, at: Revision, generation: Generation) -> Vec<String> {
+        let mut alarms: Vec<String> = self.quorum().into_iter().collect();
+        alarms.extend(self.silence());
+        alarms.extend(generations(self.nodes, generation));
+        alarms.extend(self.ailments(at));
+        alarms.extend(self.lost_entries());
+        alarms.extend(self.clocks());
+        alarms.extend(self.node_roles());
+        alarms
+    }
+
+    fn lost_entries(&self) -> impl Iterator<Item = String> {
+        let lost: BTreeSet<u64> =
+            self.reports().flat_map(|report| report.lost_entries.iter().copied()).collect();
+        lost.into_iter().map(|id| {
+            let node = self.name(id);
+            format!(
+                "node {node} lost changes that it had already confirmed. The leader has sent them again, \
+                 but the next loss could undo a change for the whole cluster. Either its disk loses writes \
+                 when the power fails: turn off the write cache (hdparm -W 0) or use a disk with power-loss \
+                 protection. Or an old copy of its data folder was restored: never do that"
+            )
+        })
+    }
+
+    fn clocks(&self) -> impl Iterator<Item = String> {
+        self.reports().flat_map(|report| &report.clocks_apart_s).map(move |(id, by)| {
+            let (node, how) = (self.name(*id), if *by > 0 { "ahead of" } else { "behind" });
+            let span = span_words(by.unsigned_abs());
+            format!(
+                "the clock of node {node} is {span} {how} the others. The cluster goes by the other \
+                 clocks. Correct the clock (chronyc tracking, timedatectl)"
+            )
+        })
+    }
+
+    /// What operators asked of nodes, until it is over.
+    fn node_roles(&self) -> Vec<String> {
+        let mut told = Vec::new();
+        for status in self.nodes {
+            let (node, role) = (&status.node.name, status.node.seat);
+            if role.drained {
+                told.push(format!(
+                    "node {node} is drained: it cannot be leader, and /readyz answers 503. To end \
+                     this: gslbctl node drain {node} --clear"
+                ));
+            }
+            if let Some(by) = role.replaced_by
+                && status.node.member == MemberKind::Voter
+            {
+                let by = self.name(by);
+                told.push(format!(
+                    "node {node} will be replaced by {by} as soon as {by} has caught up"
+                ));
+            }
+        }
+        told
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::config::WhenStale;
+    use gslb_api::{
+        DiskPace, Miss, NodeLine, NodeReport, NodeStatus, SeatLine, Space, SpaceLevel, Way,
+    };
+    use gslb_consensus::raft::{Member, RaftStatus, Role, Timers};
+    use std::collections::BTreeMap;
+
+    const AT: Revision = Revision { history: 1, index: 40 };
+
+    /// A cluster of voters as node 1 sees it, all well.
+    struct Seen {
+        nodes: Vec<NodeStatus>,
+        raft: RaftStatus,
+    }
+
+    impl Seen {
+        fn new(voters: u64) -> Self {
+            let member = |id| Member { id, voter: true, raft: String::new() };
+            let raft = RaftStatus {
+                node_id: 1,
+                leader: Some(1),
+                role: Role::Leader,
+                term: 1,
+                last_log_index: 1,
+                applied_index: 1,
+                members: (1..=voters).map(member).collect(),
+                quorum_age_ms: Some(0),
+                halted: None,
+                has_wrong_data_folder: false,
+                stray: None,
+                lost_entries: BTreeSet::new(),
+                space: Space::default(),
+                disk: DiskPace::default(),
+                clocks_apart_s: BTreeMap::new(),
+            };
+            let way = Way { heard: true, rtt_ms: Some(1), ..Way::default() };
+            let ways = |id| (1..=voters).filter(|o| *o != id).map(|o| (o, way.clone())).collect();
+            let nodes = (1..=voters).map(|id| node(id, ways(id))).collect();
+            Self { nodes, raft }
+        }
+
+        fn report(&mut self, id: usize) -> &mut NodeReport {
+            self.nodes[id - 1].report.as_mut().unwrap()
+        }
+
+        /// Node `by` gets no answer from node `id`.
+        fn misses(mut self, by: usize, id: usize, missed: Miss) -> Self {
+            let way = Way { missed: Some(missed), ..Way::default() };
+            self.report(by).ways.insert(id as u64, way);
+            if by == 1 {
+                let node = &mut self.nodes[id - 1];
+                (node.heard, node.heard_ms_ago) = (false, Some(12_000));
+            }
+            self
+        }
+
+        /// Nobody gets an answer from node `id`.
+        fn lost(mut self, id: usize, missed: Miss) -> Self {
+            for by in (1..=self.nodes.len()).filter(|by| *by != id) {
+                self = self.misses(by, id, missed);
+            }
+            self
+        }
+
+        fn told(&self) -> Vec<String> {
+            let timers = Timers::Region;
+            let (nodes, raft, when_stale) = (&self.nodes, &self.raft, WhenStale::Serve);
+            Members { nodes, raft, timers, when_stale }.alarms(AT, Generation::NEWEST)
+        }
+    }
+
+    pub(crate) fn node(id: u64, ways: BTreeMap<u64, Way>) -> NodeStatus {
+        let name = format!("n{id}");
+        let node = NodeLine {
+            id,
+            name: name.clone(),
+            raft: format!("192.0.2.{id}:8054"),
+            member: MemberKind::Voter,
+            leads: id == 1,
+            ..NodeLine::default()
+        };
+        let report = NodeReport {
+            id,
+            name,
+            version: "1.0.0".into(),
+            role: "follower".into(),
+            leader: Some(1),
+            term: 1,
+            ways,
+            reads_generation: Generation::NEWEST,
+            revision: AT,
+            served: AT,
+            ..NodeReport::default()
+        };
+        NodeStatus { node, heard: true, heard_ms_ago: Some(0), report: Some(report) }
+    }
+
+    /// One line for each text, of which `...` stands for what is left out.
+    #[track_caller]
+    fn assert_told(seen: &Seen, wanted: &[&str]) {
+        let told = seen.told();
+        assert_eq!(told.len(), wanted.len(), "{told:#?}");
+        for (line, parts) in told.iter().zip(wanted) {
+            for part in parts.split(" ... ") {
+                assert!(line.contains(part), "{part:?} is not in {line:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_cluster_that_is_well_has_nothing_to_tell() {
+        assert_told(&Seen::new(3), &[]);
+    }
+
+    #[test]
+    fn an_upgrade_is_told_until_it_is_finished_and_who_is_left_behind() {
+        let [first, second]: [Generation; 2] = [1, 2].map(|at| at.to_string().parse().unwrap());
+        let told = |reads: [Option<u16>; 3], at| {
+            let mut seen = Seen::new(3);
+            for (id, reads) in (1..).zip(reads) {
+                match reads {
+                    Some(reads) => {
+                        seen.report(id).reads_generation = reads.to_string().parse().unwrap();
+                    }
+                    None => seen.nodes[id - 1].heard = false,
+                }
+            }
+            generations(&seen.nodes, at)
+        };
+        assert_eq!(told([Some(1); 3], first), [""; 0]);
+        assert_eq!(told([Some(2); 3], second), [""; 0]);
+        assert_eq!(told([Some(2); 3], first), [""; 0], "it rises in a moment");
+        assert_eq!(told([Some(2), Some(2), None], second), [""; 0]);
+        let unfinished = told([Some(1), Some(2), None], first);
+        let wanted = "the upgrade is not finished: n1 runs an older version, n3 is unreachable. ";
+        assert!(unfinished[0].starts_with(wanted), "{unfinished:?}");
+        let lost = told([Some(2), Some(1), Some(2)], second);
+        assert!(lost[0].starts_with("node n2 runs a version that is too old"), "{lost:?}");
+        assert_eq!((unfinished.len(), lost.len()), (1, 1));
+    }
+
+    #[test]
+    fn a_silent_voter_is_told_with_how_many_more_may_be_lost_and_why_it_is_silent() {
+        let refused = Seen::new(3).lost(2, Miss::Refused);
+        assert_told(
+            &refused,
+            &[
+                "1 of 3 voters unreachable or stopped: n2. If one more fails ... gslbctl node replace",
+                "node n2 has been unreachable for 12 s ... 192.0.2.2:8054 refuses ... Start it ... code 3",
+            ],
+        );
+        let frozen = Seen::new(5).lost(2, Miss::Silence);
+        let down = "node n2 has been unreachable ... is down or hangs ... Check the machine";
+        assert_told(&frozen, &["1 of 5 voters unreachable or stopped: n2. 1 more can fail", down]);
+        let other = Seen::new(5).lost(4, Miss::Distrust);
+        assert_told(&other, &["stopped: n4", "certificates do not match ... clocks"]);
+    }
+
+    #[test]
+    fn a_lost_quorum_is_told_with_who_is_missing_and_the_way_out() {
+        let mut seen = Seen::new(3).lost(2, Miss::Silence).lost(3, Miss::Silence);
+        seen.raft.leader = None;
+        let told = seen.told();
+        for part in [
+            "no leader: changes are refused",
+            "needs 2 of 3 voters; n1 reaches 1, including itself",
+            "If n2, n3 are running, n1 is cut off",
+            "new addresses, list these as `peers`",
+            "gslbctl snapshot restore --help",
+        ] {
+            assert!(told[0].contains(part), "{told:#?}");
+        }
+        seen.raft.leader = Some(1);
+        let told = seen.told();
+        assert!(told[0].starts_with("changes may be refused. A quorum needs 2"), "{told:#?}");
+        let mut election = Seen::new(3).lost(2, Miss::Refused);
+        election.raft.leader = None;
+        let told = election.told();
+        assert!(
+            told[0].contains("2 of 3 voters are reachable, so an election is in progress"),
+            "{told:?}"
+        );
+        let mut old = Seen::new(3);
+        old.raft.quorum_age_ms = Some(9_000);
+        let told = old.told();
+        assert!(told[0].starts_with("no quorum for 9 s, as seen from this node"), "{told:?}");
+    }
+
+    #[test]
+    fn a_way_that_is_cut_is_told_as_such_and_not_as_a_dead_node() {
+        // Node 1, which is asked, does not hear node 2; node 3 does.
+        let seen = Seen::new(3).misses(1, 2, Miss::Silence);
+        assert_told(
+            &seen,
+            &[
+                "stopped: n2",
+                "node n1 cannot reach n2 (192.0.2.2:8054), although other nodes can ... firewalls",
+            ],
+        );
+        // Between two others, one way only.
+        let seen = Seen::new(3).misses(2, 3, Miss::Silence);
+        assert_told(&seen, &["node n2 cannot reach n3 ... between the two"]);
+    }
+
+    #[test]
+    fn a_way_that_is_long_is_told_with_the_timers_that_fit() {
+        let mut seen = Seen::new(3);
+        for (by, to) in [(1, 3), (3, 1)] {
+            seen.report(by).ways.get_mut(&to).unwrap().rtt_ms = Some(80 + to);
+        }
+        assert_told(
+            &seen,
+            &["between n1 and n3 83 ms: ... \"region\" allow at most 25 ms ... \"continent\""],
+        );
+        seen.report(1).ways.get_mut(&2).unwrap().rtt_ms = Some(900);
+        assert_told(&seen, &["n1 and n2 900 ms, n1 and n3 83 ms ... gslbctl node demote"]);
+    }
+
+    #[test]
+    fn what_a_node_says_is_wrong_with_itself_is_told_with_what_to_do() {
+        let mut seen = Seen::new(3);
+        let slow = DiskPace {
+            last_minute: 30,
+            slow: 7,
+            slowest_ms: 310,
+            limit_ms: 50,
+            ..DiskPace::default()
+        };
+        seen.report(1).disk = slow;
+        seen.report(2).role = "stopped".into();
+        seen.report(2).halted = Some("Input/output error".into());
+        seen.report(2).served = Revision { history: 1, index: 3 };
+        seen.report(3).halted = Some("entry 7: unknown command".into());
+        seen.report(3).version = "0.9.0".into();
+        assert_told(
+            &seen,
+            &[
+                "stopped: n2. If one more",
+                "node n1: its disk is slow ... 7 of 30 log writes ... more than 50 ms ... iostat",
+                "node n2 gets no updates, but still answers DNS queries: Input/output error ... smartctl",
+                "node n3 gets no updates: entry 7 ... Upgrade it to the version of the others",
+                "0.9.0 on n3; 1.0.0 on n1, n2 ... one at a time",
+            ],
+        );
+        let mut seen = Seen::new(3);
+        let full = Space { level: SpaceLevel::Full, ..Space::default() };
+        (seen.report(2).space, seen.report(2).halted) = (full, Some(full.to_string()));
+        seen.report(3).served = Revision { history: 1, index: 39 };
+        seen.report(3).subtracted = vec!["f1".into(), "f2".into()];
+        seen.report(3).backup_failed = Some("no room".into());
+        seen.report(3).sealed = Some("it has none".into());
+        seen.report(3).audit_missing = Some("records 3 to 9 are not here".into());
+        assert_told(
+            &seen,
+            &[
+                "node n2: the disk is full ... Free up ",
+                "node n3 removed f1, f2 from its answers without a quorum, because its own probes fail",
+                "node n3 could not save its backup: no room",
+                "node n3 cannot open the cluster's keys: it has none. ... Copy cluster.key",
+                "node n3 lacks part of the audit trail: records 3 to 9 ... gslbctl audit verify",
+                "node n3 is behind: it serves revision 1.39, the cluster is at 1.40",
+            ],
+        );
+    }
+
+    #[test]
+    fn a_node_whose_data_was_emptied_or_swapped_is_told_as_such() {
+        let mut seen = Seen::new(3);
+        seen.report(2).is_stranger = true;
+        seen.report(2).served = Revision::default();
+        assert_told(
+            &seen,
+            &[
+                "1 of 3 voters unreachable or stopped: n2",
+                "node n2 has the wrong data folder ... Put the old folder back ... gslbctl node remove n2",
+            ],
+        );
+    }
+
+    #[test]
+    fn a_disk_that_loses_what_was_confirmed_is_reported_once() {
+        let mut seen = Seen::new(3);
+        for id in [1, 3] {
+            seen.report(id).lost_entries = BTreeSet::from([2]);
+        }
+        assert_told(&seen, &["node n2 lost changes ... hdparm -W 0"]);
+    }
+
+    #[test]
+    fn a_clock_that_is_apart_is_told_with_what_to_do() {
+        assert_eq!(span_words(400 * 86_400 + 7), "400 days");
+        assert_eq!((span_words(3), span_words(7_200)), ("3 s".to_owned(), "2 hours".to_owned()));
+        let mut seen = Seen::new(3);
+        seen.report(1).clocks_apart_s = BTreeMap::from([(2, -34_560_000)]);
+        assert_told(
+            &seen,
+            &[
+                "the clock of node n2 is 400 days behind the others ... Correct the clock (chronyc tracking",
+            ],
+        );
+    }
+
+    #[test]
+    fn what_an_operator_asked_of_a_node_is_told_until_it_is_over() {
+        let mut seen = Seen::new(3);
+        seen.nodes[0].node.seat = SeatLine { drained: true, ..SeatLine::default() };
+        seen.nodes[1].node.seat = SeatLine { replaced_by: Some(1), ..SeatLine::default() };
+        assert_told(
+            &seen,
+            &[
+                "gslbctl node drain n1 --clear",
+                "node n2 will be replaced by n1 as soon as n1 has caught up",
+            ],
+        );
+    }
+}

@@ -1,0 +1,93 @@
+//! Whether changes are accepted, and how many voters more may be lost.
+
+use crate::context::words::Members;
+use gslb_consensus::raft::RaftStatus;
+use gslb_state::Revision;
+
+/// A leader hears of its quorum several times within this, whatever the timers, ms.
+const QUORUM_AGE_MS_MAX: u64 = 8_000;
+
+/// What a node says first that was removed: it hears nothing any more, and all else that it says is old.
+pub(crate) const REMOVED: &str = "this node was removed from the cluster, so this status \
+                                              is outdated: use another node (`servers` in ctl.toml), \
+                                              and stop this one. To join again it needs empty folders";
+
+pub(crate) fn is_lost(raft: &RaftStatus) -> bool {
+    raft.leader.is_none() || raft.quorum_age_ms.is_some_and(|ms| ms > QUORUM_AGE_MS_MAX)
+}
+
+/// Whether this node heard lately that there is a quorum; not before it has heard anything at all.
+pub(crate) fn hears_a_quorum(raft: &RaftStatus) -> bool {
+    !is_lost(raft) && raft.quorum_age_ms.is_some()
+}
+
+impl Members<'_> {
+    /// Why no change is accepted, or how near to that the cluster is.
+    pub(crate) fn quorum(&self) -> Option<String> {
+        let meanwhile = if self.has_state() {
+            format!("changes are refused; {}", self.when_stale.in_words())
+        } else {
+            "changes are refused, and this node has no data yet to answer DNS queries".to_owned()
+        };
+        let (lost, of) = self.lost_voters();
+        match self.raft.quorum_age_ms {
+            _ if self.raft.leader.is_none() => {
+                Some(format!("no leader: {meanwhile}. {}", self.way_out(&lost, of)))
+            }
+            Some(ms) if ms > QUORUM_AGE_MS_MAX => {
+                let (seconds, way_out) = (ms / 1_000, self.way_out(&lost, of));
+                Some(format!(
+                    "no quorum for {seconds} s, as seen from this node: {meanwhile}. {way_out}"
+                ))
+            }
+            _ if lost.is_empty() => None,
+            _ => Some(self.margin(&lost, of)),
+        }
+    }
+
+    /// Whether the asked node has anything to answer by: one that never joined has not.
+    fn has_state(&self) -> bool {
+        let asked = self.reports().find(|report| report.id == self.raft.node_id);
+        self.raft.applied_index > 0
+            && asked.is_none_or(|report| report.served > Revision::default())
+    }
+
+    fn way_out(&self, lost: &[u64], of: usize) -> String {
+        let (needed, heard) = (of / 2 + 1, of - lost.len());
+        if of == 0 {
+            return "This node has not joined: it waits until the other nodes reach it. Check that they run, and \
+                    that its address in [raft] is the one that `gslbctl node add` was given"
+                .to_owned();
+        }
+        if heard >= needed {
+            return format!(
+                "{heard} of {of} voters are reachable, so an election is in progress. If it takes \
+                 longer than half a minute, look for errors in the logs of the nodes"
+            );
+        }
+        let (asked, names) = (self.name(self.raft.node_id), self.names(lost));
+        format!(
+            "A quorum needs {needed} of {of} voters; {asked} reaches {heard}, including itself. If \
+             {names} are running, {asked} is cut off: check its network. Otherwise start them again. \
+             If they have new addresses, list these as `peers` in [raft] of every node.toml, and restart \
+             the nodes. If they are lost for good: gslbctl snapshot restore --help"
+        )
+    }
+
+    fn margin(&self, lost: &[u64], of: usize) -> String {
+        if of - lost.len() < of / 2 + 1 {
+            // Raft has not given up yet, or hears more than this node's own calls do.
+            return format!("changes may be refused. {}", self.way_out(lost, of));
+        }
+        let spare = (of.saturating_sub(1) / 2).saturating_sub(lost.len());
+        let (count, names) = (lost.len(), self.names(lost));
+        let lost = format!("{count} of {of} voters unreachable or stopped: {names}");
+        match spare {
+            0 => format!(
+                "{lost}. If one more fails, changes are refused. Start it again, or add a node and run gslbctl \
+                 node replace"
+            ),
+            more => format!("{lost}. {more} more can fail before changes are refused"),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! What a node says is wrong with itself, and what to do.
+
+use crate::context::words::{Members, span_words};
+use crate::serving::warnings::has_failed_build;
+use gslb_api::{DiskPace, NodeReport, NodeRole, SIGNATURES_LOW_S, SpaceLevel};
+use gslb_state::Revision;
+use std::collections::BTreeMap;
+
+impl Members<'_> {
+    /// What the nodes say is wrong with themselves; the agreed state is at `at`.
+    pub(crate) fn ailments(&self, at: Revision) -> Vec<String> {
+        let of_each = self.reports().flat_map(|report| ailments(report, at));
+        of_each.chain(self.versions()).collect()
+    }
+
+    fn versions(&self) -> Option<String> {
+        let mut by_version: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for report in self.reports() {
+            by_version.entry(&report.version).or_default().push(&report.name);
+        }
+        let all = by_version.iter().map(|(v, names)| format!("{v} on {}", names.join(", ")));
+        let all = all.collect::<Vec<_>>().join("; ");
+        (by_version.len() > 1).then(|| {
+            format!(
+                "the nodes run different versions: {all}. Upgrade all to the newest, one at a time"
+            )
+        })
+    }
+}
+
+fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
+    let name = &report.name;
+    let mut told = Vec::new();
+    if report.space.level != SpaceLevel::Roomy {
+        told.push(format!("node {name}: {}", report.space));
+    }
+    if report.is_stranger {
+        told.push(format!(
+            "node {name} has the wrong data folder: not the one with which it joined the cluster. It \
+             gets no updates and cannot vote. Put the old folder back; if it is lost: gslbctl node \
+             remove {name}, then add a new node (gslbctl node add)"
+        ));
+    }
+    if let Some(stray) = report.stray {
+        told.push(format!(
+            "node {stray} still runs although it was removed, or dates from before the cluster was \
+             restored. It contacts node {name} and gives outdated answers. Stop it and empty its \
+             folders"
+        ));
+    }
+    match &report.halted {
+        // Of a full disk the line above says all.
+        Some(_) if report.space.level == SpaceLevel::Full => {}
+        Some(why) if report.role == NodeRole::Stopped => told.push(format!(
+            "node {name} gets no updates, but still answers DNS queries: {why}. It retries at least \
+             once a minute; if this persists, check the disk of its data folder (dmesg, smartctl -a, \
+             gslb-node data verify)"
+        )),
+        Some(why) => told.push(format!(
+            "node {name} gets no updates: {why}. It still answers, with outdated data. Upgrade it to \
+             the version of the others"
+        )),
+        None => {}
+    }
+    told.extend(slow_disk(name, &report.disk));
+    if !report.subtracted.is_empty() {
+        let whose = match report.feed {
+            None => "its own probes",
+            Some(_) => "probes of the node that it follows",
+        };
+        told.push(format!(
+            "node {name} removed {} from its answers without a quorum, because {whose} fail (when_stale in \
+             node.toml). This ends once the nodes agree on it again",
+            report.subtracted.join(", ")
+        ));
+    }
+    if let Some(why) = &report.backup_failed {
+        told.push(format!("node {name} could not save its backup: {why}"));
+    }
+    if let Some(why) = &report.sealed {
+        told.push(format!(
+            "node {name} cannot open the cluster's keys: {why}. No node can join through it, and signed zones may \
+             get SERVFAIL from it, at the latest after a restart. Copy cluster.key to its identity folder (mode 0600): \
+             from a healthy node or, after gslbctl cluster rotate-key, from the cluster's folder. If the keys were lost in \
+             a restore: gslbctl cluster issuer, and for each signed zone gslbctl dnssec disable ZONE --force"
+        ));
+    }
+    told.extend(old_signatures(report));
+    if let Some(says) = &report.audit_missing {
+        told.push(format!(
+            "node {name} lacks part of the audit trail: {says}. It keeps trying; gslbctl audit verify \
+             shows the progress"
+        ));
+    }
+    told.extend(behind(report, at));
+    told
+}
+
+/// Reports a node that does not serve the revision `at`, unless another warning gives the reason.
+fn behind(report: &NodeReport, at: Revision) -> Option<String> {
+    let is_explained = report.halted.is_some() || report.is_stranger || has_failed_build(report);
+    let NodeReport { name, served, .. } = report;
+    let advice = match &report.pending {
+        Some(pending) if pending.traffic_served >= at => {
+            "It is building a large change; its health, drains and weights are current"
+        }
+        _ => "If this persists, check its log and its network to the leader",
+    };
+    (*served < at && !is_explained).then(|| {
+        format!(
+            "node {name} is behind: it serves revision {served}, the cluster is at {at}. {advice}"
+        )
+    })
+}
+
+fn old_signatures(report: &NodeReport) -> Option<String> {
+    let of = report.signing.as_ref().filter(|of| of.ends_in_s < SIGNATURES_LOW_S)?;
+    Some(format!(
+        "node {}: its DNSSEC signatures expire in {}, then resolvers answer SERVFAIL. They were not renewed: check its \
+         log, its clock, and the node that it follows",
+        report.name,
+        span_words(of.ends_in_s)
+    ))
+}
+
+fn slow_disk(name: &str, disk: &DiskPace) -> Option<String> {
+    let DiskPace { last_minute, slow, slowest_ms, limit_ms, .. } = *disk;
+    disk.is_slow().then(|| {
+        format!(
+            "node {name}: its disk is slow: in the last minute {slow} of {last_minute} log writes \
+             took more than {limit_ms} ms, the slowest {slowest_ms} ms. This delays changes and can \
+             cost a leader its role. Check what else uses the disk (iostat -x 1), or put `data` on a \
+             faster one"
+        )
+    })
+}

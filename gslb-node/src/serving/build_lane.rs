@@ -1,0 +1,218 @@
+//! Builds serving sets with a new structure in the background, one at a time.
+//!
+//! Changes that arrive during a build are built together by the next one.
+
+use bytes::Bytes;
+use futures::future::OptionFuture;
+use gslb_clock as clock;
+use gslb_consensus::background::{Priority, on_thread};
+use gslb_data_path::compile::{Compiler, SigningLimit, ZoneKeys};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::compiled::Compiled;
+use super::inputs::{Inputs, Sources};
+use crate::compiling::{Compiling, aside};
+use crate::dns::sampler::Demand;
+use crate::dnssec::signatures::Signatures;
+use crate::fallback::Attempt;
+
+/// After a longer build, the background thread also applies the health changes that came meanwhile.
+const LONG_BUILD: Duration = Duration::from_millis(50);
+/// The limit on such rounds. The fast lane applies the rest when it activates the result.
+const CATCH_UP_ROUNDS: usize = 3;
+
+pub(super) struct BuildLane {
+    builder: Builder,
+    running: JoinSet<Result<Candidate, BuildError>>,
+    /// The inputs of the latest build, successful or not.
+    started_with: Option<Inputs>,
+    /// Whether a build is needed although the inputs are the same.
+    is_due: bool,
+    /// A compiler without an overlay, whose names the next build takes over.
+    compacted: Option<Compiler>,
+}
+
+/// The parts of the node that a build uses.
+#[derive(Clone)]
+pub(super) struct Builder {
+    pub(super) compiling: Compiling,
+    pub(super) signatures: Signatures,
+    pub(super) sources: Sources,
+    pub(super) demand: Demand,
+    /// The longest time until the clocks of the other nodes have been read.
+    pub(super) clock_timeout: Duration,
+}
+
+/// A serving set that is ready to be activated.
+pub(super) struct Candidate {
+    pub(super) compiler: Compiler,
+    pub(super) compiled: Compiled,
+    pub(super) began: Instant,
+    /// Must live until the set is served, because the node can also die while activating it.
+    pub(super) attempt: Attempt,
+}
+
+pub(super) enum BuildError {
+    /// The same inputs would fail again.
+    Unservable(String),
+    Temporary(String),
+}
+
+/// The situation in which a build starts.
+struct Start {
+    inputs: Inputs,
+    active: Compiled,
+    compacted: Option<Compiler>,
+    have_signatures_expired: bool,
+}
+
+impl BuildLane {
+    pub(super) fn new(builder: Builder) -> Self {
+        let running = JoinSet::new();
+        Self { builder, running, started_with: None, is_due: false, compacted: None }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        !self.running.is_empty()
+    }
+
+    /// Requests a build even if no input changes.
+    pub(super) fn request(&mut self) {
+        self.is_due = true;
+    }
+
+    pub(super) fn request_with_names_of(&mut self, compacted: Compiler) {
+        self.compacted = Some(compacted);
+        self.request();
+    }
+
+    /// Returns whether the next build will start without the overlay.
+    pub(super) fn has_compacted_names(&self) -> bool {
+        self.compacted.is_some()
+    }
+
+    /// Starts a build if one is needed and none is running.
+    pub(super) fn start(
+        &mut self,
+        latest: &Inputs,
+        active: &Compiled,
+        have_signatures_expired: bool,
+    ) {
+        let is_known =
+            self.started_with.as_ref().is_some_and(|last| last.has_same_structure(latest));
+        if self.is_running() || (is_known && !self.is_due) {
+            return;
+        }
+        (self.started_with, self.is_due) = (Some(latest.clone()), false);
+        let (inputs, active, compacted) = (latest.clone(), active.clone(), self.compacted.take());
+        let start = Start { inputs, active, compacted, have_signatures_expired };
+        self.running.spawn(self.builder.clone().build(start));
+    }
+
+    /// Waits for the running build, or forever if there is none.
+    pub(super) async fn finished(&mut self) -> Result<Candidate, BuildError> {
+        let Some(joined) = self.running.join_next().await else {
+            return std::future::pending().await;
+        };
+        let result = joined.unwrap_or_else(|error| Err(BuildError::Temporary(error.to_string())));
+        if let Ok(candidate) = &result {
+            // An observer may have moved on to a later state.
+            self.started_with = Some(candidate.compiled.built_from.clone());
+        }
+        result
+    }
+}
+
+impl Builder {
+    async fn build(mut self, start: Start) -> Result<Candidate, BuildError> {
+        let Start { mut inputs, active, compacted, have_signatures_expired } = start;
+        let is_observer = self.signatures.feed.is_some();
+        if have_signatures_expired && !is_observer {
+            self.confirm_time().await;
+        }
+        let began = clock::now();
+        let (fallback, state) = (self.sources.fallback.clone(), Arc::clone(&inputs.state));
+        let attempt =
+            aside(move || fallback.attempt(&state)).await.map_err(BuildError::Temporary)?;
+        let fetched = self.fetch_signatures(&mut inputs, &active.keys).await;
+        // A DNS update need not wait for the backlog of a failover. A new configuration is served exactly.
+        let is_same_config = Arc::ptr_eq(&inputs.state.config, &active.state.config);
+        let limit =
+            if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
+        let compiling = self.compiling.clone();
+        // DNS is closed until the first build ends, so there is nothing to yield to.
+        let priority = if active.state.index == 0 { Priority::Normal } else { Priority::Low };
+        let built = on_thread(priority, move || {
+            let mut compiler = compiling.for_next_build();
+            compacted.into_iter().for_each(|copy| compiler.take_over_names(copy));
+            let keys = compiling.keys.of(&inputs.state, fetched);
+            let build = AssertUnwindSafe(|| Compiled::build(&mut compiler, inputs, keys, limit));
+            let compiled =
+                catch_unwind(build).map_err(|_| "the compiler panicked".to_owned())??;
+            Ok(Candidate { compiler, compiled, began, attempt })
+        });
+        let failed = if is_observer { BuildError::Temporary } else { BuildError::Unservable };
+        let built = built.await.map_err(|error| BuildError::Temporary(error.to_string()))?;
+        let mut candidate = built.map_err(failed)?;
+        let mut round_began = began;
+        for _ in 0..CATCH_UP_ROUNDS {
+            let (latest, now) = (self.sources.read(), clock::now());
+            let was_long = now.saturating_duration_since(round_began) > LONG_BUILD;
+            if !was_long || !candidate.compiled.needs_update(&latest) {
+                break;
+            }
+            round_began = now;
+            let demand = self.demand.clone();
+            let round = aside(move || candidate.catch_up(latest, &demand));
+            candidate = round.await.flatten().map_err(BuildError::Temporary)?;
+        }
+        Ok(candidate)
+    }
+
+    /// Waits for the time of the other voters. Expired signatures mean that the machine slept or its clock was set.
+    async fn confirm_time(&self) {
+        tracing::warn!(
+            "the signatures of signed zones ended while this machine slept: signing anew"
+        );
+        // Observers have to wait for the new signatures.
+        self.signatures.store.set_zones(Bytes::new());
+        let clock = self.compiling.keys.clock();
+        let mut corrections = clock.corrections();
+        if clock.forget_if_set() {
+            let _ = timeout(self.clock_timeout, corrections.wait_for(Option::is_some)).await;
+        }
+    }
+
+    /// On an observer, fetches the signatures that `inputs` need and returns the keys. It may advance `inputs`.
+    async fn fetch_signatures(
+        &mut self,
+        inputs: &mut Inputs,
+        served: &ZoneKeys,
+    ) -> Option<ZoneKeys> {
+        let feed = self.signatures.feed.as_ref()?;
+        let (states, fallback) = (&self.sources.states, &self.sources.fallback);
+        let newest = || fallback.filter(&Arc::clone(&states.borrow()));
+        let Inputs { state, own, table, .. } = inputs;
+        let keys = feed.prepare(&self.compiling, state, &newest, (own, table), served).await;
+        let lacks_keys = !own.is_empty() && keys.values().any(Option::is_none);
+        // No node signs the answers that remain after the probes of a node that is cut off. The committed answers are
+        // better than none.
+        let retry = lacks_keys.then(|| {
+            own.clear();
+            feed.prepare(&self.compiling, state, &newest, (own, table), served)
+        });
+        Some(OptionFuture::from(retry).await.unwrap_or(keys))
+    }
+}
+
+impl Candidate {
+    /// Applies the traffic state of `latest`. It blocks.
+    pub(super) fn catch_up(mut self, latest: Inputs, demand: &Demand) -> Result<Self, String> {
+        self.compiled = self.compiled.catch_up(&mut self.compiler, latest, demand)?;
+        Ok(self)
+    }
+}

@@ -1,0 +1,142 @@
+//! A serving set with its inputs, and the steps that produce the next one. All of them block.
+
+use geo::PlaceTable;
+use gslb_data_path::compile::pending_change::with_structure_of;
+use gslb_data_path::compile::subtract::{Subtracted, subtracted, without};
+use gslb_data_path::compile::{Compiler, Published, SigningBacklog, SigningLimit, ZoneKeys};
+use gslb_state::State;
+use std::sync::Arc;
+
+use super::inputs::Inputs;
+use crate::compiling::build_maps;
+use crate::dns::sampler::Demand;
+
+/// The number of signatures in a step for outdated names: about 20 ms of CPU with ECDSA P-256.
+const URGENT_SIGNATURES: usize = 500;
+/// The number of signatures in any other step. A failover may have to wait for such a step.
+const BACKGROUND_SIGNATURES: usize = 100;
+
+#[derive(Clone)]
+pub(super) struct Compiled {
+    pub(super) published: Arc<Published>,
+    /// The inputs that gave it its structure.
+    pub(super) built_from: Inputs,
+    /// The inputs that gave it its traffic state.
+    pub(super) traffic_from: Inputs,
+    /// The combination of both, before the node's own probe results are applied.
+    pub(super) state: Arc<State>,
+    pub(super) keys: Arc<ZoneKeys>,
+    /// The GeoIP data with the operator's prefixes.
+    pub(super) locations: Arc<PlaceTable>,
+    /// The endpoints that only the node's own probes remove.
+    pub(super) subtracted: Subtracted,
+    pub(super) backlog: SigningBacklog,
+    /// Whether the last step lacked a signature.
+    pub(super) lacks_signature: bool,
+    defers_override: bool,
+}
+
+impl Compiled {
+    /// Builds a serving set with a new structure. `limit` must leave no name outdated.
+    pub(super) fn build(
+        compiler: &mut Compiler,
+        inputs: Inputs,
+        keys: Arc<ZoneKeys>,
+        limit: SigningLimit,
+    ) -> Result<Self, String> {
+        compiler.set_keys(Arc::clone(&keys));
+        let subtracted = subtracted(&inputs.state, &inputs.own);
+        let (state, table) = (without(&inputs.state, &subtracted), &inputs.table);
+        build_maps(compiler, &state, table)?;
+        let mut published = compiler.update(&state, table).map_err(|error| error.to_string())?;
+        compiler.sign(&mut published, limit).map_err(|error| error.to_string())?;
+        Ok(Self {
+            published: Arc::new(published),
+            locations: compiler.places(&state, table).map_err(|error| error.to_string())?,
+            state: Arc::clone(&inputs.state),
+            traffic_from: inputs.clone(),
+            built_from: inputs,
+            keys,
+            subtracted,
+            backlog: compiler.signing_backlog(),
+            lacks_signature: false,
+            defers_override: false,
+        })
+    }
+
+    /// Returns whether the traffic state of `latest` can be applied to this structure.
+    pub(super) fn can_follow(&self, latest: &Inputs) -> bool {
+        // A restore starts another history, whose traffic state belongs to another configuration.
+        self.state.index > 0 && self.state.history == latest.state.history
+    }
+
+    pub(super) fn needs_update(&self, latest: &Inputs) -> bool {
+        self.can_follow(latest) && !self.traffic_from.has_same_traffic(latest)
+    }
+
+    /// Returns whether clients wait for the next step.
+    fn is_urgent(&self, latest: &Inputs) -> bool {
+        self.needs_update(latest) || self.backlog.outdated > 0
+    }
+
+    pub(super) fn has_backlog(&self) -> bool {
+        self.backlog != SigningBacklog::default()
+    }
+
+    /// Returns whether every name answers by the traffic state of `traffic_from`.
+    pub(super) fn is_current(&self) -> bool {
+        self.backlog.outdated == 0 && !self.defers_override
+    }
+
+    /// Applies the traffic state of `latest`, and signs a portion of the backlog.
+    pub(super) fn step(
+        &self,
+        compiler: &mut Compiler,
+        latest: Inputs,
+        demand: &Demand,
+    ) -> Result<Self, String> {
+        let limit = match self.is_urgent(&latest) {
+            true => SigningLimit::SomeOutdated(URGENT_SIGNATURES),
+            false => SigningLimit::Signatures(BACKGROUND_SIGNATURES),
+        };
+        self.update(compiler, latest, demand, limit)
+    }
+
+    /// Applies the traffic state of `latest` to a set that is not served yet.
+    ///
+    /// It leaves no name outdated, which could bring back an endpoint that the active set has already removed.
+    pub(super) fn catch_up(
+        &self,
+        compiler: &mut Compiler,
+        latest: Inputs,
+        demand: &Demand,
+    ) -> Result<Self, String> {
+        self.update(compiler, latest, demand, SigningLimit::Outdated)
+    }
+
+    fn update(
+        &self,
+        compiler: &mut Compiler,
+        latest: Inputs,
+        demand: &Demand,
+        limit: SigningLimit,
+    ) -> Result<Self, String> {
+        let mut next = self.clone();
+        if self.needs_update(&latest) {
+            let combined = with_structure_of(&latest.state, &self.state);
+            (next.state, next.defers_override) = (combined.state.into(), combined.defers_override);
+            next.subtracted = subtracted(&next.state, &latest.own);
+            let state = without(&next.state, &next.subtracted);
+            let published = compiler.update(&state, &self.built_from.table);
+            next.published = Arc::new(published.map_err(|error| error.to_string())?);
+            next.traffic_from = latest;
+            let SigningBacklog { outdated, interim } = compiler.signing_backlog();
+            if outdated + interim > 1 {
+                compiler.sign_busiest_first(&demand.queries_by_name());
+            }
+        }
+        next.lacks_signature = compiler.sign(Arc::make_mut(&mut next.published), limit).is_err();
+        next.backlog = compiler.signing_backlog();
+        Ok(next)
+    }
+}

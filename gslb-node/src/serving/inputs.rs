@@ -1,0 +1,67 @@
+//! The inputs of a serving set.
+
+use geo::PlaceTable;
+use gslb_data_path::compile::OwnVerdicts;
+use gslb_data_path::compile::pending_change::{has_same_structure, has_same_traffic};
+use gslb_state::State;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+use crate::fallback::Fallback;
+use crate::geoip::tables::PlaceTables;
+
+/// The channels that deliver the inputs.
+#[derive(Clone)]
+pub(crate) struct Sources {
+    pub(crate) states: watch::Receiver<Arc<State>>,
+    pub(crate) tables: watch::Receiver<PlaceTables>,
+    /// The node's own probe results, which count while it has no quorum.
+    pub(crate) own: watch::Receiver<OwnVerdicts>,
+    pub(crate) fallback: Fallback,
+}
+
+/// The inputs at one moment.
+#[derive(Clone)]
+pub(super) struct Inputs {
+    /// The committed state, except for the parts that have killed this node.
+    pub(super) state: Arc<State>,
+    pub(super) own: OwnVerdicts,
+    pub(super) table: Arc<PlaceTable>,
+    /// False while the GeoIP files of the state are not loaded, so that `table` has other data.
+    pub(super) has_geoip_files: bool,
+    /// Whether a part of the committed state was replaced by the last one that worked.
+    pub(super) is_fallback: bool,
+}
+
+impl Sources {
+    /// Returns the latest inputs, and marks them as seen.
+    pub(super) fn read(&mut self) -> Inputs {
+        // A probe result is withdrawn when it is committed. Reading it before the state ensures that one of them has it.
+        let own = self.own.borrow_and_update().clone();
+        let committed = Arc::clone(&self.states.borrow_and_update());
+        let state = self.fallback.filter(&committed);
+        let is_fallback = !has_same_structure(&state, &committed);
+        let tables = self.tables.borrow_and_update();
+        let has_geoip_files = tables.has(&state.places.active.files);
+        Inputs { table: Arc::clone(tables.of(&state)), state, own, has_geoip_files, is_fallback }
+    }
+
+    /// Waits until an input changes. Returns false when the node is stopping.
+    pub(super) async fn changed(&mut self) -> bool {
+        tokio::select! {
+            changed = self.states.changed() => changed.is_ok(),
+            changed = self.tables.changed() => changed.is_ok(),
+            Ok(()) = self.own.changed() => true,
+        }
+    }
+}
+
+impl Inputs {
+    pub(super) fn has_same_structure(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.table, &other.table) && has_same_structure(&self.state, &other.state)
+    }
+
+    pub(super) fn has_same_traffic(&self, other: &Self) -> bool {
+        self.own == other.own && has_same_traffic(&self.state, &other.state)
+    }
+}

@@ -1,0 +1,390 @@
+//! The loop that publishes every serving set.
+
+use bytes::Bytes;
+use futures::future::OptionFuture;
+use geo::PlaceTable;
+use gslb_api::PendingChange;
+use gslb_clock as clock;
+use gslb_consensus::background::{Priority, on_thread};
+use gslb_consensus::raft::Reading;
+use gslb_data_path::compile::subtract::Subtracted;
+use gslb_data_path::compile::{Compiler, OwnVerdicts, Published, SigningLimit};
+use gslb_model::EndpointId;
+use gslb_serve::Publication;
+use gslb_state::Revision;
+use std::mem::replace;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::build_lane::{BuildError, BuildLane, Builder, Candidate};
+use super::compiled::Compiled;
+use super::inputs::{Inputs, Sources};
+use super::signing_pace::SigningPace;
+use super::upkeep::{Upkeep, until};
+use crate::compiling::{Compiling, aside};
+use crate::dns::sampler::Demand;
+use crate::dnssec::signatures::Signatures;
+use crate::dnssec::signatures::expiry::{SignaturesEnd, has_passed};
+use crate::dnssec::signatures::feed::SignatureFeed;
+use crate::node::start_error::StartError;
+use crate::telemetry::Metrics;
+
+/// How often the node checks whether signatures are due for renewal.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(3_600);
+/// The delay before a build is retried that lacked a thread or signatures.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How long the first build waits for rolled-out GeoIP files.
+const GEOIP_WAIT: Duration = Duration::from_secs(30);
+/// A longer build has used memory that is worth returning to the system.
+const LARGE_BUILD: Duration = Duration::from_millis(100);
+
+/// The channels through which the rest of the node sees the serving set.
+pub(crate) struct Outputs {
+    pub(crate) publication: Arc<Publication>,
+    /// The revision up to which every change is served.
+    pub(crate) served: watch::Sender<Revision>,
+    pub(crate) pending: watch::Sender<PendingChange>,
+    /// The GeoIP data with the operator's prefixes.
+    pub(crate) locations: watch::Sender<Arc<PlaceTable>>,
+    /// The endpoints that only the node's own probes remove.
+    pub(crate) subtracted: watch::Sender<Arc<Subtracted>>,
+    /// The own probe results that are served, for the observers that follow this node.
+    own_for_observers: watch::Sender<OwnVerdicts>,
+}
+
+pub(crate) struct Lanes {
+    pub(crate) outputs: Outputs,
+    sources: Sources,
+    compiling: Compiling,
+    signatures: Signatures,
+    demand: Demand,
+    metrics: Metrics,
+    active: Compiled,
+}
+
+/// The state of the running loop.
+struct Running {
+    lanes: Lanes,
+    builds: BuildLane,
+    upkeep: Upkeep,
+    pace: SigningPace,
+    corrections: watch::Receiver<Option<Reading>>,
+    /// The keys of the signed zones, as an observer receives them.
+    fed_zones: watch::Receiver<Bytes>,
+    /// The time of the next build that no input causes.
+    rebuild_at: Option<Instant>,
+    /// The end of the wait for GeoIP files before the first build.
+    first_build_by: Instant,
+    /// Whether the time or the state has changed since the keys were last compared with both.
+    must_check_keys: bool,
+}
+
+impl Lanes {
+    /// Starts with the empty set, from which no query is answered.
+    pub(crate) fn new(
+        sources: Sources,
+        compiling: &Compiling,
+        signatures: Signatures,
+        own_for_observers: watch::Sender<OwnVerdicts>,
+        demand: &Demand,
+        metrics: &Metrics,
+    ) -> Result<Self, StartError> {
+        let empty = Inputs {
+            state: Arc::default(),
+            own: OwnVerdicts::new(),
+            table: Arc::clone(&sources.tables.borrow().own),
+            has_geoip_files: true,
+            is_fallback: false,
+        };
+        let build =
+            |compiler: &mut _| Compiled::build(compiler, empty, Arc::default(), SigningLimit::All);
+        let active = compiling.with_active(build).map_err(StartError::System)?;
+        let outputs = Outputs {
+            publication: Publication::new(Arc::clone(&active.published)),
+            served: watch::Sender::default(),
+            pending: watch::Sender::default(),
+            locations: watch::Sender::new(Arc::clone(&active.locations)),
+            subtracted: watch::Sender::default(),
+            own_for_observers,
+        };
+        let (compiling, demand, metrics) = (compiling.clone(), demand.clone(), metrics.clone());
+        Ok(Self { outputs, sources, compiling, signatures, demand, metrics, active })
+    }
+
+    /// Follows the inputs until the node stops. The clocks of the other nodes are read within `clock_timeout`.
+    pub(crate) async fn run(self, clock_timeout: Duration) {
+        let (signatures, feed) = (self.signatures.clone(), self.signatures.feed.clone());
+        let fallback = self.sources.fallback.clone();
+        tokio::select! {
+            () = Running::new(self, clock_timeout).follow(clock_timeout) => {}
+            () = signatures.keep_in_file() => {}
+            () = fallback.keep_in_file() => {}
+            Some(()) = OptionFuture::from(feed.map(SignatureFeed::follow_zones)) => {}
+        }
+    }
+
+    fn is_observer(&self) -> bool {
+        self.signatures.feed.is_some()
+    }
+
+    fn signatures_end(&self) -> SignaturesEnd {
+        let (clock, feed) = (self.compiling.keys.clock(), self.signatures.feed.clone());
+        SignaturesEnd::new(&self.active.keys, clock, feed, &self.outputs.publication)
+    }
+
+    fn publish(&mut self, compiled: Compiled) -> Compiled {
+        self.report_subtracted(compiled.subtracted.clone());
+        self.outputs.publication.publish(Arc::clone(&compiled.published));
+        let own = compiled.traffic_from.own.clone();
+        self.outputs.own_for_observers.send_if_modified(|sent| replace(sent, own) != *sent);
+        replace(&mut self.active, compiled)
+    }
+
+    /// Reports the revisions that are served, now that the fast lane has seen `latest`.
+    fn report_progress(&mut self, latest: &Inputs) {
+        let (active, revision) = (&mut self.active, latest.state.revision());
+        let is_current =
+            active.can_follow(latest) && !active.needs_update(latest) && active.is_current();
+        if is_current && active.built_from.has_same_structure(latest) {
+            if active.published.revision != revision {
+                let published = Published { revision, ..Published::clone(&active.published) };
+                active.published = Arc::new(published);
+                self.outputs.publication.publish(Arc::clone(&active.published));
+            }
+            if !latest.is_fallback {
+                self.outputs
+                    .served
+                    .send_if_modified(|served| replace(served, revision) != revision);
+            }
+        }
+        let failed = self.sources.fallback.failed_parts(&Arc::clone(&self.sources.states.borrow()));
+        self.outputs.pending.send_if_modified(|pending| {
+            let traffic_served = if is_current { revision } else { pending.traffic_served };
+            replace(pending, PendingChange { traffic_served, failed }) != *pending
+        });
+    }
+
+    /// Logs and reports the endpoints that the node's own probes remove, if they have changed.
+    fn report_subtracted(&self, mut now: Subtracted) {
+        let before = Arc::clone(&self.outputs.subtracted.borrow());
+        if before.keys().eq(now.keys()) {
+            return;
+        }
+        let now_ms = clock::unix_ms();
+        for (id, since_ms) in &mut now {
+            *since_ms = before.get(id).copied().unwrap_or(now_ms);
+        }
+        if now.is_empty() {
+            tracing::info!("no endpoints are removed by this node's own probes any more");
+        } else {
+            let endpoints = now.keys().map(EndpointId::as_str).collect::<Vec<_>>().join(", ");
+            tracing::warn!(
+                endpoints,
+                "no quorum: endpoints that fail probes are removed from the answers"
+            );
+        }
+        self.outputs.subtracted.send_replace(Arc::new(now));
+    }
+}
+
+impl Running {
+    fn new(lanes: Lanes, clock_timeout: Duration) -> Self {
+        let builder = Builder {
+            compiling: lanes.compiling.clone(),
+            signatures: lanes.signatures.clone(),
+            sources: lanes.sources.clone(),
+            demand: lanes.demand.clone(),
+            clock_timeout,
+        };
+        Self {
+            builds: BuildLane::new(builder),
+            upkeep: Upkeep::new(&lanes.compiling, &lanes.signatures, &lanes.outputs.publication),
+            pace: SigningPace::new(lanes.signatures.feed.clone()),
+            corrections: lanes.compiling.keys.clock().corrections(),
+            fed_zones: lanes.signatures.store.zones(),
+            rebuild_at: None,
+            first_build_by: Instant::now() + GEOIP_WAIT,
+            must_check_keys: false,
+            lanes,
+        }
+    }
+
+    async fn follow(mut self, clock_timeout: Duration) {
+        // Signatures that are made before the clocks have been compared may have to be made again.
+        if !self.lanes.is_observer() && !self.lanes.sources.states.borrow().dnssec.is_empty() {
+            let _ = timeout(clock_timeout, self.corrections.wait_for(Option::is_some)).await;
+        }
+        loop {
+            let latest = self.lanes.sources.read();
+            self.step(&latest).await;
+            self.lanes.report_progress(&latest);
+            self.start_build(&latest);
+            if !self.wait().await {
+                return;
+            }
+        }
+    }
+
+    /// Runs one step of the fast lane, if it has work.
+    async fn step(&mut self, latest: &Inputs) {
+        let active = &self.lanes.active;
+        let is_update = active.needs_update(latest);
+        if is_update {
+            self.pace.reset();
+        } else if !active.has_backlog() || !self.pace.is_ready() {
+            return;
+        }
+        let (active, inputs, began) = (active.clone(), latest.clone(), clock::now());
+        let (compiling, demand) = (self.lanes.compiling.clone(), self.lanes.demand.clone());
+        let step = move || compiling.with_active(|compiler| active.step(compiler, inputs, &demand));
+        match on_thread(Priority::Normal, step).await.map_err(|error| error.to_string()).flatten() {
+            Ok(compiled) => {
+                let took = clock::now().saturating_duration_since(began);
+                self.pace.after_step(&compiled, took);
+                self.lanes.publish(compiled);
+                self.upkeep.published(&self.lanes.active);
+                if is_update {
+                    self.lanes.sources.fallback.note_traffic(&self.lanes.active.state);
+                    self.lanes.metrics.compiled(took);
+                }
+            }
+            Err(error) => {
+                tracing::error!(error, "cannot apply health and weights; retrying");
+                self.lanes.metrics.compile_failed();
+                self.pace.after_error();
+            }
+        }
+    }
+
+    fn start_build(&mut self, latest: &Inputs) {
+        let lanes = &self.lanes;
+        // At the start, DNS stays closed until the GeoIP files are loaded: a set with other data would be wasted.
+        let is_loading = !latest.has_geoip_files && !lanes.sources.tables.borrow().has_load_failed;
+        if is_loading && lanes.active.state.index == 0 && Instant::now() < self.first_build_by {
+            self.rebuild_at = Some(self.first_build_by);
+            return;
+        }
+        if !self.builds.is_running()
+            && std::mem::take(&mut self.must_check_keys)
+            && !lanes.is_observer()
+            && lanes.compiling.keys.need_renewal(&latest.state, &lanes.active.keys)
+        {
+            self.builds.request();
+        }
+        self.builds.start(latest, &lanes.active, has_passed(&lanes.outputs.publication));
+    }
+
+    /// Waits for an event and handles it. Returns false when the node is stopping.
+    async fn wait(&mut self) -> bool {
+        let (end, is_observer) = (self.lanes.signatures_end(), self.lanes.is_observer());
+        let is_signed = !self.lanes.active.keys.is_empty();
+        let has_work = self.lanes.active.has_backlog() || !self.pace.is_ready();
+        let is_building = self.builds.is_running();
+        tokio::select! {
+            result = self.builds.finished() => self.finish_build(result).await,
+            is_running = self.lanes.sources.changed() => {
+                self.must_check_keys = true;
+                return is_running;
+            }
+            () = self.pace.ready(), if has_work => {}
+            compacted = self.upkeep.run() => self.builds.request_with_names_of(compacted),
+            Ok(()) = self.corrections.changed(), if is_signed => self.must_check_keys = true,
+            Ok(()) = self.fed_zones.changed(), if is_observer => self.builds.request(),
+            () = end.reached(), if is_signed && !is_building => self.builds.request(),
+            () = until(self.rebuild_at) => {
+                self.rebuild_at = None;
+                self.builds.request();
+            }
+        }
+        true
+    }
+
+    async fn finish_build(&mut self, result: Result<Candidate, BuildError>) {
+        let latest = self.lanes.sources.read();
+        let result = match result {
+            Ok(candidate) if candidate.compiled.needs_update(&latest) => {
+                let demand = self.lanes.demand.clone();
+                let catch_up =
+                    on_thread(Priority::Normal, move || candidate.catch_up(latest, &demand));
+                catch_up
+                    .await
+                    .map_err(|error| error.to_string())
+                    .flatten()
+                    .map_err(BuildError::Temporary)
+            }
+            other => other,
+        };
+        self.must_check_keys |= result.is_ok();
+        let delay = match result {
+            Ok(candidate) => {
+                self.activate(candidate);
+                let keys = &self.lanes.active.keys;
+                let lacks_keys = keys.values().any(Option::is_none);
+                // Without this, a member would retry a key that it cannot open in a tight loop.
+                self.must_check_keys &= !lacks_keys;
+                let delay = if lacks_keys && self.lanes.is_observer() {
+                    RETRY_DELAY
+                } else {
+                    RENEWAL_INTERVAL
+                };
+                (!keys.is_empty()).then_some(delay)
+            }
+            Err(BuildError::Unservable(error)) => {
+                tracing::error!(
+                    error,
+                    "cannot serve the new state; still serving the previous one"
+                );
+                self.lanes.metrics.compile_failed();
+                Some(RENEWAL_INTERVAL)
+            }
+            Err(BuildError::Temporary(error)) => {
+                tracing::error!(error, "cannot build the new state; retrying");
+                self.lanes.metrics.compile_failed();
+                Some(RETRY_DELAY)
+            }
+        };
+        self.rebuild_at = delay.map(|delay| Instant::now() + delay);
+    }
+
+    /// Swaps in a set with a new structure.
+    fn activate(&mut self, candidate: Candidate) {
+        let Candidate { compiler, compiled, began, attempt } = candidate;
+        let lanes = &mut self.lanes;
+        let old_compiler: Compiler =
+            lanes.compiling.with_active(|active| replace(active, compiler));
+        let old = lanes.publish(compiled);
+        lanes.signatures_end();
+        lanes.compiling.keys.note_served(&lanes.active.keys);
+        let took = clock::now().saturating_duration_since(began);
+        lanes.metrics.compiled(took);
+        let (active, fallback) = (&lanes.active, &lanes.sources.fallback);
+        let built_from = &active.built_from;
+        let revision = match built_from.is_fallback {
+            true => fallback.revision(),
+            false => built_from.state.revision(),
+        };
+        if built_from.has_geoip_files {
+            fallback.note_served(&active.state, revision);
+        }
+        lanes.outputs.locations.send_replace(Arc::clone(&active.locations));
+        // The fast lane may have reported a later revision if only the keys have changed.
+        lanes.outputs.served.send_modify(|served| {
+            if served.history != revision.history || *served < revision {
+                *served = revision;
+            }
+        });
+        let is_large = took > LARGE_BUILD || !Arc::ptr_eq(&old.state.config, &active.state.config);
+        self.pace.reset();
+        self.upkeep.published(active);
+        if is_large {
+            self.upkeep.release_memory();
+        }
+        if !self.builds.has_compacted_names() {
+            self.upkeep.schedule_compaction(active);
+        }
+        // Freeing a large set takes a while.
+        tokio::spawn(aside(move || drop((attempt, old_compiler, old))));
+    }
+}

@@ -1,0 +1,141 @@
+//! Background work that follows a new serving set: pre-signing, compacting names and freeing memory.
+
+use gslb_clock as clock;
+use gslb_data_path::compile::Compiler;
+use gslb_serve::{Publication, give_back_memory};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::compiled::Compiled;
+use crate::compiling::{Compiling, aside};
+use crate::dnssec::signatures::Signatures;
+
+/// The time that readers get to move to a new set before the previous one is freed.
+const SETTLE: Duration = Duration::from_millis(500);
+/// All names are compiled together after this long without a change, because an overlay costs each query a little.
+const QUIET: Duration = Duration::from_secs(60);
+
+pub(super) struct Upkeep {
+    compiling: Compiling,
+    signatures: Signatures,
+    publication: Arc<Publication>,
+    presigning: JoinSet<()>,
+    /// Ends pre-signing early.
+    has_backlog: Arc<AtomicBool>,
+    /// The set to pre-sign for next.
+    presign_for: Option<Compiled>,
+    compacting: JoinSet<Option<Compiler>>,
+    compact_at: Option<Instant>,
+    sweep_at: Option<Instant>,
+    /// Whether enough memory has been freed to be worth returning to the system.
+    has_free_memory: bool,
+}
+
+impl Upkeep {
+    pub(super) fn new(
+        compiling: &Compiling,
+        signatures: &Signatures,
+        publication: &Arc<Publication>,
+    ) -> Self {
+        Self {
+            compiling: compiling.clone(),
+            signatures: signatures.clone(),
+            publication: Arc::clone(publication),
+            presigning: JoinSet::new(),
+            has_backlog: Arc::default(),
+            presign_for: None,
+            compacting: JoinSet::new(),
+            compact_at: None,
+            sweep_at: None,
+            has_free_memory: false,
+        }
+    }
+
+    /// Schedules the work that follows any new set.
+    pub(super) fn published(&mut self, compiled: &Compiled) {
+        self.sweep_at = Some(Instant::now() + SETTLE);
+        // The backlog comes first: pre-signing would make the same signatures again.
+        self.has_backlog.store(compiled.has_backlog(), Ordering::Relaxed);
+        let is_wanted = !compiled.keys.is_empty() && !compiled.has_backlog();
+        self.presign_for = is_wanted.then(|| compiled.clone());
+        self.presign();
+    }
+
+    /// Returns memory to the system once the previous set has been freed.
+    pub(super) fn release_memory(&mut self) {
+        self.has_free_memory = true;
+    }
+
+    /// Schedules compiling all names together, if the set has an overlay.
+    pub(super) fn schedule_compaction(&mut self, compiled: &Compiled) {
+        let names = &compiled.published.names;
+        let delay =
+            if names.overlay_size() > names.overlay_limit() { Duration::ZERO } else { QUIET };
+        self.compact_at = names.has_overlay().then(|| Instant::now() + delay);
+    }
+
+    /// Does the scheduled work, and returns when it has a compiler without an overlay. It is cancel safe.
+    pub(super) async fn run(&mut self) -> Compiler {
+        loop {
+            let may_compact = self.compacting.is_empty();
+            tokio::select! {
+                Some(_) = self.presigning.join_next() => self.presign(),
+                () = until(self.sweep_at) => self.sweep(),
+                () = until(self.compact_at), if may_compact => self.compact(),
+                Some(compacted) = self.compacting.join_next() => {
+                    if let Ok(Some(compiler)) = compacted {
+                        (self.has_free_memory, self.compact_at) = (true, None);
+                        return compiler;
+                    }
+                    self.compact_at = Some(Instant::now());
+                }
+            }
+        }
+    }
+
+    fn presign(&mut self) {
+        if let Some(compiled) = self.presign_for.take_if(|_| self.presigning.is_empty()) {
+            let (signatures, compiling) = (self.signatures.clone(), self.compiling.clone());
+            let (Compiled { keys, state, .. }, is_cancelled) =
+                (compiled, Arc::clone(&self.has_backlog));
+            self.presigning.spawn(signatures.sign_ahead(compiling, keys, state, is_cancelled));
+        }
+    }
+
+    fn compact(&mut self) {
+        self.compact_at = None;
+        let compiling = self.compiling.clone();
+        self.compacting.spawn(async move {
+            let began = clock::now();
+            let compacted = aside(move || compiling.compile_all_names()).await.flatten();
+            let ms = clock::now().saturating_duration_since(began).as_millis();
+            match &compacted {
+                Ok(_) => tracing::info!(ms, "compiled all names again after changes of records"),
+                Err(error) => {
+                    tracing::warn!(error, "cannot compile all names again; retrying");
+                    sleep(QUIET).await;
+                }
+            }
+            compacted.ok()
+        });
+    }
+
+    fn sweep(&mut self) {
+        let is_held = self.publication.sweep() > 0;
+        self.sweep_at = is_held.then(|| Instant::now() + SETTLE);
+        if !is_held && std::mem::take(&mut self.has_free_memory) {
+            tokio::spawn(aside(give_back_memory));
+        }
+    }
+}
+
+/// Waits until `deadline`, or forever if there is none.
+pub(super) async fn until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => sleep_until(deadline).await,
+        None => std::future::pending().await,
+    }
+}

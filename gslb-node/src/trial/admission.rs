@@ -1,0 +1,356 @@
+//! Large changes that need a trial, the budget of the cluster, and the refusals that `status` reports.
+//!
+//! The leader tries configurations and zone transfers when they reach its log. Other changes, and all previews, are
+//! tried here by the node that proposes them: it has the GeoIP files, and no forwarded command has to wait for a trial.
+
+use crate::context::budget::off_requests;
+use crate::control::{Api, ApiError, Result};
+use gslb_api::{Budget, ErrorCode, NodeStatus};
+use gslb_budget::{Limits, Measured, memory_in_use, run};
+use gslb_consensus::raft::Role;
+use gslb_model::DnsName;
+use gslb_model::latency;
+use gslb_state::dnssec::ChangeAlgorithm;
+use gslb_state::history::{AppliedConfig, Past, Revert};
+use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The leader repeats a refused change of its own after this time at the earliest.
+const RETRY_AFTER: Duration = Duration::from_secs(600);
+/// A refusal is reported this long: if the change is still due, it is refused again before then.
+const REPORTED_FOR: Duration = Duration::from_secs(900);
+const REPORTED_MAX: usize = 5;
+
+const FAILED: &str = "the trial of the change failed, and nothing was changed: see the node's log";
+const FORCE_LATENCY: &str =
+    "; an admin can force it with gslbctl latency resume --override-safety and --reason";
+
+pub struct LargeChange {
+    pub subject: Subject,
+    pub before: State,
+    /// The state once the change is active.
+    pub next: State,
+    pub purpose: Purpose,
+    /// Whether it is accepted beyond the budget, as rollbacks and overrides are. It must still be servable.
+    pub is_exempt: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Subject {
+    Configuration,
+    /// The new files on this node; none if each node is to use its own.
+    GeoIp(Vec<PathBuf>),
+    Latency,
+    Keys(DnsName),
+    Transfer(DnsName),
+    Catalog(DnsName),
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Configuration => f.write_str("this configuration"),
+            Self::GeoIp(_) => f.write_str("this GeoIP data"),
+            Self::Latency => f.write_str("the new latency table"),
+            Self::Keys(zone) => write!(f, "signing the zone {zone}"),
+            Self::Transfer(_) => f.write_str("this zone"),
+            Self::Catalog(_) => f.write_str("this catalog"),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// The results of the build are kept for serving.
+    Commit,
+    Preview,
+}
+
+impl LargeChange {
+    /// Returns the change that an apply or undo makes, or `None` if the configuration stays the same.
+    pub(crate) fn of_config(
+        before: &State,
+        proposal: &Proposal,
+        purpose: Purpose,
+    ) -> Result<Option<Self>, Reply> {
+        let next = before.tried(proposal)?;
+        let is_rollback = match &proposal.command {
+            Command::Revert(Revert { to: Past::At(_), .. }) => true,
+            Command::Revert(undo) => replacing_apply(before, undo.to).is_some(),
+            _ => false,
+        };
+        Ok((!Arc::ptr_eq(&before.config, &next.config)).then(|| Self {
+            subject: Subject::Configuration,
+            before: before.clone(),
+            next,
+            purpose,
+            is_exempt: is_rollback || proposal.overrides_safety(),
+        }))
+    }
+}
+
+/// Returns the apply that replaced the configuration which `past` restores, if that configuration was ever served.
+fn replacing_apply(state: &State, past: Past) -> Option<&AppliedConfig> {
+    let applied = &state.applied;
+    match past {
+        Past::At(revision) => applied.iter().find(|later| later.revision > revision),
+        // Undoing an older apply alone gives a configuration that never existed.
+        Past::Undo(revision) => {
+            let newest = [applied.iter().next_back(), applied.newest_standing()];
+            newest.into_iter().flatten().find(|newest| newest.revision == revision)
+        }
+    }
+}
+
+/// Returns a warning if a rollback restores a configuration that was served with other GeoIP data or fewer signed zones.
+pub(crate) fn rollback_warning(state: &State, past: Past) -> Option<String> {
+    let replaced_ms = replacing_apply(state, past)?.at_ms;
+    let cause = if state.places.active.at_ms > replaced_ms {
+        "the GeoIP data has changed"
+    } else if state.dnssec.values().any(|signed| signed.since_ms > replaced_ms) {
+        "a zone was signed"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{cause} since this configuration was served, so it may need more memory now. The budget does not apply to a \
+         rollback: check gslbctl status afterwards"
+    ))
+}
+
+/// The smallest budgets among the members, with the nodes that have them.
+pub(crate) struct ClusterBudget {
+    pub(crate) memory_bytes: u64,
+    pub(crate) memory_node: String,
+    pub(crate) cpu: Duration,
+    pub(crate) cpu_node: String,
+}
+
+impl ClusterBudget {
+    pub(crate) fn of(node: &str, budget: Budget) -> Self {
+        Self {
+            memory_bytes: budget.memory_bytes,
+            memory_node: format!("node {node}"),
+            cpu: Duration::from_millis(budget.cpu_ms),
+            cpu_node: format!("node {node}"),
+        }
+    }
+
+    fn smallest(mut self, other: Self) -> Self {
+        if other.memory_bytes < self.memory_bytes {
+            (self.memory_bytes, self.memory_node) = (other.memory_bytes, other.memory_node);
+        }
+        if other.cpu < self.cpu {
+            (self.cpu, self.cpu_node) = (other.cpu, other.cpu_node);
+        }
+        self
+    }
+
+    /// Returns the limits for work on this node alone that may exceed the budget, such as finding out by how much.
+    pub(crate) fn exploring_limits(&self) -> Limits {
+        let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * memory_in_use());
+        Limits { memory_bytes, cpu: self.cpu }
+    }
+}
+
+/// Changes of the leader's own that were refused, with the reason and the time.
+#[derive(Default)]
+pub(crate) struct Refusals(Mutex<BTreeMap<Subject, (String, Instant)>>);
+
+impl Refusals {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Subject, (String, Instant)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether the change was refused too recently to be tried again.
+    pub(crate) fn is_recent(&self, subject: &Subject) -> bool {
+        self.lock().get(subject).is_some_and(|(_, at)| at.elapsed() < RETRY_AFTER)
+    }
+
+    /// Records whether the last transfer of a zone was refused for its size.
+    pub(crate) fn record_transfer(&self, apex: &DnsName, refusal: Option<&str>) {
+        let subject = Subject::Transfer(apex.clone());
+        match refusal {
+            Some(reason) => self.lock().insert(subject, (reason.to_owned(), Instant::now())),
+            None => self.lock().remove(&subject),
+        };
+    }
+
+    /// Returns the reasons for `status`. Refused transfers are left out, since their zones report them.
+    fn reported(&self) -> Vec<String> {
+        let mut all = self.lock();
+        all.retain(|_, (_, at)| at.elapsed() < REPORTED_FOR);
+        let own = all.iter().filter(|(subject, _)| !matches!(subject, Subject::Transfer(_)));
+        own.take(REPORTED_MAX).map(|(_, (reason, _))| reason.clone()).collect()
+    }
+
+    /// Records the result of a trial, and returns whether the change passed.
+    fn record(&self, subject: Subject, result: Result<()>) -> bool {
+        let Err(error) = result else {
+            self.lock().remove(&subject);
+            return true;
+        };
+        tracing::warn!(reason = error.message(), "a change by the leader was refused");
+        self.lock().insert(subject, (error.body.message, Instant::now()));
+        false
+    }
+}
+
+/// The time at which an admin overrode the budget for the next latency table.
+#[derive(Default)]
+pub(crate) struct LatencyOverride(Mutex<Option<Instant>>);
+
+impl LatencyOverride {
+    pub(crate) fn grant(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Returns whether there is an override, and removes it. An override expires, since its node may have stopped leading.
+    pub(crate) fn take(&self) -> bool {
+        let granted = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        granted.is_some_and(|at| at.elapsed() < RETRY_AFTER)
+    }
+}
+
+pub(crate) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<String> {
+    let reports = crate::context::words::heard_reports(nodes);
+    reports.flat_map(|report| report.refused_changes.clone()).collect()
+}
+
+fn signed_zone(command: &Command) -> Option<&DnsName> {
+    match command {
+        Command::SignZone(sign) => Some(&sign.zone),
+        Command::StartRollover(start) | Command::ChangeAlgorithm(ChangeAlgorithm(start)) => {
+            Some(&start.zone)
+        }
+        Command::SetZoneSigning(set) => Some(&set.zone),
+        Command::HideNames(hide) => Some(&hide.zone),
+        _ => None,
+    }
+}
+
+impl Api {
+    /// Returns the budget for large changes. Members that are down count with their last report; older versions
+    /// report no budget.
+    pub(crate) fn budget(&self) -> ClusterBudget {
+        let own = ClusterBudget::of(&self.parts.identity.name, self.parts.local.budget());
+        let reports = self.others().into_iter().filter_map(|id| Some(self.roll.last(id)?.report));
+        let serving = reports.filter(|report| !report.dns.is_empty());
+        let others =
+            serving.filter_map(|report| Some(ClusterBudget::of(&report.name, report.budget?)));
+        others.fold(own, ClusterBudget::smallest)
+    }
+
+    pub(crate) fn refused_changes(&self) -> Vec<String> {
+        if self.parts.cluster.status().role != Role::Leader {
+            return Vec::new();
+        }
+        self.refusals.reported()
+    }
+
+    /// Tries a GeoIP rollout or a change of keys. Other commands pass at once.
+    pub(crate) async fn try_command(&self, proposal: &Proposal, purpose: Purpose) -> Result<()> {
+        let (before, command) = (self.parts.cluster.state(), &proposal.command);
+        // A command that the state refuses gets its usual reply when it is proposed.
+        let tried = || before.tried(proposal).ok();
+        let (subject, next) = match (command, signed_zone(command)) {
+            (Command::RollOutPlaces(roll_out), _) => {
+                let (places, files) = (&before.places, &roll_out.files);
+                let is_rollback =
+                    places.active.files == *files || places.before.as_ref() == Some(files);
+                let Some(mut next) = tried().filter(|_| !is_rollback) else { return Ok(()) };
+                Arc::make_mut(&mut next.places).active.files.clone_from(files);
+                (Subject::GeoIp(self.geoip_paths(files).await?), next)
+            }
+            (_, Some(zone)) => {
+                let Some(next) = tried() else { return Ok(()) };
+                (Subject::Keys(zone.clone()), next)
+            }
+            _ => return Ok(()),
+        };
+        let (before, is_exempt) = (State::clone(&before), proposal.overrides_safety());
+        self.try_change(LargeChange { subject: subject.clone(), before, next, purpose, is_exempt })
+            .await?;
+        if purpose == Purpose::Commit {
+            self.refusals.lock().remove(&subject);
+        }
+        Ok(())
+    }
+
+    /// Tries an apply or undo for a preview.
+    pub(crate) async fn preview_config(&self, before: &State, proposal: &Proposal) -> Result<()> {
+        let (before, proposal) = (before.without_freezes(), proposal.clone());
+        let change = move || LargeChange::of_config(&before, &proposal, Purpose::Preview);
+        // The preview reports refusals by the state in its own way.
+        let Ok(Some(change)) = off_requests(FAILED, change).await? else { return Ok(()) };
+        self.try_change(change).await
+    }
+
+    /// Tries a scheduled change of keys, and returns whether it may be proposed.
+    pub(crate) async fn try_scheduled_keys(&self, command: &Command) -> bool {
+        let Some(subject) = signed_zone(command).cloned().map(Subject::Keys) else { return true };
+        !self.refusals.is_recent(&subject)
+            && self
+                .refusals
+                .record(subject, self.try_command(&command.into(), Purpose::Commit).await)
+    }
+
+    /// Tries a new latency table, and returns whether it may be proposed.
+    pub(crate) async fn try_latency(
+        &self,
+        measured: &Arc<latency::Measured>,
+        is_exempt: bool,
+    ) -> bool {
+        let before = State::clone(&self.parts.cluster.state());
+        let mut next = before.clone();
+        Arc::make_mut(&mut next.latency).measured = Arc::clone(measured);
+        let (subject, purpose) = (Subject::Latency, Purpose::Commit);
+        let mut result =
+            self.try_change(LargeChange { subject, before, next, purpose, is_exempt }).await;
+        if let Err(error) = &mut result
+            && error.body.code == ErrorCode::Limit
+        {
+            error.body.message.push_str(FORCE_LATENCY);
+        }
+        self.refusals.record(Subject::Latency, result)
+    }
+
+    /// Runs work that only this node does, and abandons it before the node runs out of memory.
+    pub(crate) async fn within_memory<T: Send + 'static>(
+        &self,
+        what: &str,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        let failed = format!("{what} failed, and nothing was changed: see the node's log");
+        let Measured { result, cost } =
+            off_requests(&failed, move || run(Limits::NONE, work)).await?;
+        result.map_err(|_| {
+            let (mib, node) = (cost.peak_bytes >> 20, &self.parts.identity.name);
+            let message = format!(
+                "{what} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
+                 memory, or use a node that has more. Under ulimit, restarting the node frees the memory of earlier trials",
+                gslb_budget::room()
+            );
+            ApiError::refused(RefusalCode::Limit, message)
+        })
+    }
+
+    async fn try_change(&self, change: LargeChange) -> Result<()> {
+        // Every role may preview, so previews run one at a time. Real changes do not wait for them.
+        let turn = match change.purpose {
+            Purpose::Preview => Some(self.queues.turn("trials for previews".to_owned()).await),
+            Purpose::Commit => None,
+        };
+        let local = Arc::clone(&self.parts.local);
+        let check = move || {
+            let _turn = turn;
+            local.try_change(&change)
+        };
+        off_requests(FAILED, check).await?.map_err(ApiError::from)
+    }
+}

@@ -1,0 +1,121 @@
+//! Compares the cost of a change that exceeds the budget with that of the active state.
+//!
+//! An incremental build shares most of its memory with the active serving set, so it does not show what the change
+//! would free. Both states are therefore built from scratch, one after the other.
+
+use geo::PlaceTable;
+use gslb_budget::{Cost, Limits, Stop, run};
+use gslb_data_path::compile::{Compiler, Published, ZoneKeys};
+use gslb_model::Config;
+use gslb_state::State;
+use postcard::experimental::serialized_size;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Trial;
+use super::admission::Subject;
+use super::placeholder_keys::placeholder_keys;
+use super::refusal::Overrun;
+use super::spare_signatures;
+
+/// Sizes that differ by this much count as equal: a rollover adds a DNSKEY record, and a new name may be longer.
+const TOLERANCE_BYTES: u64 = 8 << 10;
+
+/// A build that took this long is not repeated only to report a better figure.
+const SLOW: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(super) struct Comparison {
+    pub(super) is_no_costlier: bool,
+    pub(super) active: Option<FullBuild>,
+    pub(super) next: Option<FullBuild>,
+}
+
+/// A build from scratch.
+pub(super) struct FullBuild {
+    pub(super) cost: Cost,
+    /// The memory of the serving set and the GeoIP and latency data; a lower bound if the build was stopped.
+    pub(super) served_bytes: u64,
+    pub(super) stop: Option<Stop>,
+}
+
+impl Trial<'_> {
+    pub(super) fn compare(&self, overrun: &Overrun) -> Comparison {
+        let Some(table) = &self.table else { return Comparison::default() };
+        let (before, exploring) = (&self.change.before, self.budget.exploring_limits());
+        let limits = Limits { memory_bytes: u64::MAX, cpu: exploring.cpu * 2 };
+        let active = self.build_fully(before, &self.trials.table_of(before), limits);
+        // Peaks and times vary more than results do.
+        let as_active = Limits {
+            memory_bytes: (active.cost.peak_bytes + active.served_bytes) * 2,
+            cpu: active.cost.cpu * 2,
+        };
+        let is_costlier = match (&self.change.subject, overrun.stop) {
+            // The overrun includes loading the files, which was not measured for the active ones.
+            (Subject::GeoIp(_), _) => false,
+            (_, Stop::CpuLimit) => overrun.cost.cpu > as_active.cpu,
+            _ => overrun.cost.peak_bytes > as_active.memory_bytes,
+        };
+        if active.stop.is_none() && is_costlier && overrun.cost.cpu > SLOW {
+            return Comparison { is_no_costlier: false, active: Some(active), next: None };
+        }
+        let limits = Limits {
+            memory_bytes: exploring.memory_bytes.max(as_active.memory_bytes),
+            cpu: exploring.cpu.max(as_active.cpu),
+        };
+        let next = self.build_fully(&self.change.next, table, limits);
+        let is_no_costlier = match (active.stop, next.stop) {
+            (Some(_), Some(_)) => self.fits_without_growing(table),
+            (Some(_), None) => true,
+            (None, Some(_)) => false,
+            (None, None) => {
+                next.served_bytes <= active.served_bytes + TOLERANCE_BYTES
+                    && next.cost.cpu <= self.budget.cpu.max(as_active.cpu)
+            }
+        };
+        Comparison { is_no_costlier, active: Some(active), next: Some(next) }
+    }
+
+    fn build_fully(&self, state: &State, table: &Arc<PlaceTable>, limits: Limits) -> FullBuild {
+        let keys = placeholder_keys(&self.trials.compiling.keys, state, None);
+        let built = run(limits, || build_from_scratch(state, table, Arc::clone(&keys)));
+        let (stop, bytes) = match built.result {
+            Ok(Ok(_)) => (None, built.cost.retained_bytes),
+            // A state that cannot be built is never the cheaper one.
+            Ok(Err(_)) => (Some(Stop::MemoryLimit), built.cost.peak_bytes),
+            Err(stop) => (Some(stop), built.cost.peak_bytes),
+        };
+        let spare = spare_signatures::growth(&State::default(), state);
+        let latency_bytes = serialized_size(&state.latency.measured).unwrap_or(0);
+        let served_bytes =
+            bytes + spare.retained_bytes + (table.memory_bytes() + latency_bytes) as u64;
+        FullBuild { served_bytes, cost: built.cost.then(spare), stop }
+    }
+
+    /// Judges by the size of the input, for a node that has no room for a second copy of either state.
+    fn fits_without_growing(&self, table: &Arc<PlaceTable>) -> bool {
+        let (before, next) = (&self.change.before, &self.change.next);
+        let size = |config: &Config| serialized_size(config).ok();
+        let is_no_larger = match self.change.subject {
+            Subject::Configuration => {
+                size(&next.config) <= size(&before.config)
+                    && spare_signatures::growth(before, next).retained_bytes == 0
+            }
+            _ => false,
+        };
+        let limits = Limits { memory_bytes: u64::MAX, cpu: self.budget.cpu };
+        is_no_larger && run(limits, || self.build(table)).result == Ok(Ok(()))
+    }
+}
+
+/// Builds a state with a new compiler, and returns all that a node would keep in memory for it.
+pub(super) fn build_from_scratch(
+    state: &State,
+    table: &Arc<PlaceTable>,
+    keys: Arc<ZoneKeys>,
+) -> Result<(Compiler, Published), String> {
+    let mut compiler = Compiler::new(0);
+    compiler.set_keys(keys);
+    let published = compiler.compile(state, table).map_err(|error| error.to_string())?;
+    Ok((compiler, published))
+}

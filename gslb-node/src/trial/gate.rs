@@ -1,0 +1,47 @@
+//! The leader's last check before it logs a command. Configurations and zone transfers are tried here.
+
+use gslb_consensus::raft::Gate;
+use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
+use std::sync::Arc;
+
+use super::Trials;
+use super::admission::{LargeChange, Purpose};
+
+impl Trials {
+    pub(crate) fn gate(self: &Arc<Self>) -> Gate {
+        let trials = Arc::clone(self);
+        Arc::new(move |state, proposal| trials.pass(state, proposal))
+    }
+
+    /// Refuses commands that must not be committed in this state; the state machine refuses the rest.
+    fn pass(&self, state: &State, proposal: &Proposal) -> Result<(), Reply> {
+        match &proposal.command {
+            Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_) => {
+                state.check_something_moves(proposal)?;
+                let change = LargeChange::of_config(state, proposal, Purpose::Commit)?;
+                change.map_or(Ok(()), |change| self.check(&change))
+            }
+            Command::PutTransfer(put) => {
+                self.check_transfer(state, state.tried(proposal)?, &put.zone)
+            }
+            Command::Retransfer(again) if proposal.overrides_safety() => {
+                state.tried(proposal)?;
+                self.transfers.force_next(&again.zone);
+                Ok(())
+            }
+            Command::ForceLatency(_) => {
+                state.tried(proposal)?;
+                if let Some(api) = self.api.get() {
+                    api.latency_override.grant();
+                }
+                Ok(())
+            }
+            // Number 1 is the founder's, which records itself once it leads.
+            Command::AddNode(_) | Command::AddObserver(_) if state.nodes.is_empty() => {
+                let what = "the first node is still starting: try again in a moment";
+                Err(Reply::refused(RefusalCode::Conflict, what))
+            }
+            _ => state.check_something_moves(proposal),
+        }
+    }
+}

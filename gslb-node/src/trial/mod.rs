@@ -1,0 +1,226 @@
+//! Trials: a large change is built within a budget before it is proposed.
+//!
+//! ```text
+//! gate (leader): configurations, transfers --+
+//! control::trials: GeoIP, keys, latency, ----+-> build on top of the active state -> within the budget? -> accepted
+//!                  previews                          | no
+//!                                                    `-> an override or a rollback? -> accepted
+//!                                                         | no
+//!                                                         `-> compare: no costlier than the active state? -> accepted
+//!                                                              | no
+//!                                                              `-> refusal
+//! ```
+//!
+//! The budget bounds the memory that a node already uses plus the peak of the build, because the active serving set
+//! stays in memory until the new one replaces it. Trials share no lock or queue, so no other change waits for one.
+
+pub(crate) mod admission;
+mod causes;
+mod compare;
+mod gate;
+mod placeholder_keys;
+mod refusal;
+mod spare_signatures;
+mod transfers;
+
+#[cfg(test)]
+mod tests;
+
+use geo::PlaceTable;
+use gslb_api::Budget;
+use gslb_budget::{Cost, Limits, Measured, Stop, memory_in_use, memory_limit, run};
+use gslb_consensus::follow::SignatureStore;
+use gslb_serve::give_back_memory;
+use gslb_state::{RefusalCode, Reply, State};
+use std::sync::Arc;
+use tokio::sync::watch;
+
+use crate::compiling::Compiling;
+use crate::config::BudgetConfig;
+use crate::control::ApiSlot;
+use crate::geoip::tables::{PlaceTables, RolledOut};
+use admission::{ClusterBudget, LargeChange, Purpose, Subject};
+use compare::Comparison;
+use placeholder_keys::placeholder_keys;
+use refusal::Overrun;
+use transfers::Transfers;
+
+/// The default budget, as a part of a node's memory. The rest is for queries, probes, snapshots and requests.
+const DEFAULT_MEMORY_PERCENT: u64 = 75;
+
+/// After a trial that used this much, its memory is returned to the system.
+const LARGE_BYTES: u64 = 32 << 20;
+
+pub(crate) struct Trials {
+    config: BudgetConfig,
+    compiling: Compiling,
+    tables: watch::Sender<PlaceTables>,
+    signatures: Arc<SignatureStore>,
+    /// Has the budgets of the other members, once the node has started.
+    api: ApiSlot,
+    transfers: Transfers,
+}
+
+impl Trials {
+    pub(crate) fn new(
+        config: BudgetConfig,
+        compiling: &Compiling,
+        tables: &watch::Sender<PlaceTables>,
+        signatures: &Arc<SignatureStore>,
+        api: &ApiSlot,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            config,
+            compiling: compiling.clone(),
+            tables: tables.clone(),
+            signatures: Arc::clone(signatures),
+            api: Arc::clone(api),
+            transfers: Transfers::default(),
+        })
+    }
+
+    /// Returns the budget of this node. It follows the memory limit, since a container can be resized.
+    pub(crate) fn own_budget(&self) -> Budget {
+        let default =
+            || memory_limit().map_or(u64::MAX, |bytes| bytes / 100 * DEFAULT_MEMORY_PERCENT);
+        Budget {
+            memory_bytes: self.config.memory_bytes.unwrap_or_else(default),
+            cpu_ms: self.config.cpu.as_millis().try_into().unwrap_or(u64::MAX),
+        }
+    }
+
+    fn budget(&self) -> ClusterBudget {
+        let alone = || ClusterBudget::of("(starting)", self.own_budget());
+        self.api.get().map_or_else(alone, |api| api.budget())
+    }
+
+    fn table_of(&self, state: &State) -> Arc<PlaceTable> {
+        Arc::clone(self.tables.borrow().of(state))
+    }
+
+    /// Builds a change, and refuses it if it cannot be served or exceeds the budget. Blocks until then.
+    pub(crate) fn check(&self, change: &LargeChange) -> Result<(), Reply> {
+        let mut trial = Trial { trials: self, change, budget: self.budget(), table: None };
+        let verdict = trial.judge();
+        if verdict.is_ok() && change.purpose != Purpose::Preview {
+            trial.keep_geoip();
+        }
+        verdict
+    }
+}
+
+/// The trial of one change.
+struct Trial<'t> {
+    trials: &'t Trials,
+    change: &'t LargeChange,
+    budget: ClusterBudget,
+    /// The GeoIP data of the next state, once it is loaded.
+    table: Option<Arc<PlaceTable>>,
+}
+
+impl Trial<'_> {
+    fn judge(&mut self) -> Result<(), Reply> {
+        let Some(mut overrun) = self.attempt()? else { return Ok(()) };
+        if self.change.is_exempt {
+            return Ok(());
+        }
+        // Freed memory that the allocator still holds must not cause a refusal.
+        give_back_memory();
+        let allowance = self.budget.memory_bytes.saturating_sub(memory_in_use());
+        if overrun.stop == Stop::MemoryLimit && overrun.cost.peak_bytes < allowance {
+            let Some(again) = self.attempt()? else { return Ok(()) };
+            overrun = again;
+        }
+        let comparison = match self.change.subject {
+            // The size of a zone was compared before its trial.
+            Subject::Transfer(_) => Comparison::default(),
+            _ => self.compare(&overrun),
+        };
+        if overrun.cost.peak_bytes > LARGE_BYTES {
+            give_back_memory();
+        }
+        if comparison.is_no_costlier {
+            return Ok(());
+        }
+        Err(overrun.refusal(self.change, &self.budget, &comparison))
+    }
+
+    /// Loads and builds the change within the budget. Returns `None` if it fits.
+    fn attempt(&mut self) -> Result<Option<Overrun>, Reply> {
+        self.table = None;
+        let in_use_bytes = memory_in_use();
+        // An exempt change is still built as far as this node can, to find out whether it is servable.
+        let budget_bytes = if self.change.is_exempt { u64::MAX } else { self.budget.memory_bytes };
+        let allowance = budget_bytes.saturating_sub(in_use_bytes);
+        let overrun = |stop, cost| Ok(Some(Overrun { stop, in_use_bytes, cost }));
+        let load = self.load();
+        let table = match load.result {
+            Ok(table) => Arc::clone(self.table.insert(table?)),
+            Err(stop) => return overrun(stop, load.cost),
+        };
+        let cost = match self.change.subject {
+            Subject::Configuration | Subject::Keys(_) => {
+                spare_signatures::growth(&self.change.before, &self.change.next)
+            }
+            _ => load.cost,
+        };
+        if cost.peak_bytes > allowance {
+            return overrun(Stop::MemoryLimit, cost);
+        }
+        let limits = Limits {
+            memory_bytes: allowance - cost.retained_bytes,
+            cpu: self.budget.cpu.saturating_sub(cost.cpu),
+        };
+        let build = run(limits, || self.build(&table));
+        match build.result {
+            Ok(built) => built.map(|()| None).map_err(|error| self.unservable(&error)),
+            Err(stop) => overrun(stop, cost.then(build.cost)),
+        }
+    }
+
+    /// Returns the GeoIP data of the next state. New files may exceed the budget here, so that they can be compared
+    /// with the active ones.
+    fn load(&self) -> Measured<Result<Arc<PlaceTable>, Reply>> {
+        let paths = if let Subject::GeoIp(paths) = &self.change.subject { &paths[..] } else { &[] };
+        if paths.is_empty() {
+            let table = self.trials.table_of(&self.change.next);
+            return Measured { result: Ok(Ok(table)), cost: Cost::default() };
+        }
+        let load =
+            || PlaceTable::load(paths).map(Arc::new).map_err(|error| self.unservable(&error));
+        run(self.budget.exploring_limits(), load)
+    }
+
+    fn build(&self, table: &Arc<PlaceTable>) -> Result<(), String> {
+        let (Trials { compiling, signatures, .. }, change) = (self.trials, self.change);
+        if let Subject::Transfer(apex) = &change.subject
+            && let Some(alone) = change.next.transferred_zone_alone(&change.before, apex)
+        {
+            let keys = placeholder_keys(&compiling.keys, &alone, Some(signatures));
+            return compare::build_from_scratch(&alone, table, keys).map(drop);
+        }
+        if change.purpose == Purpose::Commit && !matches!(change.subject, Subject::Keys(_)) {
+            return compiling.try_next(&change.next, table);
+        }
+        let mut compiler = compiling.copy();
+        compiler.set_keys(placeholder_keys(&compiling.keys, &change.next, Some(signatures)));
+        compiler.compile(&change.next, table).map(drop).map_err(|error| error.to_string())
+    }
+
+    /// Hands the loaded files to the rollout, which then need not load them again.
+    fn keep_geoip(self) {
+        let (Subject::GeoIp(paths), Some(table)) = (&self.change.subject, self.table) else {
+            return;
+        };
+        let (files, paths) = (self.change.next.places.active.files.clone(), paths.clone());
+        self.trials.tables.send_if_modified(|tables| {
+            tables.tried = Some(RolledOut { files, paths, table });
+            false
+        });
+    }
+
+    fn unservable(&self, error: &dyn std::fmt::Display) -> Reply {
+        let subject = &self.change.subject;
+        Reply::refused(RefusalCode::Invalid, format!("{subject} cannot be served: {error}"))
+    }
+}

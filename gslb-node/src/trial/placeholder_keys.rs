@@ -1,0 +1,51 @@
+//! Keys whose signatures take the memory of real ones and no time, for builds that are discarded.
+
+use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore};
+use gslb_data_path::compile::{Sign, ZoneKeys};
+use gslb_state::State;
+use std::sync::Arc;
+
+use crate::dnssec::keyring::Keyring;
+
+/// Returns the keys of a state with placeholder signers. Signatures that the node has `stored` take no further memory.
+pub(super) fn placeholder_keys(
+    keyring: &Keyring,
+    state: &State,
+    stored: Option<&Arc<SignatureStore>>,
+) -> Arc<ZoneKeys> {
+    let new = SignatureStore::default();
+    new.need(usize::MAX / 2);
+    let signer: Arc<dyn Sign> = Arc::new(Placeholder { stored: stored.cloned(), new });
+    let mut keys = keyring.own(state);
+    for key in keys.values_mut().flatten() {
+        key.signer = Arc::clone(&signer);
+        let second = key.second.iter_mut().map(|second| &mut second.key);
+        second.chain(&mut key.for_records).for_each(|other| other.signer = Arc::clone(&signer));
+    }
+    Arc::new(keys)
+}
+
+#[derive(Debug)]
+struct Placeholder {
+    stored: Option<Arc<SignatureStore>>,
+    /// Grows as the store of the node would.
+    new: SignatureStore,
+}
+
+impl Sign for Placeholder {
+    fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>> {
+        let name = SignatureStore::name(data);
+        let known = self
+            .stored
+            .iter()
+            .map(Arc::as_ref)
+            .chain([&self.new])
+            .find_map(|store| store.get(&name));
+        known.or_else(|| {
+            // Distinct, because the compiler stores equal answers once.
+            let signature: Arc<[u8]> = name.into_iter().cycle().take(SIGNATURE_BYTES).collect();
+            self.new.put(name, &signature);
+            Some(signature)
+        })
+    }
+}

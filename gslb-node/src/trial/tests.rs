@@ -1,0 +1,229 @@
+//! The gate with budgets that no growth fits into, and the estimates against measured memory.
+
+use gslb_model::document;
+use gslb_state::command::{PutConfig, SetOverride};
+use gslb_state::dnssec::SignedZone;
+use gslb_state::history::Past;
+use gslb_state::{Command, Generation, NodeRecord, Proposal, Revert};
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use super::admission::rollback_warning;
+use super::*;
+use crate::dnssec::keyring::Keyring;
+use crate::probe::declared;
+
+const AMPLE: BudgetConfig =
+    BudgetConfig { memory_bytes: Some(u64::MAX), cpu: Duration::from_secs(120) };
+const NO_MEMORY: BudgetConfig = BudgetConfig { memory_bytes: Some(1), ..AMPLE };
+
+fn pass(budget: BudgetConfig, state: &State, proposal: impl Into<Proposal>) -> Result<(), Reply> {
+    let tables = watch::Sender::new(PlaceTables::new(PlaceTable::empty()));
+    let compiling = Compiling::new(0, Keyring::default());
+    let trials = Trials::new(budget, &compiling, &tables, &Arc::default(), &ApiSlot::default());
+    trials.gate()(state, &proposal.into())
+}
+
+#[track_caller]
+fn refusal(result: Result<(), Reply>, expected: RefusalCode) -> String {
+    match result {
+        Err(Reply::Refused { code, message, .. }) if code == expected => message,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn zone(name: &str, records: usize) -> String {
+    let mut text = format!(
+        "[[zones]]\nname = \"{name}\"\nrecords = '''\n@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\n"
+    );
+    (0..records).for_each(|number| writeln!(text, "host-{number} 60 A 192.0.2.1").unwrap());
+    text + "'''\n"
+}
+
+fn pools(count: usize) -> String {
+    let mut text = "[[regions]]\nid = \"fra\"\n".to_owned();
+    for number in 0..count {
+        let endpoint =
+            format!("{{ id = \"e{number}\", region = \"fra\", address = \"192.0.2.1\" }}");
+        let name = format!("[[names]]\nname = \"n{number}.g.example\"\npool = \"p{number}\"");
+        writeln!(text, "[[pools]]\nid = \"p{number}\"\nendpoints = [{endpoint}]\n{name}").unwrap();
+    }
+    text
+}
+
+fn put(text: &str) -> Command {
+    Command::PutConfig(PutConfig::new(declared(text)))
+}
+
+/// Returns the state after these files were applied, a second apart.
+fn applied(texts: &[&str]) -> State {
+    let empty = State { generation: Generation::NEWEST, ..State::default() };
+    texts.iter().fold(empty, |state, text| {
+        State { time_ms: state.time_ms + 1_000, ..state }.tried(put(text)).unwrap()
+    })
+}
+
+fn revert(to: Past) -> Command {
+    Command::Revert(Revert { to, expect: None, reason: String::new(), overrules: false })
+}
+
+#[test]
+fn no_node_is_added_before_the_founder_has_its_number() {
+    let node = NodeRecord { name: "n".into(), raft: "r:1".into(), api: "a:1".into() };
+    let (mut state, command) = (State::default(), Command::AddNode(node.clone()));
+    refusal(pass(AMPLE, &state, &command), RefusalCode::Conflict);
+    Arc::make_mut(&mut state.nodes).insert(1, node);
+    assert_eq!(pass(AMPLE, &state, &command), Ok(()));
+}
+
+#[test]
+fn a_configuration_that_the_state_refuses_is_not_logged() {
+    let state = State::default();
+    assert_eq!(pass(AMPLE, &state, put("[[regions]]\nid = \"eu\"\n")), Ok(()));
+    let outdated = PutConfig { expect: Some(7), ..PutConfig::new(declared("")) };
+    refusal(pass(AMPLE, &state, Command::PutConfig(outdated)), RefusalCode::Conflict);
+}
+
+#[test]
+fn a_drain_that_moves_nothing_is_not_logged() {
+    let state = State::default().tried(put(&(zone("g.example", 0) + &pools(1)))).unwrap();
+    let drain = Command::SetOverride(SetOverride {
+        target: state.override_target("fra").unwrap(),
+        kind: gslb_state::OverrideKind::Drain,
+        reason: "test".to_owned(),
+        for_ms: Some(60_000),
+    });
+    assert!(state.tried(&drain).is_ok());
+    refusal(pass(AMPLE, &state, drain), RefusalCode::SafetyRule);
+}
+
+#[test]
+fn a_refusal_names_the_object_that_grows_and_not_the_largest() {
+    let large = zone("large.example", 3_000);
+    let state = applied(&[&large]);
+    let grown = put(&(large + &zone("new.example", 1_000)));
+    assert_eq!(pass(AMPLE, &state, &grown), Ok(()));
+    let message = refusal(pass(NO_MEMORY, &state, grown), RefusalCode::Limit);
+    assert!(message.contains("Largest costs: zone new.example. ("), "{message}");
+    assert!(message.contains("Its serving data would take"), "{message}");
+}
+
+#[test]
+fn a_change_that_costs_no_more_than_the_active_state_passes_beyond_the_budget() {
+    let text = zone("g.example", 1_000) + &pools(20);
+    let state = applied(&[&text]);
+    let readdressed = text.replace("192.0.2.1", "192.0.2.2");
+    for next in [readdressed, zone("other.example", 500), String::new()] {
+        assert_eq!(pass(NO_MEMORY, &state, put(&next)), Ok(()));
+    }
+    // Removing records does not pay for any number of pools.
+    let costlier = zone("g.example", 0) + &pools(1_000);
+    refusal(pass(NO_MEMORY, &state, put(&costlier)), RefusalCode::Limit);
+}
+
+#[test]
+fn the_time_budget_stops_a_build() {
+    let no_time = BudgetConfig { cpu: Duration::from_millis(1), ..AMPLE };
+    let result = pass(no_time, &applied(&[]), put(&zone("slow.example", 20_000)));
+    let message = refusal(result, RefusalCode::Limit);
+    assert!(message.contains("of CPU time") && message.contains("[budget] cpu"), "{message}");
+}
+
+#[test]
+fn undoing_an_older_apply_alone_is_no_rollback() {
+    let state = applied(&[&zone("large.example", 1_000), "", &zone("other.example", 0)]);
+    let removal = state.applied.iter().nth(1).unwrap().revision;
+    // Both zones were never served together.
+    refusal(pass(NO_MEMORY, &state, revert(Past::Undo(removal))), RefusalCode::Limit);
+}
+
+#[test]
+fn a_rollback_passes_with_a_warning_after_a_geoip_rollout_or_a_new_key() {
+    let state = applied(&[&zone("large.example", 1_000), &zone("other.example", 0)]);
+    let revisions: Vec<_> = state.applied.iter().map(|applied| applied.revision).collect();
+    let later = State { time_ms: state.time_ms + 1_000, ..state.clone() };
+    let (mut rolled_out, mut signed) = (later.clone(), later.clone());
+    Arc::make_mut(&mut rolled_out.places).active.at_ms = later.time_ms;
+    let key = SignedZone { since_ms: later.time_ms, ..SignedZone::default() };
+    signed.dnssec = Arc::new([("other.example".parse().unwrap(), key)].into());
+    for past in [Past::At(revisions[0]), Past::Undo(revisions[1])] {
+        for state in [&state, &rolled_out, &signed] {
+            assert_eq!(pass(NO_MEMORY, state, revert(past)), Ok(()));
+        }
+        assert_eq!(rollback_warning(&state, past), None);
+        assert!(rollback_warning(&rolled_out, past).unwrap().contains("GeoIP data"));
+        assert!(rollback_warning(&signed, past).unwrap().contains("a zone was signed"));
+    }
+}
+
+#[test]
+fn spare_signatures_count_for_each_new_name_of_a_signed_zone() {
+    let signed = |count| {
+        let dnssec = Arc::new([("g.example".parse().unwrap(), Default::default())].into());
+        State { dnssec, ..applied(&[&(zone("g.example", 0) + &pools(count))]) }
+    };
+    let bytes = |before: &State, next: &State| spare_signatures::growth(before, next).peak_bytes;
+    let one = bytes(&State::default(), &signed(1));
+    assert!(one > 0);
+    assert_eq!((bytes(&signed(10), &signed(30)), bytes(&signed(30), &signed(10))), (20 * one, 0));
+}
+
+#[test]
+fn the_estimate_for_transfers_is_close_to_the_measured_peak() {
+    for records in [3_000, 4_500] {
+        let state = applied(&[&zone("g.example", records)]);
+        let table = Arc::new(PlaceTable::empty());
+        let build = || compare::build_from_scratch(&state, &table, Arc::default()).unwrap();
+        let measured = run(Limits::NONE, build).cost.peak_bytes;
+        let estimate: u64 =
+            state.config.zones.values().map(|zone| transfers::zone_bytes(zone)).sum();
+        assert!((measured..2 * measured).contains(&estimate), "{estimate} for {measured}");
+    }
+}
+
+#[test]
+fn parsing_a_file_announces_its_memory_before_it_takes_it() {
+    let numbers = format!("a = [{}]", "1,".repeat(20_000));
+    for text in [pools(500), zone("g.example", 5_000), numbers, "\n".repeat(50_000)] {
+        let parse = || drop(document::input::Reading::new(&text, None).parse());
+        let announced = run(Limits { memory_bytes: 1_000, ..Limits::NONE }, parse).cost.peak_bytes;
+        let parse = || drop(toml::de::DeTable::parse_recoverable(&text));
+        let measured = run(Limits::NONE, parse).cost.peak_bytes;
+        assert!((measured..3 * measured).contains(&announced), "{announced} for {measured}");
+    }
+}
+
+#[test]
+fn objects_of_similar_cost_are_one_cause() {
+    let mut text = zone("g.example", 0) + &pools(1);
+    for number in 1..50 {
+        writeln!(text, "[[names]]\nname = \"n{number}.g.example\"\npool = \"p0\"").unwrap();
+    }
+    let names = (0..30).map(|number| (format!("steered name n{number}.g.example."), 100));
+    let policies = (10..30).map(|number| (format!("policy y{number}"), 10));
+    let objects: Vec<(String, u64)> =
+        names.chain(policies).chain([("zone g.example.".to_owned(), 500)]).collect();
+    let objects = objects.iter().map(|(object, amount)| (object.as_str(), *amount));
+    let expected = [
+        ("signing the 50 steered names of pool p0 in zone g.example.".to_owned(), 3_000),
+        ("zone g.example.".to_owned(), 500),
+        ("the sum of 20 objects such as policy y10".to_owned(), 200),
+    ];
+    assert_eq!(causes::ranked(objects, &declared(&text)), expected);
+}
+
+#[test]
+fn a_stop_at_the_reserve_gives_the_budget_and_the_limit_of_the_node() {
+    let (before, next) = (State::default(), State::default());
+    let (subject, purpose) = (Subject::Configuration, Purpose::Commit);
+    let change = LargeChange { subject, before, next, purpose, is_exempt: false };
+    let budget = ClusterBudget::of("a", Budget { memory_bytes: 50 << 20, cpu_ms: 1_000 });
+    let overrun = Overrun { stop: Stop::OutOfMemory, in_use_bytes: 0, cost: Cost::default() };
+    let reply = overrun.refusal(&change, &budget, &Comparison::default());
+    let message = refusal(Err(reply), RefusalCode::Limit);
+    for part in
+        ["node a allows 50.0 MiB", "no more memory (after the trial: limit ", "MiB reserved)"]
+    {
+        assert!(message.contains(part), "{message}");
+    }
+}

@@ -1,0 +1,118 @@
+//! The budget for zone transfers.
+//!
+//! The trial of a transfer builds only that zone, but a node compiles all zones together from time to time. The memory
+//! for that is estimated from the records of all secondary zones, and must fit into the budget too.
+
+use gslb_budget::{Cost, Share, Stop, memory_in_use};
+use gslb_model::limits::{RECORDS_MAX, TRANSFER_BYTES_MAX};
+use gslb_model::{DnsName, Zone};
+use gslb_serve::give_back_memory;
+use gslb_state::{Reply, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::Trials;
+use super::admission::{LargeChange, Purpose, Subject};
+use super::compare::Comparison;
+use super::refusal::Overrun;
+
+/// The peak memory of compiling a record, apart from its name and data.
+const RECORD_BYTES: u64 = 220;
+
+/// A transfer that is not committed after this time has failed.
+const PENDING_FOR: Duration = Duration::from_secs(120);
+
+/// The leader's record of admitted and forced transfers.
+#[derive(Default)]
+pub(super) struct Transfers {
+    /// Admitted transfers that may not be in the state yet: several zones are transferred at the same time.
+    pending: Mutex<BTreeMap<DnsName, Pending>>,
+    /// The zones whose next transfer an admin has forced.
+    forced: Mutex<BTreeSet<DnsName>>,
+}
+
+struct Pending {
+    /// The index of the zone before the transfer.
+    base: u64,
+    growth_bytes: u64,
+    since: Instant,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Transfers {
+    pub(super) fn force_next(&self, apex: &DnsName) {
+        lock(&self.forced).insert(apex.clone());
+    }
+}
+
+impl Trials {
+    pub(super) fn check_transfer(
+        &self,
+        before: &State,
+        next: State,
+        apex: &DnsName,
+    ) -> Result<(), Reply> {
+        let growth_bytes =
+            transferred_bytes(&next, apex).saturating_sub(transferred_bytes(before, apex));
+        let is_forced = lock(&self.transfers.forced).remove(apex);
+        let (subject, is_exempt) = match next.is_catalog(apex) {
+            true => (Subject::Catalog(apex.clone()), is_forced),
+            false => (Subject::Transfer(apex.clone()), is_forced || growth_bytes == 0),
+        };
+        let before = before.clone();
+        let change = LargeChange { subject, before, next, purpose: Purpose::Commit, is_exempt };
+        if !is_exempt && growth_bytes > 0 {
+            self.admit(&change, apex, growth_bytes)?;
+        }
+        self.check(&change).inspect_err(|_| _ = lock(&self.transfers.pending).remove(apex))
+    }
+
+    /// Refuses a transfer after which all secondary zones could not be compiled together within the budget.
+    fn admit(&self, change: &LargeChange, apex: &DnsName, growth_bytes: u64) -> Result<(), Reply> {
+        let (budget, zones) = (self.budget(), &change.before.secondary_zones);
+        let fits = |bytes: u64| memory_in_use().saturating_add(bytes) <= budget.memory_bytes;
+        if fits(estimate(RECORDS_MAX, TRANSFER_BYTES_MAX)) {
+            return Ok(());
+        }
+        let stored = estimate(zones.total().records, zones.total().bytes);
+        let mut pending = lock(&self.transfers.pending);
+        pending.retain(|other, transfer| {
+            let is_due = zones.get(other).is_some_and(|zone| zone.index == transfer.base);
+            other != apex && is_due && transfer.since.elapsed() < PENDING_FOR
+        });
+        let arriving: u64 = pending.values().map(|transfer| transfer.growth_bytes).sum();
+        let peak_bytes = stored + arriving + growth_bytes;
+        if !fits(peak_bytes) {
+            give_back_memory();
+        }
+        if fits(peak_bytes) {
+            let base = zones.get(apex).map_or(0, |zone| zone.index);
+            pending.insert(apex.clone(), Pending { base, growth_bytes, since: gslb_clock::now() });
+            return Ok(());
+        }
+        let own = transferred_bytes(&change.next, apex);
+        let share = |bytes: u64| Share { bytes: bytes as i64, ..Share::default() };
+        let others = ("the other secondary zones".to_owned(), share(peak_bytes - own));
+        let objects = [(format!("zone {apex}"), share(own)), others].into();
+        let cost = Cost { peak_bytes, objects, ..Cost::default() };
+        let overrun = Overrun { stop: Stop::MemoryLimit, in_use_bytes: memory_in_use(), cost };
+        Err(overrun.refusal(change, &budget, &Comparison::default()))
+    }
+}
+
+fn transferred_bytes(state: &State, apex: &DnsName) -> u64 {
+    state.secondary_zones.get(apex).and_then(|known| known.zone.as_deref()).map_or(0, zone_bytes)
+}
+
+pub(super) fn zone_bytes(zone: &Zone) -> u64 {
+    estimate(zone.records.len(), zone.records.packed().len())
+}
+
+/// Estimates the peak memory of compiling records. Their bytes are copied into a vector that grows by doubling.
+fn estimate(records: usize, packed_bytes: usize) -> u64 {
+    records as u64 * RECORD_BYTES + 2 * packed_bytes as u64
+}

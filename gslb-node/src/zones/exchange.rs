@@ -1,0 +1,166 @@
+//! One request to another server, and the checks of its answers (RFC 8945 5.4).
+
+use crate::tsig::keys::Signer;
+use gslb_data_path::wire::code::rcode;
+use gslb_data_path::wire::header::{OPCODE, QR};
+use gslb_data_path::wire::tsig::{Tsig, error};
+use gslb_identity::crypto::random;
+
+/// Most messages without a signature between two that have one (RFC 8945 5.3.1).
+const UNSIGNED_MAX: usize = 99;
+
+pub(crate) struct Exchange<'k> {
+    pub(crate) request: Vec<u8>,
+    signer: Option<&'k Signer>,
+    /// That of the request, then that of the last answer with one.
+    signature: Vec<u8>,
+    is_answered: bool,
+    /// The answers since.
+    unsigned: Vec<Vec<u8>>,
+}
+
+impl<'k> Exchange<'k> {
+    /// Gives a request its id, and signs it.
+    pub(crate) fn new(mut request: Vec<u8>, signer: Option<&'k Signer>, now_s: u64) -> Self {
+        // Without random bytes the id is 0, and the answer counts all the same.
+        let _ = random(request.get_mut(..2).unwrap_or_default());
+        let signature = signer.and_then(|signer| {
+            let sign = |bytes: &[u8]| signer.sign(bytes);
+            Tsig::sign_request(&mut request, signer.name.wire(), &signer.algorithm, now_s, &sign)
+        });
+        let signature = signature.unwrap_or_default();
+        Self { request, signer, signature, is_answered: false, unsigned: Vec::new() }
+    }
+
+    /// Whether a message is an answer to it, whatever it says.
+    pub(crate) fn is_answer(&self, message: &[u8]) -> bool {
+        match (message.first_chunk::<4>(), self.request.first_chunk::<4>()) {
+            (Some([id @ .., flags, _]), Some([own_id @ .., own_flags, _])) => {
+                id == own_id && flags & (QR | OPCODE) == QR | (own_flags & OPCODE)
+            }
+            _ => false,
+        }
+    }
+
+    /// # Errors
+    /// The next answer is a refusal, or is not signed as it must be.
+    pub(crate) fn check(&mut self, message: &[u8], now_s: u64) -> Result<(), String> {
+        if !self.is_answer(message) {
+            return Err("it sent what is no answer to the request".to_owned());
+        }
+        let tsig = Tsig::of(message);
+        if let Some(why) = refusal(message, tsig.as_ref()) {
+            return Err(why);
+        }
+        let Some(signer) = self.signer else { return Ok(()) };
+        let Some(tsig) = tsig else {
+            self.unsigned.push(message.to_vec());
+            let is_allowed = self.is_answered && self.unsigned.len() <= UNSIGNED_MAX;
+            return if is_allowed { Ok(()) } else { Err("its answer is not signed".to_owned()) };
+        };
+        let signed = match self.is_answered {
+            true => tsig.signed_next(message, &self.signature, &self.unsigned.concat()),
+            false => tsig.signed_answer(message, &self.signature),
+        };
+        let is_own = tsig.is_sound && tsig.key.eq_ignore_ascii_case(signer.name.wire());
+        if !is_own || !signer.verifies(&signed, &tsig.mac) {
+            return Err(format!("its answer is not signed with the key {}", signer.name));
+        }
+        if now_s.abs_diff(tsig.time_s) > tsig.fudge_s.into() {
+            return Err(CLOCKS.to_owned());
+        }
+        (self.signature, self.is_answered, self.unsigned) = (tsig.mac, true, Vec::new());
+        Ok(())
+    }
+
+    /// # Errors
+    /// No signature covers the last answer.
+    pub(crate) fn check_end(&self) -> Result<(), String> {
+        match self.unsigned.is_empty() {
+            true => Ok(()),
+            false => Err("the end of its answer is not signed".to_owned()),
+        }
+    }
+}
+
+const CLOCKS: &str = "its clock differs too much from those of the nodes (BADTIME)";
+
+fn refusal(message: &[u8], tsig: Option<&Tsig>) -> Option<String> {
+    let code = message.get(3).map_or(0, |low| u16::from(low & 0x0f));
+    let why = match (code, tsig.map_or(error::NONE, Tsig::error)) {
+        (rcode::NOERROR, error::NONE) => return None,
+        (_, error::BADKEY) => "it does not know the key, or has it with another algorithm (BADKEY)",
+        (_, error::BADSIG) => "it has the key with another secret (BADSIG)",
+        (_, error::BADTIME) => CLOCKS,
+        (rcode::REFUSED, _) => "it answers REFUSED: allow transfers to the key, or to all voters",
+        (rcode::NOTAUTH, _) => {
+            "it answers NOTAUTH: it does not have the zone, or does not allow this"
+        }
+        (rcode::SERVFAIL, _) => "it answers SERVFAIL: it has not loaded the zone",
+        _ => return Some(format!("it answers with the code {code}")),
+    };
+    Some(why.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_data_path::wire::header::write_answer;
+    use gslb_data_path::wire::records::request;
+    use gslb_state::tsig::TsigAlgorithm;
+
+    const NOW_S: u64 = 1_800_000_000;
+
+    fn signer(secret: &[u8]) -> Signer {
+        Signer::of_secret("k.".parse().unwrap(), TsigAlgorithm::HmacSha256, secret)
+    }
+
+    /// A request, and three answers: the one in the middle has no signature, which the next one makes up for.
+    fn answered<'k>(own: &'k Signer, theirs: &Signer) -> (Exchange<'k>, [Vec<u8>; 3]) {
+        let exchange = Exchange::new(request(0, 0, &own.name, 252), Some(own), NOW_S);
+        let tsig = Tsig::of(&exchange.request).unwrap();
+        assert!(own.verifies(&tsig.signed(&exchange.request), &tsig.mac));
+        let mut plain = tsig.without(&exchange.request);
+        write_answer(&mut plain, 0, 0, [1, 0, 0, 0]);
+        let (mut first, mut last) = (plain.clone(), plain.clone());
+        let sign = |bytes: &[u8]| theirs.sign(bytes);
+        let mac = tsig.answer(&mut first, (0, NOW_S), Some(&sign), usize::MAX).unwrap();
+        let with_middle = |bytes: &[u8]| {
+            let (before, rest) = bytes.split_at(2 + mac.len());
+            theirs.sign(&[before, &plain, rest].concat())
+        };
+        tsig.answer_next(&mut last, NOW_S, &with_middle, &mac).unwrap();
+        (exchange, [first, plain, last])
+    }
+
+    #[test]
+    fn rfc8945_section_5_3_1_the_first_and_the_last_message_are_signed_and_cover_the_rest() {
+        let key = signer(b"secret");
+        let (mut exchange, [first, middle, last]) = answered(&key, &key);
+        exchange.check(&first, NOW_S).unwrap();
+        exchange.check(&middle, NOW_S).unwrap();
+        assert!(exchange.check_end().is_err());
+        exchange.check(&last, NOW_S).unwrap();
+        exchange.check_end().unwrap();
+        let unsigned = (0..100).map(|_| exchange.check(&middle, NOW_S));
+        assert_eq!(unsigned.take_while(Result::is_ok).count(), 99);
+
+        let (mut exchange, [first, _, last]) = answered(&key, &key);
+        exchange.check(&first, NOW_S).unwrap();
+        assert!(exchange.check(&last, NOW_S).unwrap_err().contains("not signed with the key"));
+    }
+
+    #[test]
+    fn rfc8945_section_5_4_answers_without_the_key_or_from_another_time_do_not_count() {
+        let (key, other) = (signer(b"secret"), signer(b"other"));
+        for (theirs, message, now_s, why) in [
+            (&other, 0, NOW_S, "not signed with the key k."),
+            (&key, 1, NOW_S, "is not signed"),
+            (&key, 0, NOW_S + 301, "BADTIME"),
+        ] {
+            let (mut exchange, answers) = answered(&key, theirs);
+            let told = exchange.check(&answers[message], now_s).unwrap_err();
+            assert!(told.contains(why), "{told}");
+        }
+    }
+}

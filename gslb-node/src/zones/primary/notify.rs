@@ -1,0 +1,180 @@
+//! Tells secondary servers of new serials (RFC 1996).
+//!
+//! Every member does, once it serves the serial itself: a secondary takes a NOTIFY only from the nodes that it knows, and
+//! asks at once.
+
+use crate::control::Api;
+use crate::tsig::keys::{Signer, now_s};
+use crate::zones::exchange::Exchange;
+use crate::zones::schedule::Schedule;
+use futures::future::join_all;
+use gslb_data_path::wire::code::rtype;
+use gslb_data_path::wire::header::{AA, NOTIFY};
+use gslb_data_path::wire::opt::PAYLOAD;
+use gslb_data_path::wire::records::request;
+use gslb_model::DnsName;
+use gslb_state::secondaries::Secondary;
+use gslb_state::{SharedMap, State};
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::UdpSocket;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+const ANSWER: Duration = Duration::from_secs(1);
+/// With pauses that double from one second: about eight minutes in all.
+const TRIES: u32 = 10;
+/// After so many without any answer `status` says that the secondary does not answer.
+const ROUNDS_UNTIL_WARNING: u32 = 3;
+/// Zones that one secondary is told of at a time.
+const AT_ONCE: usize = 16;
+/// After each round: what changes meanwhile is told together.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// `own` are the addresses at which this node alone answers DNS.
+pub(crate) async fn notify_secondaries(api: Api, own: Vec<IpAddr>) {
+    let mut states = api.parts.cluster.watch();
+    loop {
+        let secondaries = Arc::clone(&states.borrow_and_update().secondaries);
+        api.transfers.silent().clear();
+        let mut targets = Vec::new();
+        for (name, secondary) in secondaries.iter() {
+            for address in secondary.notify.iter().copied() {
+                let source = source_for(address.ip(), &own);
+                targets.push(Target { api: &api, name, secondary, address, source }.follow());
+            }
+        }
+        let follow = async {
+            join_all(targets).await;
+            pending::<()>().await;
+        };
+        let changed =
+            async { states.wait_for(|state| state.secondaries != secondaries).await.is_ok() };
+        tokio::select! {
+            () = follow => {}
+            goes_on = changed => if !goes_on { return },
+        }
+    }
+}
+
+/// The secondary knows the node by the address at which it answers.
+fn source_for(target: IpAddr, own: &[IpAddr]) -> IpAddr {
+    let reaches = |own: &&IpAddr| {
+        own.is_ipv4() == target.is_ipv4() && (target.is_loopback() || !own.is_loopback())
+    };
+    let any =
+        if target.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    own.iter().find(reaches).copied().unwrap_or(any)
+}
+
+struct Target<'a> {
+    api: &'a Api,
+    name: &'a str,
+    secondary: &'a Secondary,
+    address: SocketAddr,
+    source: IpAddr,
+}
+
+/// The zones whose NOTIFY has not been answered.
+#[derive(Default)]
+struct Open {
+    schedule: Schedule,
+    /// How often the NOTIFY of a zone was sent in vain.
+    tries: BTreeMap<DnsName, u32>,
+}
+
+impl Target<'_> {
+    async fn follow(self) {
+        let (mut states, mut served) =
+            (self.api.parts.cluster.watch(), self.api.parts.served.clone());
+        let mut known = Arc::<SharedMap<DnsName, u32>>::default();
+        let (mut open, mut silent_rounds) = (Open::default(), 0);
+        loop {
+            let state = Arc::clone(&states.borrow_and_update());
+            if served.wait_for(|served| served.index >= state.index).await.is_err() {
+                return;
+            }
+            for serial in known.differing(&state.serials) {
+                if serial.new.is_some() && self.secondary.has(serial.key) {
+                    open.schedule.set(serial.key, Instant::now());
+                    open.tries.remove(serial.key);
+                }
+            }
+            known = Arc::clone(&state.serials);
+            self.send_due(&state, &mut open, &mut silent_rounds).await;
+            let next = open.schedule.next_due();
+            tokio::select! {
+                changed = states.changed() => if changed.is_err() { return },
+                () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
+            }
+        }
+    }
+
+    async fn send_due(&self, state: &State, open: &mut Open, silent_rounds: &mut u32) {
+        let mut due = Vec::new();
+        while due.len() < AT_ONCE
+            && let Some(apex) = open.schedule.pop_due(Instant::now())
+        {
+            if state.zone(&apex).is_some() {
+                due.push(apex);
+            } else {
+                open.tries.remove(&apex);
+            }
+        }
+        if due.is_empty() {
+            return;
+        }
+        let signer = self.secondary.key.as_ref().and_then(|key| Signer::named(self.api, key).ok());
+        let sent = join_all(due.iter().map(|apex| self.send(apex, signer.as_ref()))).await;
+        let target = (self.name.to_owned(), self.address);
+        match sent.first() {
+            Some(Err(error)) if sent.iter().all(Result::is_err) => {
+                *silent_rounds = silent_rounds.saturating_add(1);
+                if *silent_rounds >= ROUNDS_UNTIL_WARNING
+                    && self.api.transfers.silent().insert(target)
+                {
+                    tracing::warn!(secondary = self.name, address = %self.address, %error, "NOTIFY is not answered");
+                }
+            }
+            _ => {
+                *silent_rounds = 0;
+                self.api.transfers.silent().remove(&target);
+            }
+        }
+        for (apex, sent) in due.into_iter().zip(sent) {
+            let tries = open.tries.remove(&apex).unwrap_or(0) + 1;
+            if sent.is_err() && tries < TRIES {
+                let due = Instant::now() + Duration::from_secs(1 << (tries - 1));
+                open.schedule.set(&apex, due);
+                open.tries.insert(apex, tries);
+            }
+        }
+        sleep(PAUSE).await;
+    }
+
+    /// Any answer ends it (RFC 1996 3.6): a secondary refuses those of the nodes that it does not transfer from.
+    async fn send(&self, apex: &DnsName, signer: Option<&Signer>) -> io::Result<()> {
+        let mut exchange =
+            Exchange::new(request(0, NOTIFY | AA, apex, rtype::SOA), signer, now_s(self.api));
+        let socket = UdpSocket::bind((self.source, 0)).await?;
+        socket.connect(self.address).await?;
+        socket.send(&exchange.request).await?;
+        let mut buffer = [0; PAYLOAD as usize];
+        let answered = async {
+            loop {
+                let length = socket.recv(&mut buffer).await?;
+                let answer = buffer.get(..length).unwrap_or_default();
+                if exchange.is_answer(answer) {
+                    return io::Result::Ok(exchange.check(answer, now_s(self.api)));
+                }
+            }
+        };
+        if let Err(why) = timeout(ANSWER, answered).await?? {
+            tracing::debug!(secondary = self.name, zone = %apex, why, "NOTIFY was not accepted");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,131 @@
+//! The steered answers, keys and zones that secondary servers get.
+
+use crate::control::Api;
+use crate::zones::lock;
+use gslb_data_path::compile::explain::client_in;
+use gslb_data_path::compile::{SteeredRecords, ZoneCopy, ZoneKeys};
+use gslb_model::digest::sha256;
+use gslb_model::zone::Records;
+use gslb_model::{Config, DnsName};
+use gslb_state::State;
+use gslb_state::secondaries::{Client, Secondary};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// In no place data.
+const UNKNOWN: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+
+/// How long the data is reused for later revisions. GeoIP data and signing periods change without a new revision.
+const REUSE_FOR: Duration = Duration::from_secs(10);
+
+pub(crate) struct Prepared {
+    made: Instant,
+    state: Arc<State>,
+    /// As it is served.
+    config: Arc<Config>,
+    keys: Arc<ZoneKeys>,
+    steered: BTreeMap<Client, SteeredRecords>,
+}
+
+impl Api {
+    /// Returns the data for transfers at `state`, and reuses it for all zones while it stays valid. It blocks.
+    pub(crate) fn prepared(&self, state: &Arc<State>) -> Result<Arc<Prepared>, String> {
+        let mut last = lock(&self.transfers.prepared);
+        if let Some(known) = last.as_ref().filter(|known| known.is_valid_for(state)) {
+            return Ok(Arc::clone(known));
+        }
+        Ok(Arc::clone(last.insert(Arc::new(Prepared::new(self, state)?))))
+    }
+}
+
+impl Prepared {
+    /// It blocks.
+    pub(crate) fn new(api: &Api, state: &Arc<State>) -> Result<Self, String> {
+        let (published, keys) = api.parts.local.compile_aside(&state.if_all_healthy())?;
+        let (config, places) = (state.served_config(), api.parts.local.places());
+        let records = |client: Client| {
+            let address = match client {
+                Client::Unknown => UNKNOWN,
+                Client::In(country) => client_in(&places, country).unwrap_or(UNKNOWN),
+                Client::At(address) => address,
+            };
+            (client, published.steered_records(&config, address))
+        };
+        let clients: BTreeSet<Client> =
+            state.secondaries.values().filter_map(|of| of.steered).collect();
+        let steered = clients.into_iter().map(records).collect();
+        Ok(Self { made: Instant::now(), state: Arc::clone(state), config, keys, steered })
+    }
+
+    fn is_valid_for(&self, state: &State) -> bool {
+        let is_reusable = || {
+            self.made.elapsed() < REUSE_FOR
+                && Arc::ptr_eq(&self.state.single_records, &state.single_records)
+                && Arc::ptr_eq(&self.state.transfer_digests, &state.transfer_digests)
+                && !has_other_transfers(&self.state, state)
+        };
+        self.state.revision() == state.revision() || is_reusable()
+    }
+
+    /// Returns the zone as `secondary` gets it at `state`, for which this must be valid. It blocks.
+    pub(crate) fn copy(
+        &self,
+        state: &State,
+        apex: &DnsName,
+        secondary: &Secondary,
+    ) -> Result<ZoneCopy, String> {
+        let transferred = state.served_secondary_zone(apex);
+        let zone =
+            transferred.as_ref().or(self.config.zones.get(apex)).ok_or("there is no such zone")?;
+        let serial = state.serials.get(apex).copied().unwrap_or_default();
+        let key = self.keys.get(apex).map(|key| key.as_ref().ok_or("its key cannot be opened"));
+        let none = Records::default();
+        let steered = self.steered(apex, secondary).unwrap_or(&none);
+        ZoneCopy::new(zone, serial, steered, key.transpose()?).map_err(|fault| fault.to_string())
+    }
+
+    /// Of what its copies hold beside the records of a zone, since these raise its serial themselves; none: nothing.
+    pub(crate) fn digest(&self, apex: &DnsName) -> Option<[u8; 32]> {
+        let mut bytes = Vec::new();
+        for (name, secondary) in self.state.secondaries.iter().filter(|(_, of)| of.has(apex)) {
+            if let Some(records) = self.steered(apex, secondary) {
+                bytes.extend(name.as_bytes());
+                bytes.extend(sha256(records.packed()));
+            }
+            if let Some(Some(key)) = self.keys.get(apex) {
+                bytes.extend(key.digest());
+            }
+        }
+        (!bytes.is_empty()).then(|| sha256(&bytes))
+    }
+
+    fn steered(&self, apex: &DnsName, secondary: &Secondary) -> Option<&Records> {
+        self.steered.get(&secondary.steered?)?.get(apex)
+    }
+}
+
+/// Returns whether the steered answers or the keys in transfers may differ between two states.
+pub(crate) fn has_other_transfers(old: &State, new: &State) -> bool {
+    !(Arc::ptr_eq(&old.config, &new.config)
+        && Arc::ptr_eq(&old.weights, &new.weights)
+        && Arc::ptr_eq(&old.overrides, &new.overrides)
+        && Arc::ptr_eq(&old.hosts, &new.hosts)
+        && Arc::ptr_eq(&old.latency, &new.latency)
+        && Arc::ptr_eq(&old.places, &new.places)
+        && Arc::ptr_eq(&old.dnssec, &new.dnssec)
+        && Arc::ptr_eq(&old.secondaries, &new.secondaries)
+        && !has_other_secondary_zones(old, new))
+}
+
+/// Returns whether a secondary zone came or went, or has other records below its steered names or signatures. The digests
+/// of all other zones do not depend on their records.
+fn has_other_secondary_zones(old: &State, new: &State) -> bool {
+    old.secondary_zones.differing(&new.secondary_zones).any(|changed| {
+        let (Some(was), Some(is)) = (changed.old, changed.new) else { return true };
+        let is_steered = new.config.steered_names_in(changed.key).next().is_some();
+        (is_steered || new.dnssec.contains_key(changed.key)) && was.zone != is.zone
+    })
+}

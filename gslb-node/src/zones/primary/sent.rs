@@ -1,0 +1,101 @@
+//! The copies of zones that this node sent last: an IXFR is the difference to one of these.
+//!
+//! They are kept for each server apart. Nodes make other ECDSA signatures of the same records, so the serial alone does
+//! not say what a server has.
+
+use crate::control::Api;
+use crate::zones::lock;
+use gslb_api::TransferLine;
+use gslb_data_path::compile::ZoneCopy;
+use gslb_model::DnsName;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+pub(crate) const PEER_PATH: &str = "/v1/transfers";
+
+/// What all copies may take, bytes; the oldest go first.
+const BYTES_MAX: usize = 256 << 20;
+/// What each counts for beside its records, bytes: so their number is limited, too.
+const OVERHEAD: usize = 1 << 10;
+
+/// A server that takes a zone.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Taker {
+    pub(crate) secondary: String,
+    pub(crate) zone: DnsName,
+    pub(crate) address: IpAddr,
+}
+
+#[derive(Default)]
+pub(crate) struct Sent {
+    all: BTreeMap<Taker, Last>,
+    /// The same servers and zones by the time of their last transfer.
+    by_age: BTreeSet<(u64, Taker)>,
+    bytes: usize,
+}
+
+struct Last {
+    copy: Arc<ZoneCopy>,
+    /// The server still has this one if the last transfer broke off near its end.
+    before: Option<Arc<ZoneCopy>>,
+    at_ms: u64,
+}
+
+impl Last {
+    fn copies(&self) -> impl Iterator<Item = &Arc<ZoneCopy>> {
+        [&self.copy].into_iter().chain(&self.before)
+    }
+
+    fn bytes(&self) -> usize {
+        OVERHEAD + self.copies().map(|copy| copy.bytes()).sum::<usize>()
+    }
+}
+
+impl Sent {
+    fn remove(&mut self, taker: &Taker) -> Option<Last> {
+        let last = self.all.remove(taker)?;
+        self.by_age.remove(&(last.at_ms, taker.clone()));
+        self.bytes -= last.bytes();
+        Some(last)
+    }
+}
+
+impl Api {
+    pub(crate) fn sent_copy(&self, taker: &Taker, serial: u32) -> Option<Arc<ZoneCopy>> {
+        let sent = lock(&self.transfers.sent);
+        sent.all.get(taker)?.copies().find(|copy| copy.serial == serial).cloned()
+    }
+
+    /// `before` is what the server had.
+    pub(crate) fn note_sent(
+        &self,
+        taker: Taker,
+        copy: Arc<ZoneCopy>,
+        before: Option<Arc<ZoneCopy>>,
+    ) {
+        let last = Last { copy, before, at_ms: gslb_clock::unix_ms() };
+        let mut sent = lock(&self.transfers.sent);
+        sent.remove(&taker);
+        while sent.bytes + last.bytes() > BYTES_MAX
+            && let Some((_, oldest)) = sent.by_age.pop_first()
+        {
+            sent.remove(&oldest);
+        }
+        sent.bytes += last.bytes();
+        sent.by_age.insert((last.at_ms, taker.clone()));
+        sent.all.insert(taker, last);
+    }
+
+    pub(crate) fn transfers_sent(&self) -> Vec<TransferLine> {
+        let line = |(taker, last): (&Taker, &Last)| TransferLine {
+            secondary: taker.secondary.clone(),
+            zone: taker.zone.to_string(),
+            address: taker.address,
+            serial: last.copy.serial,
+            node: self.parts.identity.name.clone(),
+            at_ms: last.at_ms,
+        };
+        lock(&self.transfers.sent).all.iter().map(line).collect()
+    }
+}

@@ -1,0 +1,215 @@
+//! Answers requests for a zone transfer (AXFR, RFC 5936; IXFR, RFC 1995).
+
+use super::messages::Messages;
+use crate::control::Api;
+use crate::zones::Taker;
+use crate::zones::signature::Authenticated;
+use gslb_data_path::compile::ZoneCopy;
+use gslb_data_path::wire::code::{class, rcode, rtype};
+use gslb_data_path::wire::records::Reader;
+use gslb_data_path::wire::tsig::Tsig;
+use gslb_model::zone::{Records, Soa, is_newer};
+use gslb_model::{DnsName, RecordRef, Zone};
+use gslb_serve::Protocol;
+use gslb_state::State;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::sync::mpsc::Sender;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// How long a transfer waits for others to end.
+const QUEUE: Duration = Duration::from_secs(20);
+/// How long it waits for the leader to raise the serial after steered answers have changed.
+const NEW_SERIAL: Duration = Duration::from_secs(3);
+
+/// A request as it came.
+pub(crate) struct Request {
+    pub(crate) message: Vec<u8>,
+    pub(crate) source: IpAddr,
+    pub(crate) protocol: Protocol,
+}
+
+/// What it asks for.
+struct Wanted {
+    apex: DnsName,
+    /// The serial that the client has, if it asks for differences.
+    since: Option<u32>,
+    has_edns: bool,
+}
+
+/// The code of the answer, and why, for the log.
+type Refusal = (u16, String);
+
+pub(crate) async fn answer(
+    api: &Api,
+    request: Request,
+    running: &Semaphore,
+    sender: Sender<Vec<u8>>,
+) {
+    let message = &request.message;
+    let signed = Tsig::of(message).map(|_| Authenticated::new(api, message)).transpose();
+    let signed = match signed {
+        Ok(signed) => signed,
+        Err(refused) => return drop(sender.send(refused).await),
+    };
+    let wanted = Wanted::read(message);
+    let has_edns = wanted.as_ref().is_some_and(|wanted| wanted.has_edns);
+    let mut messages = Messages::new(api, message, has_edns, signed.as_ref(), &sender);
+    let Some(wanted) = wanted else { return messages.refuse(rcode::FORMERR).await };
+    let transfer = Transfer { api, state: api.parts.cluster.state(), request: &request, wanted };
+    if let Err((code, why)) = transfer.send(signed.as_ref(), running, &mut messages).await {
+        // Whoever has no key may send any number of these.
+        let (zone, source) = (&transfer.wanted.apex, request.source);
+        match signed.is_some() || code == rcode::SERVFAIL {
+            true => tracing::info!(%zone, %source, why, "zone transfer refused"),
+            false => tracing::debug!(%zone, %source, why, "zone transfer refused"),
+        }
+        messages.refuse(code).await;
+    }
+}
+
+impl Wanted {
+    fn read(message: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new(message)?;
+        let [1, 0, authorities, additionals] = reader.counts else { return None };
+        let question = reader.question().filter(|of| of.class == class::IN)?;
+        let since = match (question.rtype, authorities) {
+            (rtype::AXFR, 0) => None,
+            // RFC 1995 3.
+            (rtype::IXFR, 1) => {
+                let rdata = reader.record().filter(|of| of.rtype == rtype::SOA)?.data().ok()?;
+                Some(
+                    Soa::of(RecordRef { owner: &[0], rtype: rtype::SOA, ttl: 0, rdata: &rdata })?
+                        .serial,
+                )
+            }
+            _ => return None,
+        };
+        let mut others = (0..additionals).map_while(|_| reader.record());
+        Some(Self { apex: question.name, since, has_edns: others.any(|of| of.rtype == rtype::OPT) })
+    }
+}
+
+struct Transfer<'a> {
+    api: &'a Api,
+    state: Arc<State>,
+    request: &'a Request,
+    wanted: Wanted,
+}
+
+impl Transfer<'_> {
+    async fn send(
+        &self,
+        signed: Option<&Authenticated>,
+        running: &Semaphore,
+        messages: &mut Messages<'_>,
+    ) -> Result<(), Refusal> {
+        let apex = &self.wanted.apex;
+        let taker = self.taker(signed)?;
+        let failed = |why: &str| (rcode::SERVFAIL, why.to_owned());
+        let zone = self.state.zone(apex).ok_or_else(|| failed("the zone has no records"))?;
+        let serial = self.state.serials.get(apex).copied().unwrap_or_default();
+        // RFC 1995 2: the SOA record alone tells who is up to date so, and has others come over TCP.
+        let is_current = self.wanted.since.is_some_and(|since| !is_newer(serial, since));
+        if is_current || self.request.protocol == Protocol::Udp {
+            let soa = zone.soa_record().zip(zone.soa_rdata_with_serial(serial));
+            let (soa, rdata) = soa.ok_or_else(|| failed("the zone has no SOA record"))?;
+            messages.send([RecordRef { rdata: &rdata, ..soa }].into_iter()).await;
+            return Ok(());
+        }
+        let turn = timeout(QUEUE, running.acquire()).await;
+        let _turn = turn.map_err(|_| failed("too many transfers are running"))?;
+        let copy = Arc::new(self.copy(taker.as_ref()).await.map_err(|why| failed(&why))?);
+        let serial = copy.serial;
+        let before = taker.as_ref().zip(self.wanted.since);
+        let before = before.and_then(|(taker, since)| self.api.sent_copy(taker, since));
+        let soa = [copy.soa.as_ref()];
+        let (form, is_whole) = match &before {
+            Some(old) => {
+                let gone = [old.soa.as_ref()].into_iter().chain(old.missing_in(&copy));
+                let new = soa.into_iter().chain(copy.missing_in(old));
+                ("IXFR", messages.send(soa.into_iter().chain(gone).chain(new).chain(soa)).await)
+            }
+            None => ("AXFR", messages.send(soa.into_iter().chain(copy.records()).chain(soa)).await),
+        };
+        let source = self.request.source;
+        if !is_whole {
+            tracing::warn!(zone = %apex, %source, form, "a zone transfer broke off");
+        } else if let Some(taker) = taker {
+            tracing::info!(zone = %apex, %source, secondary = taker.secondary, form, serial, "zone transferred");
+            self.api.note_sent(taker, copy, before);
+        }
+        Ok(())
+    }
+
+    /// The secondary that asks; none: it is a program whose key may read the zone.
+    fn taker(&self, signed: Option<&Authenticated>) -> Result<Option<Taker>, Refusal> {
+        let (apex, Request { source, protocol, .. }) = (&self.wanted.apex, self.request);
+        if !self.state.has_zone(apex) || self.state.is_catalog(apex) {
+            return Err((rcode::NOTAUTH, "there is no such zone".to_owned()));
+        }
+        let key = signed.map(|signed| &signed.name);
+        let all =
+            self.state.secondaries.iter().filter(|(_, of)| of.has(apex) && of.sent(key, *source));
+        let may_read = signed.is_some_and(|of| of.key.may.reads && of.key.may.zones.contains(apex));
+        // A key says more than an address.
+        match all.min_by_key(|(_, of)| of.key.is_none()) {
+            Some((_, of)) if of.key.is_none() && may_read => Ok(None),
+            Some((name, of)) if of.needs_tls && *protocol != Protocol::Tls => Err((
+                rcode::REFUSED,
+                format!("secondary {name} must use TLS 1.3 with ALPN \"dot\""),
+            )),
+            Some((name, _)) => {
+                Ok(Some(Taker { secondary: name.clone(), zone: apex.clone(), address: *source }))
+            }
+            None if may_read => Ok(None),
+            None => Err((
+                rcode::REFUSED,
+                "no secondary has this zone with this key and address".to_owned(),
+            )),
+        }
+    }
+
+    async fn copy(&self, taker: Option<&Taker>) -> Result<ZoneCopy, String> {
+        let (api, apex) = (self.api.clone(), self.wanted.apex.clone());
+        let secondary = taker.and_then(|of| self.state.secondaries.get(&of.secondary)).cloned();
+        let state = match secondary {
+            Some(_) => self.state_with_its_serial().await,
+            None => Arc::clone(&self.state),
+        };
+        let copy = move || {
+            let zone = state.zone(&apex).ok_or("the zone has no records")?;
+            if let Some(secondary) = secondary {
+                return api.prepared(&state)?.copy(&state, &apex, &secondary);
+            }
+            // What a program can change: no steered names, and no signatures.
+            let serial = state.serials.get(&apex).copied().unwrap_or_default();
+            let zone = Zone { name: apex, records: state.records_of_zone(zone) };
+            ZoneCopy::new(&zone, serial, &Records::default(), None).map_err(|of| of.to_string())
+        };
+        // A large zone takes a while: off the threads that Raft needs.
+        spawn_blocking(copy).await.map_err(|error| error.to_string())?
+    }
+
+    /// New steered answers under the old serial would stay on the secondary, should the change be undone at once.
+    async fn state_with_its_serial(&self) -> Arc<State> {
+        let (mut states, end) = (self.api.parts.cluster.watch(), Instant::now() + NEW_SERIAL);
+        loop {
+            let state = Arc::clone(&states.borrow_and_update());
+            let (api, of, apex) = (self.api.clone(), Arc::clone(&state), self.wanted.apex.clone());
+            let is_behind = move || {
+                let known = of.transfer_digests.get(&apex);
+                api.prepared(&of).is_ok_and(|now| now.digest(&apex).as_ref() != known)
+            };
+            if !spawn_blocking(is_behind).await.unwrap_or_default()
+                || Instant::now() >= end
+                || !matches!(timeout_at(end, states.changed()).await, Ok(Ok(())))
+            {
+                return state;
+            }
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! A connection to a primary server: TCP, or TLS over it (RFC 9103).
+
+use crate::probe::TlsSettings;
+use gslb_model::monitor::TlsOptions;
+use rustls::ProtocolVersion;
+use rustls_pki_types::ServerName;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+const CONNECT: Duration = Duration::from_secs(5);
+/// How long the server may say nothing.
+const IDLE: Duration = Duration::from_secs(30);
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+pub(crate) struct Connection(Box<dyn Stream>);
+
+impl Connection {
+    pub(crate) async fn open(
+        address: SocketAddr,
+        tls: Option<&TlsOptions>,
+        settings: &TlsSettings,
+    ) -> Result<Self, String> {
+        let open = async {
+            let tcp = TcpStream::connect(address).await;
+            let tcp = tcp.map_err(|error| format!("cannot connect: {error}"))?;
+            let Some(options) = tls else { return Ok(Self(Box::new(tcp))) };
+            let name = match options.server_name.clone() {
+                Some(name) => {
+                    ServerName::try_from(name).map_err(|why| format!("server_name: {why}"))?
+                }
+                None => address.ip().into(),
+            };
+            let tls = TlsConnector::from(settings.for_transfers(options)?).connect(name, tcp).await;
+            let tls = tls.map_err(|error| format!("TLS: {error}"))?;
+            let (_, agreed) = tls.get_ref();
+            if agreed.protocol_version() != Some(ProtocolVersion::TLSv1_3)
+                || agreed.alpn_protocol().is_none()
+            {
+                return Err(
+                    "transfers need TLS 1.3 and the ALPN \"dot\" (RFC 9103 7.1, 7.2)".to_owned()
+                );
+            }
+            Ok(Self(Box::new(tls)))
+        };
+        timeout(CONNECT, open).await.map_err(|_| "cannot connect: timed out".to_owned())?
+    }
+
+    pub(crate) async fn send(&mut self, message: &[u8]) -> Result<(), String> {
+        let framed = [&(message.len() as u16).to_be_bytes(), message].concat();
+        within_idle(async {
+            self.0.write_all(&framed).await?;
+            self.0.flush().await
+        })
+        .await
+    }
+
+    pub(crate) async fn receive(&mut self) -> Result<Vec<u8>, String> {
+        within_idle(async {
+            let mut message = vec![0; self.0.read_u16().await?.into()];
+            self.0.read_exact(&mut message).await?;
+            Ok(message)
+        })
+        .await
+    }
+}
+
+async fn within_idle<T>(work: impl Future<Output = io::Result<T>>) -> Result<T, String> {
+    match timeout(IDLE, work).await {
+        Ok(done) => done.map_err(|_| "the connection broke before its answer was whole".to_owned()),
+        Err(_) => Err(format!("it said nothing for {} s", IDLE.as_secs())),
+    }
+}

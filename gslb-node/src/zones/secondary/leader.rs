@@ -1,0 +1,302 @@
+//! Keeps secondary zones up to date: on NOTIFY, and by the refresh, retry and expire of their SOA records.
+
+use super::refresh::refresh;
+use crate::control::Api;
+use crate::leader::propose;
+use crate::probe::TlsSettings;
+use crate::trial::admission::Subject;
+use crate::zones::schedule::Schedule;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use gslb_consensus::raft::Origin;
+use gslb_model::limits::REASON_LEN_MAX;
+use gslb_model::zone::Soa;
+use gslb_model::{DnsName, Zone};
+use gslb_state::RefusalCode;
+use gslb_state::command::StageChunk;
+use gslb_state::secondary_zones::{NoteRefresh, PutTransfer, SecondaryZone};
+use gslb_state::{Command, Differing, Reply, State};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep_until};
+
+const AT_ONCE: usize = 16;
+/// Between two refreshes of a zone, however many NOTIFY come.
+const PAUSE: Duration = Duration::from_millis(100);
+/// What a SOA record may ask for, seconds: a second to four weeks.
+const TIMER_S: (u32, u32) = (1, 28 * 86_400);
+/// Without a SOA record, the pauses double up to this, seconds.
+const RETRY_MAX_S: u32 = 300;
+/// The leader compiles the zone before it is logged.
+const PUT: Duration = Duration::from_secs(120);
+
+struct Timer {
+    due: Instant,
+    /// There is news of the zone: it goes before those that are only due.
+    is_hurried: bool,
+    /// When the refresh that runs began.
+    running: Option<Instant>,
+    confirmed_ms: u64,
+    failures: u32,
+}
+
+/// The timers of all zones. A zone is in one of the two queues unless its refresh is running.
+#[derive(Default)]
+struct Timers {
+    by_zone: BTreeMap<DnsName, Timer>,
+    hurried: Schedule,
+    regular: Schedule,
+}
+
+pub(crate) async fn follow(api: &Api) {
+    let (mut states, tls) = (api.parts.cluster.watch(), TlsSettings::default());
+    let (mut timers, mut running) = (Timers::default(), FuturesUnordered::new());
+    let mut seen = Arc::<State>::default();
+    loop {
+        let state = Arc::clone(&states.borrow_and_update());
+        timers.follow_state(&seen, &state);
+        seen = state;
+        let now = Instant::now();
+        while running.len() < AT_ONCE
+            && let Some((apex, timer)) = timers.start_due(now)
+        {
+            let is_hurried = std::mem::take(&mut timer.is_hurried);
+            running.push(keep_up(api, apex, timer.confirmed_ms, is_hurried, &tls));
+        }
+        let next = timers.next_due().filter(|_| running.len() < AT_ONCE);
+        tokio::select! {
+            changed = states.changed() => if changed.is_err() { return },
+            () = sleep_until(next.unwrap_or(now)), if next.is_some() => {}
+            zones = api.transfers.notified.take() => for apex in zones {
+                timers.update(&apex, Timer::hurry);
+            },
+            Some((apex, confirmed_ms)) = running.next() => {
+                // The zone may have been removed meanwhile. Its timer goes with the next state.
+                let zone = api.parts.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
+                timers.update(&apex, |timer| timer.set(&zone, confirmed_ms, api.parts.cluster.voters_ms()));
+            }
+        }
+    }
+}
+
+impl Timers {
+    /// Adds, hurries and removes the timers of the zones that changed. A new leader starts from an empty state and so
+    /// refreshes every zone at once: a NOTIFY may have been lost with the previous leader.
+    fn follow_state(&mut self, old: &State, new: &State) {
+        for Differing { key, old, new } in old.secondary_zones.differing(&new.secondary_zones) {
+            match (old, new) {
+                (_, None) => {
+                    self.by_zone.remove(key);
+                    self.hurried.remove(key);
+                    self.regular.remove(key);
+                }
+                (None, Some(_)) => {
+                    let timer = Timer::new();
+                    self.regular.set(key, timer.due);
+                    self.by_zone.insert(key.clone(), timer);
+                }
+                (Some(old), Some(new)) if new.wants_all && old.index != new.index => {
+                    self.update(key, Timer::hurry);
+                }
+                (Some(_), Some(_)) => {}
+            }
+        }
+        // A key that was missing may be there now.
+        if !(Arc::ptr_eq(&old.tsig_keys, &new.tsig_keys) && Arc::ptr_eq(&old.dnssec, &new.dnssec)) {
+            let failing = new.secondary_zones.iter().filter(|(_, zone)| zone.failure.is_some());
+            failing.for_each(|(apex, _)| self.update(apex, Timer::hurry));
+        }
+    }
+
+    /// Changes the timer of a zone and queues the zone accordingly.
+    fn update(&mut self, apex: &DnsName, change: impl FnOnce(&mut Timer)) {
+        let Some(timer) = self.by_zone.get_mut(apex) else { return };
+        change(timer);
+        self.hurried.remove(apex);
+        self.regular.remove(apex);
+        if timer.running.is_none() {
+            let queue = if timer.is_hurried { &mut self.hurried } else { &mut self.regular };
+            queue.set(apex, timer.due);
+        }
+    }
+
+    /// Marks the most urgent zone that is due as running, and returns it.
+    fn start_due(&mut self, now: Instant) -> Option<(DnsName, &mut Timer)> {
+        let apex = self.hurried.pop_due(now).or_else(|| self.regular.pop_due(now))?;
+        let timer = self.by_zone.get_mut(&apex)?;
+        timer.running = Some(now);
+        Some((apex, timer))
+    }
+
+    fn next_due(&self) -> Option<Instant> {
+        self.hurried.next_due().into_iter().chain(self.regular.next_due()).min()
+    }
+}
+
+impl Timer {
+    fn new() -> Self {
+        let due = Instant::now();
+        Self { due, is_hurried: false, running: None, confirmed_ms: 0, failures: 0 }
+    }
+
+    /// Has it refreshed now, or once more after the refresh that runs.
+    fn hurry(&mut self) {
+        self.is_hurried = true;
+        self.due = match self.running {
+            Some(began) => began + PAUSE,
+            None => self.due.min(Instant::now()),
+        };
+    }
+
+    /// After a refresh; `confirmed_ms` is none if it failed.
+    fn set(&mut self, zone: &SecondaryZone, confirmed_ms: Option<u64>, now_ms: u64) {
+        self.failures = if confirmed_ms.is_some() { 0 } else { self.failures + 1 };
+        self.confirmed_ms = confirmed_ms.unwrap_or(self.confirmed_ms);
+        if self.running.take().is_some_and(|began| self.due > began) {
+            return;
+        }
+        let soa = zone.zone.as_ref().and_then(|zone| zone.soa());
+        let expires_ms = zone.expires_ms().filter(|_| self.failures > 0);
+        let left_s = expires_ms.map(|at_ms| at_ms.saturating_sub(now_ms).div_ceil(1_000));
+        let pause_s = u64::from(pause_s(soa, self.failures)).min(left_s.unwrap_or(u64::MAX).max(1));
+        self.due = Instant::now() + Duration::from_secs(pause_s);
+    }
+}
+
+fn pause_s(soa: Option<Soa>, failures: u32) -> u32 {
+    let (least, most) = TIMER_S;
+    match soa {
+        Some(soa) if failures == 0 => soa.refresh.clamp(least, most),
+        Some(soa) => soa.retry.clamp(least, most),
+        None => 2_u32.saturating_pow(failures.saturating_sub(1)).min(RETRY_MAX_S),
+    }
+}
+
+/// Refreshes a zone that was last confirmed then, and logs what is news; gives the time if it is confirmed now.
+async fn keep_up(
+    api: &Api,
+    apex: DnsName,
+    last_ms: u64,
+    is_hurried: bool,
+    tls: &TlsSettings,
+) -> (DnsName, Option<u64>) {
+    let state = api.parts.cluster.state();
+    let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
+    // Without news from the primary or an operator, a zone that was too large would only be refused again.
+    let is_held = !is_hurried && api.refusals.is_recent(&Subject::Transfer(apex.clone()));
+    let refreshed = match known.failure.clone().filter(|_| is_held) {
+        Some(refusal) => Err(refusal),
+        None => refresh(api, &state, &apex, is_hurried, tls).await,
+    };
+    let failure = match refreshed {
+        Ok(Some(zone)) => put(api, known.clone(), zone).await.err(),
+        Ok(None) => None,
+        Err(why) => Some(why),
+    };
+    let failure = failure.map(|why| why.chars().take(REASON_LEN_MAX).collect::<String>());
+    let (state, now_ms) = (api.parts.cluster.state(), api.parts.cluster.voters_ms());
+    let confirmed_ms = failure.is_none().then_some(now_ms);
+    let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
+    let is_due = known.expires_ms().is_some_and(|expires_ms| match failure {
+        Some(_) => expires_ms <= now_ms,
+        None => now_ms.saturating_sub(known.confirmed_ms) > (expires_ms - known.confirmed_ms) / 4,
+    });
+    if is_due || known.failure != failure {
+        if let Some(why) = &failure {
+            tracing::warn!(zone = %apex, why, "cannot refresh a secondary zone");
+        }
+        let note = NoteRefresh {
+            zone: apex.clone(),
+            confirmed_ms: confirmed_ms.unwrap_or(last_ms),
+            failure,
+        };
+        propose(api, Command::NoteRefresh(note)).await;
+    }
+    (apex, confirmed_ms)
+}
+
+async fn put(api: &Api, known: SecondaryZone, zone: Zone) -> Result<(), String> {
+    let (apex, serial, records) =
+        (zone.name.clone(), zone.soa().map(|soa| soa.serial), zone.records.len());
+    let (state, now_ms) = (api.parts.cluster.state(), api.parts.cluster.voters_ms());
+    // What would be refused is not staged, with every retry.
+    let cut = move || {
+        if let Err(Reply::Refused { message, .. }) = state.check_transfer(&zone) {
+            return Err(message);
+        }
+        let (mut chunks, put) = PutTransfer::of(&known, &zone);
+        chunks.retain(|bytes| !state.staged.holds(&bytes.name(), now_ms));
+        Ok((chunks, put))
+    };
+    let (chunks, put) = spawn_blocking(cut).await.map_err(|error| error.to_string())??;
+    let chunks = chunks.into_iter().map(|bytes| Command::StageChunk(StageChunk { bytes }));
+    for command in chunks.chain([Command::PutTransfer(put)]) {
+        match api.parts.cluster.propose_within(command, Origin::new("leader"), PUT).await {
+            Ok(Reply::Done { .. }) => {}
+            Ok(Reply::Refused { code, message, .. }) => {
+                let too_large = (code == RefusalCode::Limit).then_some(message.as_str());
+                api.refusals.record_transfer(&apex, too_large);
+                return Err(message);
+            }
+            Err(error) => return Err(error.to_string()),
+        }
+    }
+    api.refusals.record_transfer(&apex, None);
+    tracing::info!(zone = %apex, serial, records, "secondary zone transferred");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_model::zone::read::read;
+    use gslb_state::Generation;
+    use gslb_state::command::PutConfig;
+
+    fn declaring(state: &State, zones: &[&str]) -> State {
+        let zone = |name| format!("[[zones]]\nname = \"{name}\"\nprimaries = \"192.0.2.53\"\n");
+        let config = crate::probe::declared(&zones.iter().map(zone).collect::<String>());
+        state.tried(Command::PutConfig(PutConfig::new(config))).unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn notified_zones_go_first_and_running_or_removed_zones_are_not_started() {
+        let empty = State { generation: Generation::NEWEST, ..State::default() };
+        let state = declaring(&empty, &["a.example", "b.example", "c.example"]);
+        let (mut timers, notified) = (Timers::default(), "c.example".parse().unwrap());
+        timers.follow_state(&empty, &state);
+        timers.update(&notified, Timer::hurry);
+        timers.follow_state(&state, &declaring(&state, &["a.example", "c.example"]));
+        let now = Instant::now();
+        let started = std::iter::from_fn(|| Some(timers.start_due(now)?.0.to_string()));
+        assert_eq!(started.collect::<Vec<_>>(), ["c.example.", "a.example."]);
+        timers.update(&notified, Timer::hurry);
+        assert_eq!(timers.next_due(), None);
+        timers.update(&notified, |timer| timer.set(&SecondaryZone::default(), Some(0), 0));
+        assert_eq!(timers.next_due(), Some(now + PAUSE));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn rfc1034_section_4_3_5_the_soa_record_says_when_a_zone_is_refreshed() {
+        let text = "@ 1 SOA ns host 1 3600 600 86400 1\n@ 1 NS ns\n";
+        let zone = Some(Arc::new(read(&"a.example.".parse().unwrap(), text).unwrap()));
+        let (zone, none) = (SecondaryZone { zone, ..Default::default() }, SecondaryZone::default());
+        let now = Instant::now();
+        let mut timer = Timer::new();
+        let mut after = |zone: &SecondaryZone, confirmed_ms, now_s: u64, is_notified| {
+            (timer.due, timer.running) = (now, Some(now));
+            if is_notified {
+                timer.hurry();
+            }
+            timer.set(zone, confirmed_ms, now_s * 1_000);
+            (timer.due - now).as_secs()
+        };
+        assert_eq!([(); 4].map(|()| after(&none, None, 0, false)), [1, 2, 4, 8]);
+        assert_eq!(after(&zone, Some(0), 0, false), 3_600);
+        assert_eq!(after(&zone, None, 3_600, false), 600);
+        assert_eq!(after(&zone, None, 86_380, false), 20, "it is to expire in time");
+        assert_eq!(after(&zone, Some(0), 0, true), 0, "RFC 1996 4.4");
+    }
+}

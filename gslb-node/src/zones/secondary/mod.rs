@@ -1,0 +1,13 @@
+//! This cluster as a secondary of other DNS servers.
+//!
+//! ```text
+//! notify, at any member --+
+//! timers of the SOA ------+-> leader -> refresh: SOA, then IXFR or AXFR over a connection -> received -> Raft
+//! ```
+
+mod connection;
+pub(crate) mod leader;
+pub(crate) mod notified;
+pub(crate) mod notify;
+mod received;
+mod refresh;

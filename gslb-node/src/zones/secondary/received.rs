@@ -1,0 +1,275 @@
+//! Puts a zone together from the messages of a transfer (RFC 5936 2.2, RFC 1995 4).
+
+use gslb_data_path::wire::code::{class, rtype};
+use gslb_data_path::wire::records::{Reader, is_no_data};
+use gslb_model::limits::{RECORD_TTL_MAX, RECORDS_MAX, TRANSFER_BYTES_MAX};
+use gslb_model::zone::{Records, RecordsBuilder, Soa, is_newer, type_word};
+use gslb_model::{DnsName, Record, RecordRef, Zone};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The primary's own signing: it does not hold once steered names are laid over the zone.
+const OF_SIGNATURES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype::NSEC3PARAM];
+
+/// ```text
+/// Start -SOA-> Second -other record-> Whole -SOA-> Done
+///                `-old SOA-> Removing -SOA-> Adding -SOA again-> Removing, or Done after the newest
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Start,
+    Second,
+    Whole,
+    Removing,
+    /// What leads to this serial.
+    Adding(u32),
+    Done,
+}
+
+pub(crate) struct Received {
+    apex: DnsName,
+    /// What differences were asked to; none: the whole zone was.
+    base: Option<Arc<Zone>>,
+    stage: Stage,
+    serial: u32,
+    /// The new SOA record, and all others if the zone comes whole.
+    records: RecordsBuilder,
+    /// Records by name, type and data, with their TTL; none: they go.
+    changes: BTreeMap<(DnsName, u16, Vec<u8>), Option<u32>>,
+    count: usize,
+    bytes: usize,
+    pub(crate) has_signatures: bool,
+}
+
+impl Received {
+    pub(crate) fn new(apex: DnsName, base: Option<Arc<Zone>>) -> Self {
+        let (records, changes) = Default::default();
+        let stage = Stage::Start;
+        Self {
+            apex,
+            base,
+            stage,
+            serial: 0,
+            records,
+            changes,
+            count: 0,
+            bytes: 0,
+            has_signatures: false,
+        }
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.stage == Stage::Done
+    }
+
+    pub(crate) fn add(&mut self, message: &[u8]) -> Result<(), String> {
+        for record in answers(message)? {
+            self.add_record(record)?;
+        }
+        self.bytes += message.len();
+        if self.count > RECORDS_MAX || self.bytes > TRANSFER_BYTES_MAX {
+            let mib = TRANSFER_BYTES_MAX >> 20;
+            return Err(format!("the zone has more than {RECORDS_MAX} records, or {mib} MiB"));
+        }
+        Ok(())
+    }
+
+    fn add_record(&mut self, record: Record) -> Result<(), String> {
+        let is_soa = record.rtype == rtype::SOA && record.owner == self.apex;
+        let serial = Soa::of(record.as_ref()).filter(|_| is_soa).map(|soa| soa.serial);
+        let own = self.base.as_ref().and_then(|zone| zone.soa()).map(|soa| soa.serial);
+        self.stage = match (self.stage, serial) {
+            (Stage::Start, Some(serial)) if own.is_none_or(|own| is_newer(serial, own)) => {
+                self.serial = serial;
+                self.records.push(record.as_ref())?;
+                Stage::Second
+            }
+            (Stage::Start, Some(_)) => return Err("it has no later serial to send".to_owned()),
+            (Stage::Second, Some(_)) if serial == own => Stage::Removing,
+            (Stage::Second | Stage::Whole, Some(serial)) if serial == self.serial => {
+                self.base = None;
+                Stage::Done
+            }
+            (Stage::Removing, Some(serial)) => Stage::Adding(serial),
+            (Stage::Adding(to), Some(serial)) if serial == to && to == self.serial => Stage::Done,
+            (Stage::Adding(to), Some(serial)) if serial == to => Stage::Removing,
+            (Stage::Start | Stage::Done, None) | (_, Some(_)) => {
+                return Err("its SOA records are not where a transfer has them".to_owned());
+            }
+            (stage, None) => {
+                self.add_data(record, stage)?;
+                if stage == Stage::Second { Stage::Whole } else { stage }
+            }
+        };
+        Ok(())
+    }
+
+    fn add_data(&mut self, record: Record, stage: Stage) -> Result<(), String> {
+        self.has_signatures |= record.rtype == rtype::RRSIG && stage != Stage::Removing;
+        // RFC 5936 3.3 leaves open what becomes of records of other zones.
+        if OF_SIGNATURES.contains(&record.rtype) || !record.owner.is_in(&self.apex) {
+            return Ok(());
+        }
+        self.count += 1;
+        if matches!(stage, Stage::Second | Stage::Whole) {
+            return Ok(self.records.push(record.as_ref())?);
+        }
+        let Record { owner, rtype, ttl, rdata } = record;
+        let key = (owner, rtype, rdata);
+        let has =
+            self.changes.get(&key).map_or_else(|| self.in_base(&key).is_some(), Option::is_some);
+        if stage == Stage::Removing && !has {
+            return Err(format!("it removes a record of {} that is not here", key.0));
+        }
+        self.changes.insert(key, (stage != Stage::Removing).then_some(ttl));
+        Ok(())
+    }
+
+    fn in_base(&self, (owner, rtype, rdata): &(DnsName, u16, Vec<u8>)) -> Option<RecordRef<'_>> {
+        self.base.as_ref()?.rrset(owner, *rtype).find(|record| record.rdata == rdata)
+    }
+
+    /// It takes a while for a large zone.
+    pub(crate) fn finish(mut self) -> Result<Zone, String> {
+        let mut gone = RecordsBuilder::default();
+        let old_soa = self.base.as_ref().and_then(|zone| zone.soa_record());
+        let old = self.changes.keys().filter_map(|key| self.in_base(key));
+        old_soa.into_iter().chain(old).try_for_each(|record| gone.push(record))?;
+        let kept = self
+            .base
+            .as_ref()
+            .map_or_else(Records::default, |of| of.records.without(&gone.finish()));
+        for ((owner, rtype, rdata), ttl) in &self.changes {
+            if let Some(ttl) = *ttl {
+                self.records.push(RecordRef { owner: owner.wire(), rtype: *rtype, ttl, rdata })?;
+            }
+        }
+        Ok(Zone { name: self.apex, records: kept.with(&self.records.finish())? })
+    }
+}
+
+/// The answer section of a message.
+pub(crate) fn answers(message: &[u8]) -> Result<Vec<Record>, String> {
+    const MALFORMED: &str = "it sent a malformed message";
+    let mut reader = Reader::new(message).ok_or(MALFORMED)?;
+    let [questions, answers, ..] = reader.counts;
+    (0..questions).try_for_each(|_| reader.question().map(drop)).ok_or(MALFORMED)?;
+    let record = |_| {
+        let record = reader.record().ok_or(MALFORMED)?;
+        let is_data = record.class == class::IN && !is_no_data(record.rtype);
+        let rdata = match OF_SIGNATURES.contains(&record.rtype) {
+            true => Some(Vec::new()),
+            false => record.data().ok().filter(|_| is_data),
+        };
+        let (owner, rtype) = (record.name, record.rtype);
+        let rdata = rdata
+            .ok_or_else(|| format!("its {} record of {owner} is malformed", type_word(rtype)))?;
+        // RFC 2181 8.
+        let ttl = if record.ttl > RECORD_TTL_MAX { 0 } else { record.ttl };
+        Ok(Record { owner, rtype, ttl, rdata })
+    };
+    (0..answers).map(record).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_data_path::wire::header::write_answer;
+    use gslb_data_path::wire::records::{put, request};
+    use gslb_model::zone::{data_of, write};
+    use proptest::prelude::*;
+    use std::collections::BTreeSet;
+
+    fn apex() -> DnsName {
+        "a.example.".parse().unwrap()
+    }
+
+    /// A number stands for the SOA record with that serial, any other word for a text at that name.
+    fn message(words: &str) -> Vec<u8> {
+        let mut message = request(1, 0, &apex(), rtype::IXFR);
+        for word in words.split_whitespace() {
+            let (owner, rtype, data) = match word.parse::<u32>() {
+                Ok(serial) => (apex(), rtype::SOA, format!("ns. host. {serial} 1 1 1 1")),
+                Err(_) if word.ends_with('.') => (word.parse().unwrap(), rtype::TXT, "x".into()),
+                Err(_) => (format!("{word}.a.example.").parse().unwrap(), rtype::TXT, "x".into()),
+            };
+            put(
+                &mut message,
+                Record { owner, rtype, ttl: 60, rdata: data_of(rtype, &data).unwrap() }.as_ref(),
+            );
+        }
+        write_answer(&mut message, 0, 0, [1, words.split_whitespace().count() as u16, 0, 0]);
+        message
+    }
+
+    /// `|` stands between two messages.
+    fn receive(base: Option<&Zone>, words: &str) -> Result<Zone, String> {
+        let mut received = Received::new(apex(), base.cloned().map(Arc::new));
+        words.split('|').try_for_each(|words| received.add(&message(words)))?;
+        if received.is_done() { received.finish() } else { Err("not done".to_owned()) }
+    }
+
+    #[test]
+    fn rfc1995_section_4_differences_and_whole_zones_lead_to_the_same() {
+        let (old, new) = (receive(None, "1 a b 1").unwrap(), receive(None, "3 | b d | 3").unwrap());
+        assert_eq!(write::write(&new).lines().count(), 3);
+        for words in ["3 1 a 2 c 2 c 3 d 3", "3 | 1 a 3 d | 3", "3 b d b.example. d 3"] {
+            assert_eq!(receive(Some(&old), words).unwrap(), new, "{words}");
+        }
+    }
+
+    #[test]
+    fn rfc5936_section_2_2_what_is_not_a_whole_transfer_is_refused() {
+        let old = receive(None, "1 a b 1").unwrap();
+        for (words, why) in [
+            ("a 3", "SOA records"),
+            ("3 a 4", "SOA records"),
+            ("3 a 3 b", "SOA records"),
+            ("3 2 a 3 3", "SOA records"),
+            ("3 1 a 2 3", "SOA records"),
+            ("3 1 c 3 3", "removes a record of c.a.example."),
+            ("3 1 a a 3 3", "removes a record of a.a.example."),
+            ("1", "no later serial"),
+            ("3 a", "not done"),
+            ("3 1 a 3", "not done"),
+        ] {
+            assert!(receive(Some(&old), words).unwrap_err().contains(why), "{words}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1995), ..Default::default() })]
+
+        #[test]
+        fn any_series_of_differences_leads_to_the_last_version(
+            versions in prop::collection::vec(prop::collection::btree_set("[a-f]", 0..6), 2..6),
+        ) {
+            let words = |of: &mut dyn Iterator<Item = &String>| of.cloned().collect::<Vec<_>>().join(" ");
+            let whole = |serial: usize, of: &BTreeSet<String>| {
+                receive(None, &format!("{serial} {} {serial}", words(&mut of.iter()))).unwrap()
+            };
+            let last = versions.len() - 1;
+            let steps = versions.iter().zip(&versions[1..]).enumerate().map(|(serial, (old, new))| {
+                format!("{serial} {} {} {}", words(&mut old.difference(new)), serial + 1, words(&mut new.difference(old)))
+            });
+            let steps = format!("{last} {} {last}", steps.collect::<Vec<_>>().join(" | "));
+            prop_assert_eq!(receive(Some(&whole(0, &versions[0])), &steps), Ok(whole(last, &versions[last])));
+        }
+
+        #[test]
+        fn no_bytes_make_it_panic(changes in prop::collection::vec((0_usize..300, any::<u8>()), 1..6), length in 0_usize..400) {
+            let old = receive(None, "1 a b 1").unwrap();
+            let mut bytes = message("3 1 a 3 d 3");
+            for (at, byte) in changes {
+                if let Some(one) = bytes.get_mut(at) {
+                    *one = byte;
+                }
+            }
+            bytes.truncate(length);
+            let mut received = Received::new(apex(), Some(Arc::new(old)));
+            if received.add(&bytes).is_ok() && received.is_done() {
+                prop_assert!(received.finish().unwrap().soa().is_some());
+            }
+        }
+    }
+}

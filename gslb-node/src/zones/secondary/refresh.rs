@@ -1,0 +1,161 @@
+//! Asks the primaries of a zone for their serials, and takes the zone from one that has a later one (RFC 1034 4.3.5).
+
+use super::connection::Connection;
+use super::received::{Received, answers};
+use crate::control::Api;
+use crate::probe::TlsSettings;
+use crate::tsig::keys::{Signer, now_s};
+use crate::zones::exchange::Exchange;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use gslb_data_path::wire::code::rtype;
+use gslb_data_path::wire::header::AA;
+use gslb_data_path::wire::records::{put, request};
+use gslb_model::zone::{Primaries, Soa, is_newer};
+use gslb_model::{DnsName, Zone};
+use gslb_state::State;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+/// How long one transfer may take, however much it sends.
+const TRANSFER: Duration = Duration::from_secs(1_800);
+/// How long other primaries may take once one has confirmed the zone: one that is down is not to hold up every zone.
+const OTHERS: Duration = Duration::from_secs(1);
+
+struct Refresh<'a> {
+    api: &'a Api,
+    apex: &'a DnsName,
+    primaries: Primaries,
+    signer: Option<Signer>,
+    tls: &'a TlsSettings,
+    /// Whether the zone may come with signatures: the nodes make their own, or nobody asks for them.
+    may_be_signed: bool,
+}
+
+/// The zone as a primary has it now; none: it is the one of the state. With `expects_news`, as after a NOTIFY, every
+/// primary is waited for.
+///
+/// # Errors
+/// Why no primary confirmed it, or why a later one could not be had.
+pub(crate) async fn refresh(
+    api: &Api,
+    state: &State,
+    apex: &DnsName,
+    expects_news: bool,
+    tls: &TlsSettings,
+) -> Result<Option<Zone>, String> {
+    let (Some(primaries), Some(known)) = (state.primaries(apex), state.secondary_zones.get(apex))
+    else {
+        return Ok(None);
+    };
+    let signer = primaries.key.as_ref().map(|key| Signer::named(api, key)).transpose()?;
+    let may_be_signed = primaries.is_catalog || state.dnssec.contains_key(apex);
+    let refresh = &Refresh { api, apex, primaries, signer, tls, may_be_signed };
+    let base = known.zone.as_ref().filter(|_| !known.wants_all);
+    let own = base.and_then(|zone| zone.soa()).map(|soa| soa.serial);
+    let ask = |at: &SocketAddr| {
+        let at = *at;
+        async move { (at, refresh.serial(at).await) }
+    };
+    let mut open = refresh.primaries.addresses.clone();
+    let mut asked: FuturesUnordered<_> = open.iter().map(ask).collect();
+    let (mut is_confirmed, mut is_behind, mut failures) = (false, false, Vec::new());
+    loop {
+        let patience = if is_confirmed && !is_behind && !expects_news { OTHERS } else { TRANSFER };
+        let Ok(Some((at, serial))) = timeout(patience, asked.next()).await else { break };
+        open.retain(|other| *other != at);
+        let why = match (serial, own) {
+            (Err(why), _) => why,
+            (Ok(theirs), Some(own)) if theirs == own => {
+                is_confirmed = true;
+                continue;
+            }
+            (Ok(theirs), Some(own)) if !is_newer(theirs, own) => format!(
+                "its serial {theirs} is older than {own}: raise it, or run gslbctl zone retransfer {apex}"
+            ),
+            (Ok(_), _) => match refresh.take(at, base).await {
+                Ok(zone) => return Ok(Some(zone)),
+                Err(why) => {
+                    is_behind = true;
+                    // The questions to the others have run out of time meanwhile.
+                    asked = open.iter().map(ask).collect();
+                    why
+                }
+            },
+        };
+        failures.push(format!("{at}: {why}"));
+    }
+    failures.sort();
+    if is_confirmed && !is_behind { Ok(None) } else { Err(failures.join("; ")) }
+}
+
+impl Refresh<'_> {
+    async fn ask(
+        &self,
+        at: SocketAddr,
+        request: Vec<u8>,
+    ) -> Result<(Connection, Exchange<'_>), String> {
+        let mut connection = Connection::open(at, self.primaries.tls.as_ref(), self.tls).await?;
+        let exchange = Exchange::new(request, self.signer.as_ref(), now_s(self.api));
+        connection.send(&exchange.request).await?;
+        Ok((connection, exchange))
+    }
+
+    async fn serial(&self, at: SocketAddr) -> Result<u32, String> {
+        let (mut connection, mut exchange) =
+            self.ask(at, request(0, 0, self.apex, rtype::SOA)).await?;
+        let answer = connection.receive().await?;
+        exchange.check(&answer, now_s(self.api))?;
+        let is_authoritative = answer.get(2).is_some_and(|flags| flags & AA != 0);
+        let records = answers(&answer)?;
+        let soa = records.iter().find(|of| of.rtype == rtype::SOA && of.owner == *self.apex);
+        let soa = soa.filter(|_| is_authoritative).and_then(|record| Soa::of(record.as_ref()));
+        Ok(soa.ok_or("it is not authoritative for the zone")?.serial)
+    }
+
+    /// By its differences to `base` if that works, else whole (RFC 1995 2).
+    async fn take(&self, at: SocketAddr, base: Option<&Arc<Zone>>) -> Result<Zone, String> {
+        let mut received = self.transfer(at, base).await;
+        if let (Err(why), Some(_)) = (&received, base) {
+            tracing::info!(zone = %self.apex, primary = %at, why, "IXFR failed; trying AXFR");
+            received = self.transfer(at, None).await;
+        }
+        let received = received?;
+        if received.has_signatures && !self.may_be_signed {
+            let apex = self.apex;
+            return Err(format!(
+                "it signs the zone, and its signatures are not taken over. Have the nodes sign it (gslbctl dnssec enable \
+                 {apex}), or have it sent unsigned"
+            ));
+        }
+        spawn_blocking(|| received.finish()).await.map_err(|error| error.to_string())?
+    }
+
+    async fn transfer(&self, at: SocketAddr, base: Option<&Arc<Zone>>) -> Result<Received, String> {
+        let soa = base.and_then(|zone| zone.soa_record());
+        let mut asked =
+            request(0, 0, self.apex, if soa.is_some() { rtype::IXFR } else { rtype::AXFR });
+        if let (Some(soa), Some(authorities)) = (soa, asked.get_mut(9)) {
+            *authorities = 1;
+            put(&mut asked, soa);
+        }
+        let receive = async {
+            let (mut connection, mut exchange) = self.ask(at, asked).await?;
+            let mut received = Received::new(self.apex.clone(), base.cloned());
+            while !received.is_done() {
+                let message = connection.receive().await?;
+                exchange.check(&message, now_s(self.api))?;
+                received.add(&message)?;
+                // The API has the same threads.
+                tokio::task::yield_now().await;
+            }
+            exchange.check_end().map(|()| received)
+        };
+        let too_long =
+            |_| format!("the transfer took more than {} minutes", TRANSFER.as_secs() / 60);
+        timeout(TRANSFER, receive).await.map_err(too_long)?
+    }
+}

@@ -1,0 +1,101 @@
+//! Checks the signatures of messages, and signs the answers (RFC 8945 5.2, 5.3).
+
+use super::requests::reply;
+use crate::control::Api;
+use crate::tsig::keys::{Signer, now_s};
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use gslb_data_path::wire::code::rcode;
+use gslb_data_path::wire::opt::PAYLOAD;
+use gslb_data_path::wire::tsig::{Tsig, error};
+use gslb_model::DnsName;
+use gslb_state::tsig::TsigKey;
+
+/// A message that was signed with a key of the cluster.
+pub(crate) struct Authenticated {
+    pub(crate) name: DnsName,
+    pub(crate) key: TsigKey,
+    /// What the signature covers.
+    pub(crate) signed: Vec<u8>,
+    tsig: Tsig,
+    signer: Signer,
+    now_s: u64,
+}
+
+impl Authenticated {
+    /// # Errors
+    /// The answer that says what is wrong with the signature.
+    pub(crate) fn new(api: &Api, message: &[u8]) -> Result<Self, Vec<u8>> {
+        let now_s = now_s(api);
+        let Some(tsig) = Tsig::of(message) else { return Err(reply(message, rcode::REFUSED)) };
+        if !tsig.is_sound {
+            return Err(reply(message, rcode::FORMERR));
+        }
+        let refused = |code: u16, signer: Option<&Signer>| {
+            let mut answer = reply(message, rcode::NOTAUTH);
+            let sign = |bytes: &[u8]| signer.map_or_else(Vec::new, |signer| signer.sign(bytes));
+            let sign = signer.is_some().then_some(&sign as _);
+            tsig.answer(&mut answer, (code, now_s), sign, PAYLOAD.into());
+            answer
+        };
+        let state = api.parts.cluster.state();
+        let name = DnsName::from_wire(&tsig.key).ok();
+        let found = name.and_then(|name| Some((state.tsig_keys.get(&name)?.clone(), name)));
+        let Some((key, name)) = found else { return Err(refused(error::BADKEY, None)) };
+        let is_meant = |of: &Signer| of.algorithm.eq_ignore_ascii_case(&tsig.algorithm);
+        let Some(signer) = Signer::named(api, &name).ok().filter(is_meant) else {
+            return Err(refused(error::BADKEY, None));
+        };
+        if !signer.may_have(tsig.mac.len()) {
+            return Err(reply(message, rcode::FORMERR));
+        }
+        match signer.fault(message, &tsig, now_s) {
+            error::NONE => {
+                let signed = tsig.signed(message);
+                Ok(Self { name, key, signed, tsig, signer, now_s })
+            }
+            // What was not signed with the key is not answered with it (RFC 8945 5.2.2).
+            error::BADSIG => Err(refused(error::BADSIG, None)),
+            code => Err(refused(code, Some(&signer))),
+        }
+    }
+
+    /// Gives the signature.
+    pub(crate) fn sign(&self, answer: &mut Vec<u8>) -> Vec<u8> {
+        self.sign_within(answer, usize::MAX).unwrap_or_default()
+    }
+
+    /// The same of an answer that a client takes up to a limit; none: with its signature it would be longer.
+    pub(crate) fn sign_within(&self, answer: &mut Vec<u8>, limit: usize) -> Option<Vec<u8>> {
+        let sign = |bytes: &[u8]| self.signer.sign(bytes);
+        self.tsig.answer(answer, (error::NONE, self.now_s), Some(&sign), limit)
+    }
+
+    /// Signs a further message of an answer at a time; `last` is the signature of the one before.
+    pub(crate) fn sign_next(&self, message: &mut Vec<u8>, now_s: u64, last: &[u8]) -> Vec<u8> {
+        let sign = |bytes: &[u8]| self.signer.sign(bytes);
+        self.tsig.answer_next(message, now_s, &sign, last).unwrap_or_default()
+    }
+}
+
+impl Signer {
+    /// What is wrong with the signature of a message, in the order of RFC 8945 5.2.
+    fn fault(&self, message: &[u8], tsig: &Tsig, now_s: u64) -> u16 {
+        let own = self.sign(&tsig.signed(message));
+        let Some(start) = own.get(..tsig.mac.len()) else { return error::BADSIG };
+        if verify_slices_are_equal(start, &tsig.mac).is_err() {
+            error::BADSIG
+        } else if now_s.abs_diff(tsig.time_s) > tsig.fudge_s.into() {
+            error::BADTIME
+        } else if start.len() < own.len() {
+            error::BADTRUNC
+        } else {
+            error::NONE
+        }
+    }
+
+    /// Whether a signature may have this length at all (RFC 8945 5.2.2.1).
+    fn may_have(&self, length: usize) -> bool {
+        let whole = self.sign(&[]).len();
+        (whole / 2..=whole).contains(&length)
+    }
+}

@@ -1,0 +1,169 @@
+//! Dynamic updates (RFC 2136).
+//!
+//! ```text
+//! message -> signature -> read -> permissions of the key -> Raft -> signed response
+//!        `-> forward, on an observer -> a member
+//! ```
+
+pub(crate) mod forward;
+mod read;
+
+use super::requests::reply;
+use super::signature::Authenticated;
+use crate::control::Api;
+use gslb_consensus::raft::Origin;
+use gslb_data_path::wire::code::{option, rcode};
+use gslb_data_path::wire::edns::Edns;
+use gslb_data_path::wire::header::{LENGTH, TC};
+use gslb_data_path::wire::opt::{OptReply, PAYLOAD};
+use gslb_data_path::wire::tsig::Tsig;
+use gslb_model::digest::sha256;
+use gslb_state::records::{Edit, UpdateRcode};
+use gslb_state::tsig::KEY_ACTOR;
+use gslb_state::{Caller, Command, Reply, Revision};
+use read::{edns_of, read};
+use serde::{Deserialize, Serialize};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long an answer waits until this node serves the update; it counts all the same.
+const SERVED_WITHIN: Duration = Duration::from_secs(10);
+
+/// Most bytes of a reason in an answer, so that this fits into 512 with names of usual length.
+const REASON_MAX: usize = 200;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Answered {
+    pub(crate) answer: Vec<u8>,
+    /// Where the update applied; none: it was refused.
+    pub(crate) revision: Option<Revision>,
+}
+
+/// The code of the answer, and the reason for people.
+#[derive(Debug)]
+pub(crate) struct Refusal {
+    pub(crate) code: u16,
+    pub(crate) why: String,
+}
+
+pub(crate) async fn answer(api: &Api, message: &[u8], source: SocketAddr) -> Vec<u8> {
+    let Answered { answer, revision } = agree(api, message, source.ip()).await;
+    // Programs such as Terraform ask for their records at once, and forget those that are not there.
+    if let Some(revision) = revision {
+        let mut served = api.parts.served.clone();
+        let _ = timeout(SERVED_WITHIN, served.wait_for(|served| *served >= revision)).await;
+    }
+    answer
+}
+
+pub(crate) async fn agree(api: &Api, message: &[u8], source: IpAddr) -> Answered {
+    let refused = |answer| Answered { answer, revision: None };
+    let Ok(edns) = edns_of(message) else { return refused(unreadable(message)) };
+    if Tsig::of(message).is_none() {
+        let why = "an update needs the signature of a key (TSIG)";
+        return refused(reply_with(message, edns, rcode::REFUSED, why));
+    }
+    if api.parts.cluster.is_observer() {
+        return forward::to_member(api, message, source).await;
+    }
+    let asked = match Authenticated::new(api, message) {
+        Ok(asked) => asked,
+        Err(answer) => return refused(answer),
+    };
+    let done = match edns {
+        Some(edns) if edns.version > 0 => Err(Refusal::new(rcode::BADVERS, "only EDNS 0 is known")),
+        _ => carry_out(api, &asked, message, source).await,
+    };
+    let mut answer = match &done {
+        Ok(_) => reply_with(message, edns, rcode::NOERROR, ""),
+        Err(Refusal { code, why }) => {
+            tracing::info!(key = %asked.name, %source, why, "DNS update refused");
+            reply_with(message, edns, *code, why)
+        }
+    };
+    asked.sign(&mut answer);
+    Answered { answer, revision: done.ok() }
+}
+
+/// Has the cluster agree on what a message asks for.
+async fn carry_out(
+    api: &Api,
+    asked: &Authenticated,
+    message: &[u8],
+    source: IpAddr,
+) -> Result<Revision, Refusal> {
+    let (name, may) = (&asked.name, &asked.key.may);
+    let mut update = read(message, &api.parts.cluster.state().config)?;
+    // Prerequisites alone would tell what another zone has.
+    let forbidden = if may.zones.contains(&update.zone) {
+        let is_allowed = |edit: &&Edit| may.has(&update.zone, edit.name(), edit.rtype());
+        update.edits.iter().find(|edit| !is_allowed(edit)).map(Edit::name)
+    } else {
+        Some(&update.zone)
+    };
+    if let Some(forbidden) = forbidden {
+        let why = format!("the key may not change this at {forbidden}: it is for {may}");
+        return Err(Refusal::new(rcode::REFUSED, why));
+    }
+    update.reason = format!("DNS update with key {name}");
+    // A message that comes twice, for its answer was lost, counts once, wherever it comes.
+    let digest = sha256(&asked.signed);
+    let client = digest.first_chunk().map_or(0, |half| u128::from_be_bytes(*half));
+    let caller = Caller { from: source.to_string(), ..Caller::default() };
+    let origin = Origin { client, caller, ..Origin::new(format!("{KEY_ACTOR}{name}")) };
+    match api.parts.cluster.propose(Command::UpdateRecords(update), origin).await {
+        Ok(Reply::Done { revision, .. }) => Ok(revision),
+        Ok(Reply::Refused { message, .. }) => Err(Refusal::new(code_of(&message), message)),
+        Err(error) => Err(Refusal::new(rcode::SERVFAIL, error.to_string())),
+    }
+}
+
+impl Refusal {
+    pub(crate) fn new(code: u16, why: impl Into<String>) -> Self {
+        Self { code, why: why.into() }
+    }
+}
+
+/// The code that a refusal begins with, if it is one of RFC 2136 2.2.
+fn code_of(message: &str) -> u16 {
+    match UpdateRcode::from_refusal(message) {
+        Some(UpdateRcode::NxDomain) => rcode::NXDOMAIN,
+        Some(UpdateRcode::YxDomain) => rcode::YXDOMAIN,
+        Some(UpdateRcode::YxRrset) => rcode::YXRRSET,
+        Some(UpdateRcode::NxRrset) => rcode::NXRRSET,
+        Some(UpdateRcode::NotZone) => rcode::NOTZONE,
+        None => rcode::REFUSED,
+    }
+}
+
+/// A long one may be a datagram that did not fit into the buffer here: it is whole over TCP.
+fn unreadable(message: &[u8]) -> Vec<u8> {
+    let mut answer = reply(message, rcode::FORMERR);
+    if let Some(flags) = answer.get_mut(2).filter(|_| message.len() > PAYLOAD.into()) {
+        *flags |= TC;
+    }
+    answer
+}
+
+/// The answer without its signature. Who sent an OPT record gets one, with the reason as an extended error (RFC 8914).
+fn reply_with(message: &[u8], edns: Option<Edns>, code: u16, why: &str) -> Vec<u8> {
+    const OTHER: u16 = 0;
+    const PROHIBITED: u16 = 18;
+    let mut answer = reply(message, code);
+    let (Some(edns), mut opt) = (edns, [0; 11]) else { return answer };
+    OptReply { dnssec_ok: edns.dnssec_ok, ..OptReply::bare(code) }.write(&mut opt);
+    let why = why.get(..why.floor_char_boundary(REASON_MAX)).unwrap_or_default();
+    let mut options = Vec::new();
+    if !why.is_empty() {
+        let error = if code == rcode::REFUSED { PROHIBITED } else { OTHER };
+        options.extend([option::EDE, 2 + why.len() as u16, error].map(u16::to_be_bytes).concat());
+        options.extend(why.as_bytes());
+    }
+    let [head @ .., _, _] = opt;
+    answer.extend([&head[..], &(options.len() as u16).to_be_bytes(), &options].concat());
+    if let Some(additionals) = answer.get_mut(LENGTH - 1) {
+        *additionals = 1;
+    }
+    answer
+}
