@@ -100,9 +100,9 @@ impl Imported {
             answers.push((given.join(" "), region.share));
         }
         answers.sort_by(|a, b| a.0.cmp(&b.0));
-        let is_one = explained.steps.iter().any(|step| step.filter == "all");
+        let is_one = explained.steps.iter().any(|step| step.filter.as_str() == "all");
         match answers.as_slice() {
-            [] => explained.all_down.unwrap_or("nodata".to_owned()),
+            [] => explained.all_down.map_or("nodata".to_owned(), |action| action.to_string()),
             all if is_one || all.len() == 1 => {
                 all.iter().map(|of| of.0.as_str()).collect::<Vec<_>>().join(" ")
             }

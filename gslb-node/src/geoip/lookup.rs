@@ -183,7 +183,10 @@ mod tests {
         assert!(check(Some(3 << 20)).is_ok() && check(None).is_ok());
         let error = check(Some((3 << 20) - 1)).unwrap_err();
         assert!(error.message().contains("3 MiB are needed"), "{}", error.message());
-        assert_eq!(error.body.code, "no_space");
-        assert_eq!(disk_error(io::ErrorKind::StorageFull.into()).body.code, "no_space");
+        assert_eq!(error.body.code, gslb_api::ErrorCode::NoSpace);
+        assert_eq!(
+            disk_error(io::ErrorKind::StorageFull.into()).body.code,
+            gslb_api::ErrorCode::NoSpace
+        );
     }
 }
