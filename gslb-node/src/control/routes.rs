@@ -2,21 +2,18 @@
 
 use super::api::{Api, ApiSlot, Starting};
 use super::changes::{make, plan, routes, safety_rule};
-use super::cluster::access;
-use super::cluster::{joining, nodes};
+use super::cluster::{access, joining, nodes};
 use super::config::{apply, history};
 use super::status::{endpoints, explain, overview, ready, wait};
-use crate::capacity;
 use crate::control::http::authenticate::{after_dns, identify, slow_down};
 use crate::control::http::removed::mark_removed;
 use crate::control::http::repeats::tell_repeats;
 use crate::control::{ApiError, Result};
-use crate::drills;
-use crate::hosts;
-use crate::zones;
 use crate::zones::{NOTIFIED_PATH, SENT_PATH};
-use crate::{anycast, audit, health, latency, query_log, tsig};
-use crate::{backups, dnssec, geoip};
+use crate::{
+    anycast, audit, backups, capacity, dnssec, drills, geoip, health, hosts, latency, query_log,
+    tsig, zones,
+};
 use axum::extract::{DefaultBodyLimit, Path, Request};
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
@@ -74,10 +71,10 @@ pub fn operator_routes(api: Api) -> Router {
         .route("/v1/latency/reports", post(latency::routes::report))
         .route("/v1/place-data", get(geoip::routes::place_data))
         .route("/v1/place-data/lookup", get(geoip::lookup::lookup))
-        .route("/v1/records", get(zones::records::records))
+        .route("/v1/records", get(zones::routes::records))
         .route("/v1/keys", get(tsig::routes::keys))
         .route("/v1/zones", get(zones::routes::zones))
-        .route("/v1/secondaries", get(zones::secondaries::secondaries))
+        .route("/v1/secondaries", get(zones::routes::secondaries))
         .route("/v1/nodes", get(nodes::list).post(nodes::add))
         .route("/v1/nodes/{node}", delete(nodes::remove))
         .route("/v1/audit", get(audit::routes::audit))

@@ -15,9 +15,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::served_keys::ServedKeys;
-use super::signatures::feed;
-use super::signatures::validity;
 use super::signatures::validity::SigningTime;
+use super::signatures::{feed, validity};
 use gslb_clock as clock;
 
 /// Knows what zones are signed with; clones are the same one.

@@ -7,7 +7,6 @@
 //! ```
 
 pub(crate) mod own_probes;
-pub(crate) mod probe_pauses;
 pub(crate) mod reports;
 pub(crate) mod routes;
 pub(crate) mod secret_headers;

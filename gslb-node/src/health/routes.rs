@@ -97,21 +97,3 @@ pub(crate) fn frozen(state: &Agreed) -> Vec<FrozenPool> {
     };
     frozen.map(line).collect()
 }
-
-pub(crate) fn frozen_alarms(state: &Agreed) -> Vec<String> {
-    let told = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
-        let (count, mut held) = (held.len(), held);
-        if count > 5 {
-            held.truncate(4);
-            held.push(format!("{} others", count - 4));
-        }
-        let held = held.join(", ");
-        format!(
-            "mass-failure brake: the health of pool {pool} is frozen, because too many endpoints \
-             failed in every region at once. {count} failed endpoints stay in the answers ({held}). \
-             If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by \
-             itself. If they are really down: gslbctl unfreeze {pool} --reason \"...\""
-        )
-    });
-    told.collect()
-}

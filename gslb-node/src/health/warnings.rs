@@ -1,9 +1,10 @@
-//! Probing nodes that have long disagreed with the others: the endpoint is seldom at fault.
+//! Warnings about health checks: probing nodes that disagree, paused probes and frozen verdicts.
 
-use crate::context::words::{first_and_more, node_name, span_words};
-use gslb_api::NodeStatus;
-use gslb_model::{EndpointId, PoolId};
-use gslb_state::State;
+use super::routes::frozen;
+use crate::context::words::{attribution, first_and_more, node_name, span_words};
+use gslb_api::{FrozenPool, NodeStatus};
+use gslb_model::{EndpointId, PoolId, RegionId};
+use gslb_state::{ProbePause, State, State as Agreed};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A probing node that differs for less is told by `gslbctl health` only.
@@ -68,6 +69,36 @@ pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<
             "the probe results of node {} are ignored. If this persists, check that it reaches one of \
              its `references`",
             node.node.name
+        )
+    });
+    told.collect()
+}
+
+pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let told = |(region, of): (&RegionId, &ProbePause)| {
+        let left = span_words(of.ends_ms.saturating_sub(now_ms).div_ceil(1_000));
+        let by = attribution(&of.owner, &of.reason);
+        format!(
+            "health checks of region {region} are paused for another {left}{by}: its endpoints keep \
+             their state. gslbctl pause-probes {region} --clear ends it"
+        )
+    };
+    state.probe_pauses.iter().map(told).collect()
+}
+
+pub(crate) fn frozen_alarms(state: &Agreed) -> Vec<String> {
+    let told = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
+        let (count, mut held) = (held.len(), held);
+        if count > 5 {
+            held.truncate(4);
+            held.push(format!("{} others", count - 4));
+        }
+        let held = held.join(", ");
+        format!(
+            "mass-failure brake: the health of pool {pool} is frozen, because too many endpoints \
+             failed in every region at once. {count} failed endpoints stay in the answers ({held}). \
+             If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by \
+             itself. If they are really down: gslbctl unfreeze {pool} --reason \"...\""
         )
     });
     told.collect()

@@ -16,46 +16,37 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 
 use super::local_status::LocalStatus;
-use super::observing;
 use super::opening::{cluster_config, open_all, place_files, prepare, seed};
-use super::removal;
 use super::signals::{Signals, input_ends};
 use super::start_error::StartError;
+use super::{observing, removal};
 use crate::anycast::{Announcer, Parts, forget_routes};
-use crate::backups;
 use crate::backups::schedule::BackupReport;
 use crate::capacity::history_files::LoadHistory;
-use crate::certificates;
 use crate::certificates::dns_over_tls::DnsCertificate;
 use crate::certificates::files::Certificates;
 use crate::compiling::Compiling;
 use crate::config::{NodeConfig, WhenStale};
 use crate::control::status::metrics::Live;
 use crate::control::{self, Api, ApiParts, DnsRequests};
-use crate::dns;
 use crate::dns::sampler::Demand;
 use crate::dns::server::Dns;
-use crate::dnssec;
 use crate::dnssec::keyring::Keyring;
 use crate::dnssec::parent_watch::ParentRecords;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Fallback;
-use crate::geoip;
 use crate::geoip::files::PlaceFiles;
 use crate::geoip::rollout::PlaceRollout;
-use crate::health;
 use crate::health::own_probes::{Alone, OwnProbes};
-use crate::hosts;
-use crate::leader;
 use crate::probe::{
     Hosts, Network, Outlets, ProbeRates, Reporter, Scheduler, Target, TargetId, TlsSettings,
     Watcher, targets,
 };
-use crate::serving;
 use crate::serving::{Lanes, Sources};
 use crate::telemetry::Metrics;
 use crate::trial::Trials;
 use crate::zones::primary::notify::notify_secondaries;
+use crate::{backups, certificates, dns, dnssec, geoip, health, hosts, leader, serving};
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 

@@ -16,7 +16,6 @@ mod compiled;
 pub(crate) mod freshness;
 mod inputs;
 mod lanes;
-pub(crate) mod late_builds;
 mod signing_pace;
 mod upkeep;
 pub(crate) mod warnings;

@@ -12,11 +12,10 @@ use postcard::experimental::serialized_size;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Trial;
 use super::admission::Subject;
 use super::placeholder_keys::placeholder_keys;
 use super::refusal::Overrun;
-use super::spare_signatures;
+use super::{Trial, spare_signatures};
 
 /// Sizes that differ by this much count as equal: a rollover adds a DNSKEY record, and a new name may be longer.
 const TOLERANCE_BYTES: u64 = 8 << 10;

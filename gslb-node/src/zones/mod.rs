@@ -10,11 +10,9 @@
 
 mod exchange;
 pub(crate) mod primary;
-pub(crate) mod records;
 pub(crate) mod requests;
 pub(crate) mod routes;
 mod schedule;
-pub(crate) mod secondaries;
 pub(crate) mod secondary;
 mod signature;
 pub(crate) mod update;
@@ -22,7 +20,7 @@ pub(crate) mod warnings;
 
 pub(crate) use primary::prepared::{Prepared, has_other_transfers};
 pub(crate) use primary::sent::{PEER_PATH as SENT_PATH, Taker};
-pub(crate) use secondary::notified::PEER_PATH as NOTIFIED_PATH;
+pub(crate) use secondary::notify::PEER_PATH as NOTIFIED_PATH;
 
 use crate::zones;
 use std::collections::BTreeSet;
@@ -33,7 +31,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(crate) struct Transfers {
     prepared: Mutex<Option<Arc<Prepared>>>,
     sent: Mutex<zones::primary::sent::Sent>,
-    pub(crate) notified: zones::secondary::notified::Notified,
+    pub(crate) notified: zones::secondary::notify::Notified,
     /// Secondaries, with their addresses, that answer no NOTIFY of this node.
     silent: Mutex<BTreeSet<(String, SocketAddr)>>,
 }

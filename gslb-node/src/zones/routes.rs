@@ -1,10 +1,18 @@
-//! The zones, and how secondary zones stand with their primaries.
+//! The routes that list zones, dynamic records and secondary servers.
 
+use super::SENT_PATH;
 use crate::control::{Api, Params, Result};
 use axum::Json;
-use gslb_api::{PrimaryLine, ReadParams, ZoneLine, ZonesReply};
+use gslb_api::{
+    PrimaryLine, ReadParams, RecordLine, RecordsReply, SecondariesReply, SecondaryLine,
+    TransferLine, ZoneLine, ZonesReply,
+};
 use gslb_model::DnsName;
+use gslb_model::zone::write::presentation;
 use gslb_state::State as Agreed;
+use gslb_state::records::SingleRecord;
+use gslb_state::secondaries::{Client, Secondary};
+use std::cmp::Reverse;
 
 /// `GET /v1/zones`: every zone with its serial, and where secondary zones come from.
 pub(crate) async fn zones(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<ZonesReply>> {
@@ -38,4 +46,58 @@ fn primary(state: &Agreed, apex: &DnsName) -> Option<PrimaryLine> {
         failure: known.failure.clone(),
         expires_ms: known.failure.as_ref().and(known.expires_ms()),
     })
+}
+
+/// `GET /v1/records`: the records that stand beside the traffic file.
+pub(crate) async fn records(
+    api: Api,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<RecordsReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    let line = |SingleRecord { zone, record, hidden }: SingleRecord<'_>| {
+        let (rtype, data) = presentation(record);
+        let (zone, name) = (zone.to_string(), record.owner_name().to_string());
+        RecordLine { zone, name, ttl: record.ttl, rtype, data, hidden }
+    };
+    let records = state.single_records().map(line).collect();
+    Ok(Json(RecordsReply { revision: state.revision(), read, records }))
+}
+
+/// `GET /v1/secondaries`: the secondary servers, and the last transfer of each zone to them.
+pub(crate) async fn secondaries(
+    api: Api,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<SecondariesReply>> {
+    let (state, read) = api.read(ask.consistency).await?;
+    let mut transfers: Vec<TransferLine> = api.listed_by_others(SENT_PATH).await;
+    transfers.extend(api.transfers_sent());
+    transfers.retain(|of| state.secondaries.contains_key(&of.secondary));
+    let taker = |of: &TransferLine| (of.secondary.clone(), of.zone.clone(), of.address);
+    transfers.sort_by_cached_key(|of| (taker(of), Reverse(of.at_ms)));
+    transfers.dedup_by_key(|of| taker(of));
+    let serial = |(zone, serial): &(DnsName, u32)| (zone.to_string(), *serial);
+    Ok(Json(SecondariesReply {
+        revision: state.revision(),
+        read,
+        secondaries: state.secondaries.iter().map(|(name, of)| line(name, of)).collect(),
+        transfers,
+        serials: state.serials.iter().map(serial).collect(),
+    }))
+}
+
+fn line(name: &str, of: &Secondary) -> SecondaryLine {
+    SecondaryLine {
+        name: name.to_owned(),
+        zones: of.zones.iter().map(ToString::to_string).collect(),
+        key: of.key.as_ref().map(ToString::to_string),
+        from: of.from.iter().map(ToString::to_string).collect(),
+        notify: of.notify.iter().map(ToString::to_string).collect(),
+        place: match of.steered {
+            Some(Client::In(country)) => Some(country.to_string()),
+            Some(Client::At(address)) => Some(address.to_string()),
+            Some(Client::Unknown) | None => None,
+        },
+        without_steered: of.steered.is_none(),
+        tls_only: of.needs_tls,
+    }
 }

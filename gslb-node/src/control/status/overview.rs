@@ -10,8 +10,7 @@ use crate::control::cluster::nodes;
 use crate::control::config::apply::config_revision;
 use crate::control::warnings::Seen;
 use crate::control::{Api, Params, Result, now_ms};
-use crate::drills;
-use crate::latency;
+use crate::{drills, latency};
 use axum::Json;
 use gslb_api::{
     ClientsNow, ClientsState, NodeLine, NodeStatus, ReadParams, StatusReply, WeightLine,

@@ -1,21 +1,16 @@
 //! What `status` warns of, a file each; [`Seen::warnings`] lists them all.
 
-mod all_down;
-mod failover_tiers;
-mod manual_failback;
-mod old_weights;
 mod overrides;
 mod pools;
 
 use super::changes::safety_rule;
 use super::status::regions;
-use crate::context;
 use crate::context::words::Members;
 use crate::control::Api;
-use crate::dnssec;
-use crate::drills;
-use crate::health;
-use crate::{anycast, certificates, dns, geoip, hosts, members, serving, zones};
+use crate::{
+    anycast, certificates, context, dns, dnssec, drills, geoip, health, hosts, members, serving,
+    zones,
+};
 use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
@@ -46,7 +41,7 @@ impl Seen<'_> {
         let (first, later) = if is_lost { (alarms, Vec::new()) } else { (Vec::new(), alarms) };
         let told = [
             (WarningCode::Node, first),
-            (WarningCode::AllDown, all_down::all_down_warnings(state)),
+            (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
             (WarningCode::SecondaryZone, zones::warnings::zone_warnings(state, now_ms)),
             (WarningCode::HostNames, hosts::warnings::lookup_warnings(api, state)),
@@ -54,12 +49,12 @@ impl Seen<'_> {
                 WarningCode::ParentDs,
                 dnssec::warnings::parent_warnings(state, &api.parts.local.parents()),
             ),
-            (WarningCode::VerdictsFrozen, health::routes::frozen_alarms(state)),
+            (WarningCode::VerdictsFrozen, health::warnings::frozen_alarms(state)),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
             (WarningCode::NamesStay, StayingNames::in_words(self.stays)),
             (WarningCode::FamilyOut, pools::family_warnings(state)),
-            (WarningCode::RegionLeft, manual_failback::left_warnings(state, now_ms)),
-            (WarningCode::TierShort, failover_tiers::tier_warnings(state)),
+            (WarningCode::RegionLeft, pools::left_warnings(state, now_ms)),
+            (WarningCode::TierShort, pools::tier_warnings(state)),
             (WarningCode::Capacity, regions::capacity_warnings(regions)),
             (WarningCode::RateLimited, dns::warnings::rate_limit_warnings(nodes)),
             (WarningCode::ForcedUp, overrides::forced_warnings(state)),
@@ -67,20 +62,17 @@ impl Seen<'_> {
             (WarningCode::Anycast, anycast::warnings::anycast_warnings(state, nodes)),
             (WarningCode::Freeze, safety_rule::freeze_warnings(state, now_ms)),
             (WarningCode::Drill, drills::reports::drill_warnings(state, now_ms)),
-            (WarningCode::ProbesPaused, health::probe_pauses::pause_warnings(state, now_ms)),
+            (WarningCode::ProbesPaused, health::warnings::pause_warnings(state, now_ms)),
             (WarningCode::DrillSkipped, drills::schedules::skipped_warnings(state)),
             (WarningCode::Override, overrides::override_warnings(state, now_ms)),
-            (WarningCode::OldWeight, old_weights::old_weight_warnings(state)),
+            (WarningCode::OldWeight, overrides::old_weight_warnings(state)),
             (WarningCode::SecretHeaders, health::secret_headers::withheld_warnings(state)),
             (WarningCode::VantageOut, health::warnings::probing_node_warnings(state, nodes)),
             (WarningCode::ProbesDiffer, health::warnings::dispute_warnings(state, now_ms)),
             (WarningCode::PlacesMissing, geoip::warnings::missing_warnings(state, nodes)),
             (WarningCode::PlacesRefused, geoip::warnings::refused_warnings(nodes)),
             (WarningCode::PlacesDiffer, geoip::warnings::differing_warnings(nodes)),
-            (
-                WarningCode::LateBuild,
-                serving::late_builds::late_warnings(state, self.members, now_ms),
-            ),
+            (WarningCode::LateBuild, serving::warnings::late_warnings(state, self.members, now_ms)),
             (WarningCode::OverBudget, crate::trial::admission::refusal_warnings(nodes)),
             (WarningCode::Observer, context::reports::warnings(self.observers, at)),
             (WarningCode::Secondary, zones::warnings::secondary_warnings(api, state)),

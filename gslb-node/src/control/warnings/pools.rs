@@ -1,7 +1,11 @@
-//! Regions that are up and have no healthy endpoint for one address family.
+//! Warnings about pools that lack an address family, a region or a failover tier, or that await a failback.
 
+use crate::context::words::span_words;
+use crate::control::status::summary::name_words;
+use gslb_data_path::compile::shortage::{ShortTier, all_down_names, short_tiers};
+use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, RegionId, Target};
-use gslb_state::{EndpointState, State};
+use gslb_state::{EndpointState, State, State as Agreed};
 
 /// Regions that are up in a pool while all of their IPv4 or all of their IPv6 endpoints are not: who asks for that
 /// family is led to others.
@@ -50,6 +54,48 @@ fn endpoints<'p>(
         Target::Alias(_) => false,
     };
     pool.endpoints.iter().filter(is_of_it)
+}
+
+pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {
+    let told = all_down_names(state).into_iter().map(|down| {
+        let by = down.policy.map_or_else(
+            || "no policy: all_down = \"all\"".to_owned(),
+            |policy| format!("policy {}: all_down = {:?}", policy.id, policy.all_down.word()),
+        );
+        let names = name_words(&down.names.iter().map(|name| &name.name).collect::<Vec<_>>());
+        let (pool, gets) = (down.pool, down.all_down_answer.told());
+        format!("no region of pool {pool} is up; for {names} {gets} ({by})")
+    });
+    told.collect()
+}
+
+/// Tells of tiers that hand over a part or all of what comes to them, though some of them is up.
+pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
+    let told = short_tiers(state).into_iter().map(|tier| {
+        let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
+        let gives = f64::from(WHOLE - tier.kept) / 10.0;
+        let ShortTier { policy, pool, up, needs, .. } = tier;
+        format!(
+            "failover tier {ids} of policy {policy} has {up} endpoints up in pool {pool} and needs {needs}: \
+             {gives:.1} % of its traffic goes to the next tier"
+        )
+    });
+    told.collect()
+}
+
+pub(crate) fn left_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
+    let told = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
+        let is_up = state.region_in(state.config.pools.get(pool)?, region).is_up();
+        let since = span_words(now_ms.saturating_sub(*since_ms) / 1_000);
+        let left = format!("region {region} of pool {pool} failed over {since} ago");
+        Some(match is_up {
+            true => format!(
+                "{left} and has recovered; to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""
+            ),
+            false => format!("{left} and is still down; after it recovers, fail back with gslbctl failback"),
+        })
+    });
+    told.collect()
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@
 
 mod connection;
 pub(crate) mod leader;
-pub(crate) mod notified;
 pub(crate) mod notify;
 mod received;
 mod refresh;

@@ -1,6 +1,7 @@
-//! Takes a NOTIFY of the primary of a secondary zone (RFC 1996).
+//! Handles a NOTIFY from the primary of a secondary zone (RFC 1996). Any member accepts it and informs the leader.
 
 use crate::control::Api;
+use crate::zones::lock;
 use crate::zones::requests::reply;
 use crate::zones::signature::Authenticated;
 use gslb_data_path::wire::code::{class, rcode, rtype};
@@ -8,7 +9,10 @@ use gslb_data_path::wire::header::{AA, LENGTH, write_answer};
 use gslb_data_path::wire::records::Reader;
 use gslb_data_path::wire::tsig::Tsig;
 use gslb_model::DnsName;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::sync::Mutex;
+use tokio::sync::Notify;
 
 /// None: the leader cannot be told. Without an answer the primary sends it again (RFC 1996 3.6).
 pub(crate) async fn answer(api: &Api, message: &[u8], source: IpAddr) -> Option<Vec<u8>> {
@@ -50,4 +54,45 @@ fn zone_of(
         return Err(rcode::REFUSED);
     }
     Ok(question.name)
+}
+
+pub(crate) const PEER_PATH: &str = "/v1/notified";
+
+#[derive(Default)]
+pub(crate) struct Notified {
+    zones: Mutex<BTreeSet<DnsName>>,
+    wake: Notify,
+}
+
+impl Notified {
+    /// Waits until there are some.
+    pub(crate) async fn take(&self) -> BTreeSet<DnsName> {
+        self.wake.notified().await;
+        std::mem::take(&mut lock(&self.zones))
+    }
+}
+
+impl Api {
+    /// False: the leader cannot be reached.
+    pub(crate) async fn tell_leader_of_notify(&self, apex: &DnsName) -> bool {
+        let cluster = &self.parts.cluster;
+        match cluster.status().leader {
+            Some(leader) if leader == self.node_id() => {
+                self.note_notify(&apex.to_string());
+                true
+            }
+            Some(leader) => {
+                matches!(cluster.peer(leader).post(PEER_PATH, apex.to_string()).await, Ok((200, _)))
+            }
+            None => false,
+        }
+    }
+
+    pub(crate) fn note_notify(&self, apex: &str) {
+        let state = self.parts.cluster.state();
+        if let Some(apex) = apex.parse().ok().filter(|of| state.secondary_zones.contains_key(of)) {
+            lock(&self.transfers.notified.zones).insert(apex);
+            self.transfers.notified.wake.notify_one();
+        }
+    }
 }
