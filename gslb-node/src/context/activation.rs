@@ -1,7 +1,7 @@
 //! Decides when a pending latency table or GeoIP rollout becomes active: once all reachable members report that they have
 //! built it, or after a timeout.
 
-use crate::control::Api;
+use super::reports::Reports;
 use gslb_api::NodeReport;
 use gslb_state::State;
 use std::time::Duration;
@@ -28,11 +28,11 @@ pub(crate) trait Pending {
 }
 
 /// Waits until `change` should be activated. Returns false if it was replaced or withdrawn meanwhile.
-pub(crate) async fn wait<P: Pending>(api: &Api, change: &P) -> bool {
+pub(crate) async fn wait<P: Pending>(reports: &Reports, change: &P) -> bool {
     let began = Instant::now();
-    while change.is_pending(&api.parts.cluster.state()) {
-        let (reports, waited) = (api.reachable_members(), began.elapsed());
-        if let Some(late) = activation(change, &reports, waited) {
+    while change.is_pending(&reports.context.cluster.state()) {
+        let (members, waited) = (reports.reachable_members(), began.elapsed());
+        if let Some(late) = activation(change, &members, waited) {
             if late > 0 {
                 tracing::warn!(change = P::NAME, late, "activating before all nodes have built it");
             }

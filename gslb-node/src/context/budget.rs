@@ -1,7 +1,13 @@
-//! Runs long work off the threads that answer requests.
+//! The limits of memory and CPU time for large work, and the threads on which such work runs.
 
+use super::Context;
 use super::error::{ApiError, Result};
+use crate::config::BudgetConfig;
+use gslb_api::Budget;
+use gslb_budget::{Limits, Measured, memory_in_use, memory_limit, run};
 use gslb_consensus::background::{Priority, on_thread};
+use gslb_state::RefusalCode;
+use std::time::Duration;
 
 /// Runs `work` with low priority, so that it does not delay failover. `failed` is the error message if it panics.
 pub(crate) async fn off_requests<T: Send + 'static>(
@@ -9,4 +15,85 @@ pub(crate) async fn off_requests<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T> {
     on_thread(Priority::Low, work).await.map_err(|_| ApiError::internal(failed))
+}
+
+/// The smallest budgets among the members, with the nodes that have them.
+pub(crate) struct ClusterBudget {
+    pub(crate) memory_bytes: u64,
+    pub(crate) memory_node: String,
+    pub(crate) cpu: Duration,
+    pub(crate) cpu_node: String,
+}
+
+impl ClusterBudget {
+    pub(crate) fn of(node: &str, budget: Budget) -> Self {
+        Self {
+            memory_bytes: budget.memory_bytes,
+            memory_node: format!("node {node}"),
+            cpu: Duration::from_millis(budget.cpu_ms),
+            cpu_node: format!("node {node}"),
+        }
+    }
+
+    fn smallest(mut self, other: Self) -> Self {
+        if other.memory_bytes < self.memory_bytes {
+            (self.memory_bytes, self.memory_node) = (other.memory_bytes, other.memory_node);
+        }
+        if other.cpu < self.cpu {
+            (self.cpu, self.cpu_node) = (other.cpu, other.cpu_node);
+        }
+        self
+    }
+
+    /// Returns the limits for work on this node alone that may exceed the budget, such as finding out by how much.
+    pub(crate) fn exploring_limits(&self) -> Limits {
+        let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * memory_in_use());
+        Limits { memory_bytes, cpu: self.cpu }
+    }
+}
+
+/// The default budget, as a part of a node's memory. The rest is for queries, probes, snapshots and requests.
+const DEFAULT_MEMORY_PERCENT: u64 = 75;
+
+/// Returns the budget of this node. It follows the memory limit, since a container can be resized.
+pub(crate) fn own_budget(config: &BudgetConfig) -> Budget {
+    let default = || memory_limit().map_or(u64::MAX, |bytes| bytes / 100 * DEFAULT_MEMORY_PERCENT);
+    Budget {
+        memory_bytes: config.memory_bytes.unwrap_or_else(default),
+        cpu_ms: config.cpu.as_millis().try_into().unwrap_or(u64::MAX),
+    }
+}
+
+impl Context {
+    /// Returns the budget for large changes. Members that are down count with their last report; older versions
+    /// report no budget.
+    pub(crate) fn budget(&self) -> ClusterBudget {
+        let own = ClusterBudget::of(&self.identity.name, own_budget(&self.budget));
+        let reports =
+            self.others().into_iter().filter_map(|id| Some(self.heartbeats.last(id)?.report));
+        let serving = reports.filter(|report| !report.dns.is_empty());
+        let others =
+            serving.filter_map(|report| Some(ClusterBudget::of(&report.name, report.budget?)));
+        others.fold(own, ClusterBudget::smallest)
+    }
+
+    /// Runs work that only this node does, and abandons it before the node runs out of memory.
+    pub(crate) async fn within_memory<T: Send + 'static>(
+        &self,
+        what: &str,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        let failed = format!("{what} failed, and nothing was changed: see the node's log");
+        let Measured { result, cost } =
+            off_requests(&failed, move || run(Limits::NONE, work)).await?;
+        result.map_err(|_| {
+            let (mib, node) = (cost.peak_bytes >> 20, &self.identity.name);
+            let message = format!(
+                "{what} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
+                 memory, or use a node that has more. Under ulimit, restarting the node frees the memory of earlier trials",
+                gslb_budget::room()
+            );
+            ApiError::refused(RefusalCode::Limit, message)
+        })
+    }
 }

@@ -1,11 +1,12 @@
 //! The caller of a change, and the id of its request.
 
-use super::error::ApiError;
-use crate::control::http::authenticate::{Who, nobody};
-use crate::control::http::repeats::ChangeId;
+use super::error::{ApiError, Result};
 use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
 use axum::http::request::Parts;
+use gslb_api::ErrorCode;
 use gslb_consensus::raft::Origin;
+use gslb_state::{Caller, Grant};
 
 /// A person or machine with a role, and the origin of what it asks for. Whether the role is enough depends on
 /// the change.
@@ -42,4 +43,33 @@ impl Operator {
         let Origin { actor, caller, .. } = self.origin.clone();
         Self { who: self.who.clone(), origin: Origin { caller, ..Origin::new(actor) } }
     }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Who {
+    /// Its name: of a certificate or of a token.
+    pub(crate) name: String,
+    pub(crate) caller: Caller,
+    pub(crate) grant: Grant,
+    /// The number, if it is a node: nodes only read here.
+    pub(crate) node: Option<u64>,
+}
+
+impl Who {
+    /// What tells callers apart where each has its own share.
+    pub(crate) fn key(&self) -> String {
+        format!("{:?} {}", self.caller.proof, self.name)
+    }
+}
+
+/// 401: nobody knows who asks.
+pub(crate) fn nobody(message: &str) -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized, message)
+}
+
+/// What a change and its repeats have in common, as the agreed state remembers it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ChangeId {
+    pub(crate) client: u128,
+    pub(crate) seq: u64,
 }

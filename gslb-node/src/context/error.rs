@@ -1,6 +1,6 @@
 //! API errors and their HTTP status.
 
-use crate::control::api::Api;
+use super::Context;
 use axum::Json;
 use axum::http::StatusCode;
 use axum::http::header::RETRY_AFTER;
@@ -14,9 +14,9 @@ use gslb_state::{RefusalCode, Reply};
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 
 #[derive(Clone, Debug)]
-pub struct ApiError {
-    pub status: StatusCode,
-    pub body: ErrorBody,
+pub(crate) struct ApiError {
+    pub(crate) status: StatusCode,
+    pub(crate) body: ErrorBody,
     /// After how many seconds it is worth asking again.
     again_s: Option<f64>,
 }
@@ -104,13 +104,13 @@ impl ApiError {
     }
 
     /// The change did not get through the cluster.
-    pub(crate) fn propose(api: &Api, error: ProposeError) -> Self {
+    pub(crate) fn propose(context: &Context, error: ProposeError) -> Self {
         let (code, message) = match error {
             ProposeError::NoQuorum { .. } => (
                 ErrorCode::NoQuorum,
                 format!(
                     "no quorum: too few nodes are reachable; nothing was changed; {}. See gslbctl status",
-                    api.parts.when_stale.in_words()
+                    context.when_stale.in_words()
                 ),
             ),
             ProposeError::NoLeader => (
@@ -139,7 +139,7 @@ impl ApiError {
             }
         };
         let mut error = Self::unavailable(code, message);
-        error.body.leader = leader(api);
+        error.body.leader = leader(context);
         error
     }
 }
@@ -160,9 +160,9 @@ impl From<RequestError> for ApiError {
     }
 }
 
-fn leader(api: &Api) -> Option<Box<LeaderHint>> {
-    let id = api.parts.cluster.status().leader?;
-    let state = api.parts.cluster.state();
+fn leader(context: &Context) -> Option<Box<LeaderHint>> {
+    let id = context.cluster.status().leader?;
+    let state = context.cluster.state();
     let record = state.nodes.get(&id);
     Some(Box::new(LeaderHint {
         id,

@@ -2,7 +2,6 @@
 
 use super::error::ApiError;
 use super::lenient_json;
-use crate::control::http::limits::{DEPTH_MAX, depth};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
@@ -79,4 +78,27 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
         let fields = pairs.into_iter().map(|(key, value)| (key, Value::String(value)));
         lenient_json::from_value(fields.collect()).map(Self).map_err(|_| rejection)
     }
+}
+
+/// Deepest JSON that a body may hold; the API's own goes to 3.
+pub(crate) const DEPTH_MAX: usize = 16;
+
+/// How deep the lists and objects of a JSON text lie in each other, before anything else is read of it.
+pub(crate) fn depth(json: &[u8]) -> usize {
+    let (mut depth, mut deepest) = (0_usize, 0);
+    let (mut in_text, mut escaped) = (false, false);
+    for byte in json {
+        match byte {
+            _ if escaped => escaped = false,
+            b'\\' if in_text => escaped = true,
+            b'"' => in_text = !in_text,
+            b'{' | b'[' if !in_text => {
+                depth += 1;
+                deepest = deepest.max(depth);
+            }
+            b'}' | b']' if !in_text => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+    deepest
 }

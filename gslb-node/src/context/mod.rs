@@ -16,5 +16,47 @@ pub(crate) mod error;
 pub(crate) mod extract;
 mod lenient_json;
 pub(crate) mod peers;
+mod proposals;
 pub(crate) mod reports;
 pub(crate) mod words;
+
+use crate::config::{BudgetConfig, WhenStale};
+use gslb_api::PendingChange;
+use gslb_consensus::raft::Cluster;
+use gslb_identity::Identity;
+use gslb_listener::Queues;
+use gslb_state::Revision;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+pub(crate) use caller::{Operator, Who};
+pub(crate) use consistency::now_ms;
+pub(crate) use error::{ApiError, Result};
+pub(crate) use extract::{Body, Params, Text};
+
+pub(crate) struct Context {
+    pub(crate) cluster: Cluster,
+    pub(crate) identity: Arc<Identity>,
+    /// The revision that this node answers DNS by.
+    pub(crate) served: watch::Receiver<Revision>,
+    /// The progress of the node while a later revision is not served in full.
+    pub(crate) pending: watch::Receiver<PendingChange>,
+    pub(crate) when_stale: WhenStale,
+    /// The limits of this node for large changes.
+    pub(crate) budget: BudgetConfig,
+    pub(crate) heartbeats: peers::Heartbeats,
+    /// For what takes a node long: one of each caller at a time.
+    pub(crate) queues: Queues<String>,
+    pub(crate) started: Instant,
+}
+
+impl Context {
+    pub(crate) fn node_id(&self) -> u64 {
+        self.identity.node_id
+    }
+
+    pub(crate) fn served(&self) -> Revision {
+        *self.served.borrow()
+    }
+}

@@ -1,13 +1,13 @@
 //! When each node was last heard, and what it said.
 
-use crate::control::Api;
+use super::Context;
 use bytes::Bytes;
 use futures::future::join_all;
 use gslb_api::{Miss, NodeReport, Way};
 use gslb_consensus::raft::PeerError;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
@@ -114,16 +114,16 @@ impl Heartbeats {
     }
 }
 
-impl Api {
+impl Context {
     /// Asks the other nodes how they are, each second, for as long as the node lives: spawn it once.
-    pub async fn send_heartbeats(self) {
+    pub(crate) async fn send_heartbeats(self: Arc<Self>) {
         let mut tick = interval(EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tick.tick().await;
-            self.rates.sample(Instant::now(), self.parts.local.answers());
+
             // An observer asks the members only when it is asked itself: there may be hundreds.
-            if !self.parts.cluster.is_observer() {
+            if !self.cluster.is_observer() {
                 self.ask_each(HEARTBEAT_PATH, |_| ASK_WITHIN).await;
             }
         }
@@ -131,29 +131,21 @@ impl Api {
 
     /// Asks every other node of the cluster how it is, for somebody who waits for that.
     pub(crate) async fn ask_all(&self, path: &str) {
-        self.ask_each(path, |id| self.roll.patience(id)).await;
+        self.ask_each(path, |id| self.heartbeats.patience(id)).await;
     }
 
     async fn ask_each(&self, path: &str, within: impl Fn(u64) -> Duration) {
         join_all(self.others().into_iter().map(|id| self.ask(id, path, within(id)))).await;
     }
 
-    /// Returns the last report of each member that is not silent, this node included. `None` stands for a member that has
-    /// not had time to answer yet.
-    pub(crate) fn reachable_members(&self) -> Vec<Option<NodeReport>> {
-        let reachable = self.others().into_iter().filter(|id| !self.roll.is_silent(*id));
-        let reports = reachable.map(|id| self.roll.last(id).map(|last| last.report));
-        reports.chain([Some(self.report())]).collect()
-    }
-
     pub(crate) fn others(&self) -> Vec<u64> {
-        let (state, own) = (self.parts.cluster.state(), self.node_id());
+        let (state, own) = (self.cluster.state(), self.node_id());
         state.nodes.keys().copied().filter(|id| *id != own).collect()
     }
 
     /// What another member has at a path; nobody who waits for that waits for one that hangs.
     pub(crate) async fn got_from(&self, id: u64, path: &str) -> Option<Bytes> {
-        let got = timeout(self.roll.patience(id), self.parts.cluster.peer(id).get(path)).await;
+        let got = timeout(self.heartbeats.patience(id), self.cluster.peer(id).get(path)).await;
         got.ok()?.ok().filter(|(status, _)| *status == 200).map(|(_, body)| body)
     }
 
@@ -166,7 +158,7 @@ impl Api {
 
     /// Asks one node by its peers' routes; what it says is noted.
     pub(crate) async fn ask(&self, id: u64, path: &str, within: Duration) -> Option<NodeReport> {
-        let (peer, asked) = (self.parts.cluster.peer(id), Instant::now());
+        let (peer, asked) = (self.cluster.peer(id), Instant::now());
         let answer = timeout(within, peer.get(path)).await;
         let trip = match &answer {
             // What has it wait for something says nothing of the way.
@@ -177,8 +169,8 @@ impl Api {
         };
         // What was hardly waited for says nothing of the way.
         let missed = trip.as_ref().err().cloned();
-        if (missed.is_none() || within >= ASK_WITHIN) && self.roll.travelled(id, trip) {
-            let name = self.parts.cluster.state().nodes.get(&id).map(|node| node.name.clone());
+        if (missed.is_none() || within >= ASK_WITHIN) && self.heartbeats.travelled(id, trip) {
+            let name = self.cluster.state().nodes.get(&id).map(|node| node.name.clone());
             let why = match missed {
                 Some((Miss::Removed, _)) => "it says that this node was removed".to_owned(),
                 missed => missed.and_then(|(_, why)| why).unwrap_or_default(),
@@ -187,7 +179,7 @@ impl Api {
         }
         let (200, body) = answer.ok()?.ok()? else { return None };
         let report: NodeReport = serde_json::from_slice(&body).ok()?;
-        self.roll.note(id, report.clone());
+        self.heartbeats.note(id, report.clone());
         Some(report)
     }
 }
