@@ -5,5 +5,26 @@
 //! other nodes -> repair: fills gaps --^
 //! ```
 
-pub(crate) mod repair;
+mod repair;
 pub(crate) mod routes;
+
+use crate::context::Context;
+use gslb_consensus::trail::Trail;
+use std::sync::Arc;
+
+pub(crate) struct AuditTrail {
+    context: Arc<Context>,
+    pub(crate) trail: Trail,
+    pub(crate) repair: repair::AuditRepair,
+}
+
+impl AuditTrail {
+    pub(crate) fn new(context: Arc<Context>, trail: Trail) -> Self {
+        Self { context, trail, repair: repair::AuditRepair::default() }
+    }
+
+    /// Writes the audit trail as the agreed state goes on.
+    pub(crate) fn keep_trail(&self) -> impl Future<Output = ()> + Send + use<> {
+        self.trail.clone().follow(self.context.cluster.watch())
+    }
+}

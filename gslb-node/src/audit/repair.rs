@@ -6,11 +6,11 @@
 //!                 +--- later -----+------------+ nobody: said so, asked again later
 //! ```
 
+use super::AuditTrail;
 use crate::context::words::node_name;
-use crate::control::Api;
 use gslb_consensus::trail::{FillError, Gap};
 use gslb_model::digest::hex;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -42,10 +42,10 @@ impl AuditRepair {
     }
 }
 
-impl Api {
+impl AuditTrail {
     /// Repairs and shortens the trail until the node ends. One task does both, because each moves records in the files.
-    pub async fn mend_trail(self) {
-        let (mut gaps, mut states) = (self.parts.trail.watch_gaps(), self.parts.cluster.watch());
+    pub(crate) async fn mend_trail(self: Arc<Self>) {
+        let (mut gaps, mut states) = (self.trail.watch_gaps(), self.context.cluster.watch());
         let (mut needs_repair, mut again) = (true, AGAIN.0);
         loop {
             let retention = states.borrow().audit_retention;
@@ -53,10 +53,10 @@ impl Api {
                 gaps.mark_unchanged();
                 let open = self.mend().await;
                 needs_repair = open.is_some();
-                self.mending.set(open);
+                self.repair.set(open);
             }
-            let cutoff = self.parts.cluster.state().audit_cutoff();
-            if let Err(error) = self.parts.trail.delete_expired(cutoff).await {
+            let cutoff = self.context.cluster.state().audit_cutoff();
+            if let Err(error) = self.trail.delete_expired(cutoff).await {
                 tracing::error!(%error, "cannot delete expired audit records; retrying");
             }
             let pause = if needs_repair { again } else { EXPIRY_INTERVAL };
@@ -75,8 +75,8 @@ impl Api {
 
     /// Fills what can be filled now; gives the first gap that stays.
     async fn mend(&self) -> Option<Open> {
-        let cutoff = self.parts.cluster.state().audit_cutoff();
-        let found = match self.parts.trail.gaps(cutoff).await {
+        let cutoff = self.context.cluster.state().audit_cutoff();
+        let found = match self.trail.gaps(cutoff).await {
             Ok(found) => found,
             Err(error) => {
                 let says = format!("cannot read its files: {error}");
@@ -86,7 +86,7 @@ impl Api {
         let mut left = None;
         for gap in found {
             let says = format!("{gap} are missing; fetching them from the other nodes");
-            self.mending.set(Some(Open { says, matters: true }));
+            self.repair.set(Some(Open { says, matters: true }));
             left = left.or(self.mend_gap(gap).await);
         }
         left
@@ -94,8 +94,8 @@ impl Api {
 
     /// Asks one node after the other for what is missing, those that follow first.
     async fn mend_gap(&self, mut gap: Gap) -> Option<Open> {
-        let leader = self.parts.cluster.status().leader;
-        let mut others = self.others();
+        let leader = self.context.cluster.status().leader;
+        let mut others = self.context.others();
         others.sort_by_key(|id| Some(*id) == leader);
         let is_between = gap.first > 1;
         let mut failed = Vec::new();
@@ -108,7 +108,7 @@ impl Api {
                 }
                 Ok(false) => {}
                 Err(why) => {
-                    let name = node_name(&self.parts.cluster.state(), id);
+                    let name = node_name(&self.context.cluster.state(), id);
                     failed.push(format!("{name}: {why}"));
                 }
             }
@@ -124,7 +124,7 @@ impl Api {
 
     /// Takes page after page of a node, and leaves in `gap` what is still missing; whether that is nothing.
     async fn fetch(&self, id: u64, gap: &mut Gap) -> Result<bool, String> {
-        let peer = self.parts.cluster.peer(id);
+        let peer = self.context.cluster.peer(id);
         loop {
             let (first, last, hash) = (gap.first, gap.last, hex(&gap.hash));
             let path = format!("/v1/audit/records?first={first}&last={last}&hash={hash}");
@@ -137,7 +137,7 @@ impl Api {
                     return Err(format!("it answered {status}: {says}"));
                 }
             };
-            match self.parts.trail.fill(gap.clone(), page.into()).await {
+            match self.trail.fill(gap.clone(), page.into()).await {
                 Ok(None) => return Ok(true),
                 Ok(Some(rest)) => *gap = rest,
                 Err(error) => {

@@ -1,6 +1,7 @@
 //! Who changed what.
 
-use crate::control::{Api, ApiError, Params, Result, now_ms};
+use super::AuditTrail;
+use crate::context::{ApiError, Context, Params, Result, now_ms};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use gslb_api::{
@@ -17,10 +18,10 @@ const LIMIT_MAX: usize = 10_000;
 
 /// `GET /v1/audit`: the audit trail, newest records last; old ones from the files of this node.
 pub(crate) async fn audit(
-    api: Api,
+    audit: Arc<AuditTrail>,
     Params(params): Params<AuditParams>,
 ) -> Result<Json<AuditReply>> {
-    let (state, label) = api.read(params.consistency).await?;
+    let (state, label) = audit.context.read(params.consistency).await?;
     let now_ms = now_ms(&state);
     let since_ms = match &params.since {
         None => 0,
@@ -36,7 +37,7 @@ pub(crate) async fn audit(
     let entries = if goes_back(&state.audit, since_ms, limit) {
         newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
     } else {
-        let read = api.parts.trail.newest(since_ms, limit).await.map_err(unreadable)?;
+        let read = audit.trail.newest(since_ms, limit).await.map_err(unreadable)?;
         // The files may lag behind the state by a moment.
         let last = read.last().map_or((0, 0, 0), AuditEntry::place);
         let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.place() > last);
@@ -73,16 +74,16 @@ fn line(entry: &AuditEntry) -> AuditLine {
 }
 
 /// `GET /v1/audit/verify`: checks the audit trail in this node's files against the agreed state.
-pub(crate) async fn verify(api: Api) -> Result<Json<AuditVerdict>> {
-    let state = api.parts.cluster.state();
-    let trail = &api.parts.trail;
+pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>> {
+    let state = audit.context.cluster.state();
+    let trail = &audit.trail;
     let verdict = trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await;
     let mut verdict = verdict.map_err(unreadable)?;
     if verdict.broken.is_none() {
-        verdict.broken = forged_report(&api, &state).await?;
+        verdict.broken = forged_report(&audit, &state).await?;
     }
-    let node = api.parts.identity.name.clone();
-    let mut missing = api.mending.open().map(|open| open.says);
+    let node = audit.context.identity.name.clone();
+    let mut missing = audit.repair.open().map(|open| open.says);
     let absent = verdict.first.saturating_sub(1);
     if missing.is_none() && absent > verdict.expired {
         // The files were shortened while the node was running.
@@ -95,17 +96,17 @@ pub(crate) async fn verify(api: Api) -> Result<Json<AuditVerdict>> {
 
 /// `GET /v1/audit/retention`: how long the nodes keep audit records.
 pub(crate) async fn retention(
-    api: Api,
+    context: Arc<Context>,
     Params(params): Params<ReadParams>,
 ) -> Result<Json<AuditRetentionReply>> {
-    let (state, read) = api.read(params.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let Limits { max_records, max_age_ms } = state.audit_retention.limits;
     Ok(Json(AuditRetentionReply { revision: state.revision(), read, max_records, max_age_ms }))
 }
 
 /// `GET /v1/audit/records` of the nodes: a page of the records that another node lacks, as lines.
 pub(crate) async fn records(
-    api: Api,
+    audit: Arc<AuditTrail>,
     Extension(peer): Extension<Peer>,
     Params(ask): Params<RecordsParams>,
 ) -> Result<Vec<u8>> {
@@ -115,18 +116,18 @@ pub(crate) async fn records(
     let hash = unhex_hash(&ask.hash).ok_or_else(|| {
         ApiError::bad_request("`hash` must be a SHA-256 of 64 hexadecimal digits")
     })?;
-    api.parts.trail.page(ask.first..=ask.last, hash).await.map_err(unreadable)
+    audit.trail.page(ask.first..=ask.last, hash).await.map_err(unreadable)
 }
 
 /// The first report of a drill that is not as the audit trail holds it. One whose record is neither in
 /// the state nor in this node's files, which begin later, cannot be told.
-async fn forged_report(api: &Api, state: &Agreed) -> Result<Option<Broken>> {
+async fn forged_report(audit: &AuditTrail, state: &Agreed) -> Result<Option<Broken>> {
     let in_state = |number: u64| state.audit.entries.iter().find(|entry| entry.number == number);
     let files = match state.drills.ended.iter().all(|drill| in_state(drill.record).is_some()) {
         true => Vec::new(),
         false => {
             let numbers = state.drills.ended.iter().map(|drill| drill.record).collect();
-            api.parts.trail.numbered(numbers).await.map_err(unreadable)?
+            audit.trail.numbered(numbers).await.map_err(unreadable)?
         }
     };
     let is_forged = |drill: &Drill| {

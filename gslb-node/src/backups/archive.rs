@@ -1,7 +1,8 @@
 //! Creates a backup of the replicated state and the rolled-out GeoIP files.
 
+use super::Backups;
 use crate::context::budget::off_requests;
-use crate::control::{Api, ApiError, Operator, Params, Result};
+use crate::context::{ApiError, Operator, Params, Result};
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
@@ -24,7 +25,7 @@ const CHUNKS_QUEUED: usize = 4;
 
 /// `GET /v1/snapshot`: a backup of the replicated state and the rolled-out GeoIP files; for admins.
 pub(crate) async fn save(
-    api: Api,
+    backups: Arc<Backups>,
     operator: Operator,
     Params(ask): Params<ReadParams>,
 ) -> Result<impl IntoResponse> {
@@ -33,8 +34,8 @@ pub(crate) async fn save(
         let what = format!("{name} is {role}; a backup needs the role admin");
         return Err(ApiError::forbidden(what));
     }
-    let (state, _) = api.read(ask.consistency).await?;
-    let (identity, store) = (Arc::clone(&api.parts.identity), api.parts.places.clone());
+    let (state, _) = backups.context.read(ask.consistency).await?;
+    let (identity, store) = (Arc::clone(&backups.context.identity), backups.geoip_files.clone());
     let work = move || archive_of(&identity, &state, &store);
     let archive = off_requests("cannot make the backup: see the node's log", work).await?;
     let body = stream(archive.map_err(ApiError::internal)?);
@@ -71,7 +72,7 @@ impl Write for ChunkSender {
 /// Collects a state and those of its GeoIP files that this node has. Blocks while it verifies the files.
 ///
 /// The files are left out until an upgrade is finished, because earlier versions cannot restore format 3.
-pub fn archive_of(
+pub(crate) fn archive_of(
     identity: &Identity,
     state: &State,
     store: &PlaceStore,

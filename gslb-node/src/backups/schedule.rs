@@ -5,12 +5,13 @@ use gslb_consensus::raft::free_bytes;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
-use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
+use super::Backups;
+use super::archive::archive_of;
 use crate::config::BackupConfig;
-use crate::control::{self, Api};
 use gslb_clock as clock;
+use std::sync::Arc;
 
 /// A failed backup is tried again after so long, if that is sooner than the next one.
 const AGAIN: Duration = Duration::from_secs(60);
@@ -24,13 +25,9 @@ pub(crate) struct BackupReport {
 }
 
 /// Makes backups until the node ends. GeoIP files are included only if `reserve_bytes` stay free on the disk.
-pub(crate) async fn run(
-    api: Api,
-    config: BackupConfig,
-    reserve_bytes: u64,
-    report: watch::Sender<BackupReport>,
-) {
-    let (cluster, identity) = (&api.parts.cluster, &api.parts.identity);
+pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_bytes: u64) {
+    let report = &backups.report;
+    let (cluster, identity) = (&backups.context.cluster, &backups.context.identity);
     let every = u64::try_from(config.every.as_millis()).unwrap_or(u64::MAX);
     let newest = list(&config.dir, &identity.cluster).ok().and_then(|all| all.last().cloned());
     let newest = newest.and_then(|path| fs::metadata(path).ok()?.modified().ok());
@@ -48,9 +45,9 @@ pub(crate) async fn run(
             pause = AGAIN.min(config.every);
             continue;
         }
-        let (config_now, api) = (config.clone(), api.clone());
+        let (config_now, backups) = (config.clone(), backups.clone());
         let made = spawn_blocking(move || {
-            let archive = control::archive_of(&api.parts.identity, &state, &api.parts.places);
+            let archive = archive_of(&backups.context.identity, &state, &backups.geoip_files);
             make(&config_now, reserve_bytes, archive.map_err(|error| error.to_string())?)
         });
         let made = made.await;

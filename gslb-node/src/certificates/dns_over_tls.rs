@@ -1,7 +1,6 @@
 //! The certificate of DNS over TLS.
 
 use crate::config::TlsConfig;
-use crate::node::start_error::StartError;
 use crate::watched_files::WatchedFiles;
 use gslb_api::DnsCertificateReport;
 use gslb_identity::crypto::provider;
@@ -18,13 +17,13 @@ pub(crate) struct DnsCertificate {
 }
 
 impl DnsCertificate {
-    pub(crate) fn load(config: &TlsConfig) -> Result<Self, StartError> {
+    pub(crate) fn load(config: &TlsConfig) -> Result<Self, String> {
         let files = config.files.clone();
         let watched = WatchedFiles::new(vec![files.certificate.clone(), files.key.clone()]);
-        let certificate = files.load().map_err(StartError::DnsCertificate)?;
+        let certificate = files.load()?;
         let report = report_of(&certificate);
         let tls = Tls::new(config.listen.clone(), certificate, provider());
-        let tls = tls.map_err(|error| StartError::DnsCertificate(error.to_string()))?;
+        let tls = tls.map_err(|error| error.to_string())?;
         Ok(Self { tls, report, watched, files })
     }
 

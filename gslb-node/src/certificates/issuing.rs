@@ -9,10 +9,11 @@
 //! What a certificate says and from when to when it lasts is agreed before it is signed: any node signs
 //! the same, and none is signed that the audit trail does not tell of.
 
-use crate::control::{Api, ApiError, Result};
+use crate::context::{ApiError, Body, Context, Result};
+use axum::{Extension, Json};
 use gslb_api::{CertificateReply, CertificateRequest, ErrorCode};
 use gslb_consensus::raft::Origin;
-use gslb_identity::{ClusterKey, IssuingKey, NodeName, hosts_of, key_of_request};
+use gslb_identity::{ClusterKey, IssuingKey, NodeName, Peer, hosts_of, key_of_request};
 use gslb_state::command::GrantCertificate;
 use gslb_state::{Caller, Command, Granted, NodeRecord, State};
 use std::sync::Arc;
@@ -22,91 +23,90 @@ use tokio::time::timeout;
 /// How long this node may take to learn what was agreed.
 const LEARN_WITHIN: Duration = Duration::from_secs(5);
 
-impl Api {
-    /// The key under which the secrets are sealed, and the key that it opens.
-    pub(crate) fn issuing_key(&self, state: &State) -> Result<(ClusterKey, IssuingKey)> {
-        let Some(issuer) = &state.joining.issuer else {
-            let what = "the nodes have no key to sign certificates; create one with gslbctl cluster issuer";
-            return Err(unable(what));
-        };
-        let key = self.parts.identity.cluster_key().map_err(unable)?;
-        let no_key = "this node has no cluster.key and cannot sign: use another node";
-        let key = key.ok_or_else(|| unable(no_key))?;
-        let opened = IssuingKey::open(&key, &issuer.sealed).map_err(unable)?;
-        Ok((key, opened))
-    }
+/// The key under which the secrets are sealed, and the key that it opens.
+pub(crate) fn issuing_key(context: &Context, state: &State) -> Result<(ClusterKey, IssuingKey)> {
+    let Some(issuer) = &state.joining.issuer else {
+        let what =
+            "the nodes have no key to sign certificates; create one with gslbctl cluster issuer";
+        return Err(unable(what));
+    };
+    let key = context.identity.cluster_key().map_err(unable)?;
+    let no_key = "this node has no cluster.key and cannot sign: use another node";
+    let key = key.ok_or_else(|| unable(no_key))?;
+    let opened = IssuingKey::open(&key, &issuer.sealed).map_err(unable)?;
+    Ok((key, opened))
+}
 
-    /// Signs what was granted to a node, once this node knows that it was.
-    pub(crate) async fn sign_granted(
-        &self,
-        id: u64,
-        request: &str,
-    ) -> Result<(NodeRecord, String)> {
-        let hash = key_of_request(request).map_err(ApiError::bad_request)?;
-        let is_known = |state: &Arc<State>| {
-            let granted = state.joining.granted.get(&id);
-            granted.is_some_and(|granted| granted.key == hash) && state.nodes.contains_key(&id)
-        };
-        let mut states = self.parts.cluster.watch();
-        let state = match timeout(LEARN_WITHIN, states.wait_for(is_known)).await {
-            Ok(Ok(state)) => Arc::clone(&state),
-            _ => {
-                let what = "this node is behind the others: try again";
-                return Err(ApiError::unavailable(ErrorCode::Behind, what));
-            }
-        };
-        let (record, granted) = (state.nodes.get(&id), state.joining.granted.get(&id));
-        let (Some(record), Some(granted)) = (record, granted) else {
-            return Err(ApiError::not_found(format!("there is no node {id}")));
-        };
-        let Granted { from_ms, ends_ms, .. } = *granted;
-        let (_, issuing) = self.issuing_key(&state)?;
-        let hosts = hosts_of(&record.api, &record.raft);
-        let node = NodeName { id, name: record.name.clone(), hosts };
-        let from = UNIX_EPOCH + Duration::from_millis(from_ms);
-        let life = Duration::from_millis(ends_ms.saturating_sub(from_ms));
-        let signed = issuing.sign(&node, request, from, life);
-        let signed = signed.map_err(ApiError::bad_request)?;
-        Ok((record.clone(), signed))
-    }
-
-    /// Grants a node of the cluster a new certificate for the key that it shows, and signs it.
-    pub(crate) async fn certify(&self, id: u64, request: &str) -> Result<String> {
-        let key = key_of_request(request).map_err(ApiError::bad_request)?;
-        self.issuing_key(&self.parts.cluster.state())?;
-        let grant = Command::GrantCertificate(GrantCertificate { node: id, key });
-        self.agree(grant, Origin::new(format!("node {id}"))).await?;
-        Ok(self.sign_granted(id, request).await?.1)
-    }
-
-    /// A new certificate for this node itself: the leader signs it, else whoever can.
-    pub async fn new_certificate(&self, request: &str) -> Result<String, String> {
-        let own = self.node_id();
-        let status = self.parts.cluster.status();
-        let others = status.members.iter().map(|member| member.id).filter(|id| *id != own);
-        let mut asked: Vec<u64> = others.collect();
-        asked.sort_by_key(|id| Some(*id) != status.leader);
-        let ask = CertificateRequest { request: request.to_owned() };
-        let body = serde_json::to_vec(&ask).map_err(|error| error.to_string())?;
-        let mut why = Vec::new();
-        for id in asked {
-            match self.parts.cluster.peer(id).post("/v1/certificate", body.clone()).await {
-                Ok((200, answer)) => match serde_json::from_slice::<CertificateReply>(&answer) {
-                    Ok(reply) => return Ok(reply.certificate),
-                    Err(error) => why.push(format!("node {id}: {error}")),
-                },
-                Ok((status, answer)) => {
-                    let said = String::from_utf8_lossy(&answer).into_owned();
-                    why.push(format!("node {id} answered {status}: {said}"));
-                }
-                Err(error) => why.push(format!("node {id}: {error}")),
-            }
+/// Signs what was granted to a node, once this node knows that it was.
+pub(crate) async fn sign_granted(
+    context: &Context,
+    id: u64,
+    request: &str,
+) -> Result<(NodeRecord, String)> {
+    let hash = key_of_request(request).map_err(ApiError::bad_request)?;
+    let is_known = |state: &Arc<State>| {
+        let granted = state.joining.granted.get(&id);
+        granted.is_some_and(|granted| granted.key == hash) && state.nodes.contains_key(&id)
+    };
+    let mut states = context.cluster.watch();
+    let state = match timeout(LEARN_WITHIN, states.wait_for(is_known)).await {
+        Ok(Ok(state)) => Arc::clone(&state),
+        _ => {
+            let what = "this node is behind the others: try again";
+            return Err(ApiError::unavailable(ErrorCode::Behind, what));
         }
-        self.certify(own, request).await.map_err(|error| {
-            why.push(error.body.message);
-            why.join("; ")
-        })
+    };
+    let (record, granted) = (state.nodes.get(&id), state.joining.granted.get(&id));
+    let (Some(record), Some(granted)) = (record, granted) else {
+        return Err(ApiError::not_found(format!("there is no node {id}")));
+    };
+    let Granted { from_ms, ends_ms, .. } = *granted;
+    let (_, issuing) = issuing_key(context, &state)?;
+    let hosts = hosts_of(&record.api, &record.raft);
+    let node = NodeName { id, name: record.name.clone(), hosts };
+    let from = UNIX_EPOCH + Duration::from_millis(from_ms);
+    let life = Duration::from_millis(ends_ms.saturating_sub(from_ms));
+    let signed = issuing.sign(&node, request, from, life);
+    let signed = signed.map_err(ApiError::bad_request)?;
+    Ok((record.clone(), signed))
+}
+
+/// Grants a node of the cluster a new certificate for the key that it shows, and signs it.
+pub(crate) async fn certify(context: &Context, id: u64, request: &str) -> Result<String> {
+    let key = key_of_request(request).map_err(ApiError::bad_request)?;
+    issuing_key(context, &context.cluster.state())?;
+    let grant = Command::GrantCertificate(GrantCertificate { node: id, key });
+    context.agree(grant, Origin::new(format!("node {id}"))).await?;
+    Ok(sign_granted(context, id, request).await?.1)
+}
+
+/// A new certificate for this node itself: the leader signs it, else whoever can.
+pub(crate) async fn new_certificate(context: &Context, request: &str) -> Result<String, String> {
+    let own = context.node_id();
+    let status = context.cluster.status();
+    let others = status.members.iter().map(|member| member.id).filter(|id| *id != own);
+    let mut asked: Vec<u64> = others.collect();
+    asked.sort_by_key(|id| Some(*id) != status.leader);
+    let ask = CertificateRequest { request: request.to_owned() };
+    let body = serde_json::to_vec(&ask).map_err(|error| error.to_string())?;
+    let mut why = Vec::new();
+    for id in asked {
+        match context.cluster.peer(id).post("/v1/certificate", body.clone()).await {
+            Ok((200, answer)) => match serde_json::from_slice::<CertificateReply>(&answer) {
+                Ok(reply) => return Ok(reply.certificate),
+                Err(error) => why.push(format!("node {id}: {error}")),
+            },
+            Ok((status, answer)) => {
+                let said = String::from_utf8_lossy(&answer).into_owned();
+                why.push(format!("node {id} answered {status}: {said}"));
+            }
+            Err(error) => why.push(format!("node {id}: {error}")),
+        }
     }
+    certify(context, own, request).await.map_err(|error| {
+        why.push(error.body.message);
+        why.join("; ")
+    })
 }
 
 fn unable(what: impl ToString) -> ApiError {
@@ -118,4 +118,17 @@ pub(crate) fn joiner(name: &str, from: String) -> Origin {
     let mut origin = Origin::new(format!("node {name}"));
     origin.caller = Caller { from, ..Caller::default() };
     origin
+}
+
+/// `POST /v1/certificate` of the nodes: a new certificate for the node that asks, by its present one.
+pub(crate) async fn certificate(
+    context: Arc<Context>,
+    Extension(peer): Extension<Peer>,
+    Body(ask): Body<CertificateRequest>,
+) -> Result<Json<CertificateReply>> {
+    let Peer::Node(id) = peer else {
+        return Err(ApiError::forbidden("only nodes may use this path"));
+    };
+    let certificate = certify(&context, id, &ask.request).await?;
+    Ok(Json(CertificateReply { certificate }))
 }

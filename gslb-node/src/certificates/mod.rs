@@ -10,3 +10,20 @@ pub(crate) mod files;
 pub(crate) mod issuing;
 pub(crate) mod renewal;
 pub(crate) mod warnings;
+
+use crate::telemetry::{Exposition, by};
+use gslb_api::CertificateReport;
+use gslb_clock as clock;
+use std::fmt;
+
+pub(crate) fn write_metrics(report: CertificateReport, out: &mut Exposition<'_>) -> fmt::Result {
+    let left_s = |ends_s: i64| ends_s as f64 - (clock::unix_ms() / 1_000) as f64;
+    let ends = [("node", left_s(report.ends_s)), ("authority", left_s(report.authority_ends_s))];
+    let ends = ends.into_iter().chain(report.dns.as_ref().map(|of| ("dns", left_s(of.ends_s))));
+    let help =
+        "Time until the certificates of the node, of the authority and for DNS over TLS expire";
+    out.gauges("certificate_left_seconds", help, by("of", ends))?;
+    let help = "1 while new certificate files are rejected and the old ones are used";
+    let refused = report.refused.or(report.dns.and_then(|of| of.refused));
+    out.gauge("certificate_stuck", help, f64::from(refused.is_some()))
+}

@@ -4,8 +4,10 @@ use gslb_identity::{Identity, NodeKey, Validity};
 use std::time::Duration;
 use tokio::time::sleep;
 
-use crate::control::Api;
+use super::issuing::new_certificate;
+use crate::context::Context;
 use gslb_clock as clock;
+use std::sync::Arc;
 
 /// How often a node looks whether its certificate is due.
 const LOOK: Duration = Duration::from_secs(5);
@@ -13,8 +15,8 @@ const LOOK: Duration = Duration::from_secs(5);
 const REST: Duration = Duration::from_secs(60);
 
 /// Asks for a new certificate each time that two thirds of the life of the present one are over.
-pub(crate) async fn run(api: Api) {
-    let identity = &api.parts.identity;
+pub(crate) async fn run(context: Arc<Context>) {
+    let identity = &context.identity;
     let mut ticks = clock::ticks(LOOK);
     loop {
         ticks.tick().await;
@@ -22,7 +24,7 @@ pub(crate) async fn run(api: Api) {
         if !identity.is_signed_by_nodes() || !is_due(identity.validity(), now_s) {
             continue;
         }
-        match renew(&api, identity).await {
+        match renew(&context, identity).await {
             // The files are found new, checked and taken as those of an operator are.
             Ok(()) => tracing::info!("certificate renewed"),
             Err(why) => tracing::warn!(%why, "cannot renew the certificate; retrying"),
@@ -37,10 +39,10 @@ fn is_due(validity: Validity, now_s: i64) -> bool {
 }
 
 /// Has the cluster sign a new key, and puts both in the place of the present ones.
-async fn renew(api: &Api, identity: &Identity) -> Result<(), String> {
+async fn renew(context: &Context, identity: &Identity) -> Result<(), String> {
     let text = |error: gslb_identity::IdentityError| error.to_string();
     let key = NodeKey::create().map_err(text)?;
-    let certificate = api.new_certificate(&key.request().map_err(text)?).await?;
+    let certificate = new_certificate(context, &key.request().map_err(text)?).await?;
     key.replace(identity.dir(), &certificate).map_err(text)
 }
 

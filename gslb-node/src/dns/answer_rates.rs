@@ -1,9 +1,11 @@
 //! Answers by region over the last minute and the last seconds.
 
+use super::server::Dns;
+use gslb_api::Answers;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, MissedTickBehavior, interval};
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 /// What counts as now.
@@ -43,6 +45,31 @@ impl Rates {
             (region.clone(), rose.round() as u64)
         };
         counters.iter().map(rose).collect()
+    }
+}
+
+impl Dns {
+    /// Samples the answer counters each second, until the node stops.
+    pub(crate) async fn sample_answer_rates(self: Arc<Self>) {
+        let mut tick = interval(Duration::from_secs(1));
+        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tick.tick().await;
+            self.rates.sample(Instant::now(), self.answers());
+        }
+    }
+
+    /// Returns the steered answers of each region: in total, in the last minute and in the last 5 seconds.
+    pub(crate) fn answer_rates(&self) -> BTreeMap<String, Answers> {
+        let answers = self.answers();
+        let within = |window| self.rates.within(window, Instant::now(), &answers);
+        let (last_minute, last_5_s) = (within(MINUTE), within(NOW));
+        let of_region = |(region, total): (&String, &u64)| {
+            let last_minute = last_minute.get(region).copied().unwrap_or(0);
+            let last_5_s = last_5_s.get(region).copied();
+            (region.clone(), Answers { total: *total, last_minute, last_5_s })
+        };
+        answers.iter().map(of_region).collect()
     }
 }
 

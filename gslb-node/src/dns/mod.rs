@@ -5,8 +5,9 @@
 //!                                            `-> sampled queries -> sampler -> capacity, signing order
 //! ```
 
-pub(crate) mod answer_rates;
+mod answer_rates;
 pub(crate) mod cookies;
+pub(crate) mod metrics;
 pub(crate) mod sampler;
 pub(crate) mod server;
 pub(crate) mod warnings;

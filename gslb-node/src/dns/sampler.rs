@@ -17,13 +17,13 @@ const A_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
 
 /// The samples of this node; clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct Demand {
+pub(crate) struct Sampler {
     steered: Arc<Mutex<Sample>>,
     /// Of names that are not steered; without who asked.
     statics: Arc<Mutex<Sample>>,
 }
 
-impl Demand {
+impl Sampler {
     pub(crate) fn sample(&self) -> Sample {
         self.steered.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -98,6 +98,14 @@ impl Rate {
     fn one_in(&mut self, queries: u64) -> u32 {
         self.smooth = queries.max(self.smooth - self.smooth.div_ceil(8));
         u32::try_from(self.smooth.div_ceil(A_SECOND).max(1)).unwrap_or(u32::MAX)
+    }
+}
+
+#[cfg(test)]
+impl Sampler {
+    /// Returns a sampler with a fixed sample of queries for steered names.
+    pub(crate) fn with_sample(steered: Sample) -> Self {
+        Self { steered: Arc::new(Mutex::new(steered)), statics: Arc::default() }
     }
 }
 

@@ -4,17 +4,21 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::available_parallelism;
 
+use super::answer_rates::Rates;
 use crate::config::NodeConfig;
-use crate::node::start_error::StartError;
 use crate::query_log::QueryLogs;
+use gslb_api::CutNetworkLine;
 use gslb_data_path::answer::{Counters, Identity, SampleRing};
 use gslb_serve::{
     CutNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
     StreamCounters, TcpLimits, Tls,
 };
+use std::collections::BTreeMap;
+use std::io;
 
 pub(crate) struct Dns {
-    pub(crate) logs: QueryLogs,
+    pub(crate) logs: Arc<QueryLogs>,
+    pub(super) rates: Rates,
     config: ServeConfig,
     publication: Arc<Publication>,
     running: Mutex<Option<Running>>,
@@ -27,9 +31,8 @@ impl Dns {
         publication: &Arc<Publication>,
         operations: Arc<dyn Operations>,
         tls: Option<Tls>,
-    ) -> Result<Self, StartError> {
-        let logs = QueryLogs::start(node, name);
-        let logs = logs.map_err(|error| StartError::System(error.to_string()))?;
+    ) -> io::Result<Self> {
+        let logs = QueryLogs::start(node, name)?;
         let (config, anycast) = (&node.dns, &node.anycast);
         let workers = match config.workers {
             0 => available_parallelism().map_or(1, usize::from),
@@ -57,7 +60,29 @@ impl Dns {
             operations: Some(operations),
             ..ServeConfig::new(config.listen.clone())
         };
-        Ok(Self { logs, config, publication: Arc::clone(publication), running: Mutex::default() })
+        Ok(Self::with_config(config, logs, publication))
+    }
+
+    pub(crate) fn with_config(
+        config: ServeConfig,
+        logs: QueryLogs,
+        publication: &Arc<Publication>,
+    ) -> Self {
+        let (logs, publication) = (Arc::new(logs), Arc::clone(publication));
+        Self { logs, rates: Rates::default(), config, publication, running: Mutex::default() }
+    }
+
+    /// Returns the configured listen addresses.
+    pub(crate) fn addresses(&self) -> &[SocketAddr] {
+        &self.config.addresses
+    }
+
+    /// Returns the number of steered answers since the start, by region ID.
+    pub(super) fn answers(&self) -> BTreeMap<String, u64> {
+        let workers = self.counters();
+        let regions = self.publication.current().regions.clone();
+        let total = |index| workers.iter().map(|(_, counters)| counters.of_region(index)).sum();
+        regions.iter().zip(0_u16..).map(|(id, index)| (id.to_string(), total(index))).collect()
     }
 
     pub(crate) fn open(&self) -> Result<Vec<SocketAddr>, ServeError> {
@@ -102,8 +127,13 @@ impl Dns {
         self.running().as_ref().map_or(0, Running::receive_drops)
     }
 
-    pub(crate) fn cut_networks(&self) -> Vec<CutNetwork> {
-        self.running().as_ref().map_or_else(Vec::new, Running::cut_networks)
+    pub(crate) fn cut_networks(&self) -> Vec<CutNetworkLine> {
+        let line = |cut: CutNetwork| {
+            let length = if cut.network.is_ipv4() { 24 } else { 56 };
+            CutNetworkLine { network: format!("{}/{length}", cut.network), percent: cut.percent }
+        };
+        let cut = self.running().as_ref().map_or_else(Vec::new, Running::cut_networks);
+        cut.into_iter().map(line).collect()
     }
 
     pub(crate) fn streams(&self) -> Option<Arc<StreamCounters>> {

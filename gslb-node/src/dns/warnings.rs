@@ -1,6 +1,6 @@
 //! Resolvers that get less than all of their answers.
 
-use crate::context::words::heard_reports;
+use crate::context::reports::heard_reports;
 use gslb_api::{CutNetworkLine, NodeStatus};
 use std::collections::BTreeMap;
 

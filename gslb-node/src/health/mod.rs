@@ -6,8 +6,52 @@
 //!      `-> measurements -> routes, metrics, capacity
 //! ```
 
+pub(crate) mod metrics;
 pub(crate) mod own_probes;
 pub(crate) mod reports;
 pub(crate) mod routes;
 pub(crate) mod secret_headers;
 pub(crate) mod warnings;
+
+use crate::context::Context;
+use crate::probe::{Board, Heartbeats, Measured, Measures};
+use gslb_api::ProbeLine;
+use gslb_model::{EndpointId, MonitorId};
+use std::sync::Arc;
+
+/// The results of this node's own probes.
+pub(crate) struct Probes {
+    context: Arc<Context>,
+    /// The verdicts of this node's own probes.
+    pub(crate) board: Arc<Board>,
+    pub(crate) measures: Arc<Measures>,
+    /// The heartbeats that endpoints with a push monitor have sent.
+    pub(crate) pushed: Arc<Heartbeats>,
+}
+
+impl Probes {
+    pub(crate) fn new(context: Arc<Context>) -> Self {
+        Self { context, board: Arc::default(), measures: Arc::default(), pushed: Arc::default() }
+    }
+
+    /// Returns the measurements of each probe, as the API reports them.
+    pub(crate) fn lines(&self) -> Vec<ProbeLine> {
+        let line = |((endpoint, monitor), of): ((EndpointId, MonitorId), Measured)| ProbeLine {
+            node: self.context.node_id(),
+            endpoint: endpoint.to_string(),
+            monitor: monitor.to_string(),
+            phase: of.phase.into(),
+            flaps: of.flaps,
+            probes: of.probes,
+            rtt_us_ewma: of.rtt_us_ewma,
+            rtt_us_p50: of.rtt_us_p50,
+            rtt_us_p99: of.rtt_us_p99,
+            errors_permille: of.errors_permille,
+            reason: of.reason,
+            warning: of.warning,
+            servers_up: of.level,
+            load: of.load,
+        };
+        self.measures.all().into_iter().map(line).collect()
+    }
+}

@@ -1,21 +1,24 @@
 //! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
+use super::Probes;
 use crate::context::peers::ASK_WITHIN;
-use crate::control::{Api, ApiError, Operator, Params, Result, now_ms};
+use crate::context::{ApiError, Context, Operator, Params, Result, now_ms};
 use axum::Json;
 use axum::extract::Path;
+use axum::http::StatusCode;
 use futures::future::join_all;
 use gslb_api::{FrozenPool, ProbeLine, PulseReply, ReadParams, TurnLine, TurnsReply};
 use gslb_model::{EndpointId, PoolId};
 use gslb_state::{HealthTransition, Role, State as Agreed};
+use std::sync::Arc;
 use tokio::time::timeout;
 
 /// `GET /v1/turns`: health transitions with their reasons, newest first.
 pub(crate) async fn transitions(
-    api: Api,
+    context: Arc<Context>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<TurnsReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |transition: &HealthTransition| TurnLine {
         index: transition.index,
         at_ms: transition.at_ms,
@@ -35,11 +38,11 @@ pub(crate) async fn transitions(
 
 /// `POST /v1/pulses/{endpoint}`: the heartbeat of an endpoint (`push`), to any node.
 pub(crate) async fn heartbeat(
-    api: Api,
+    probes: Arc<Probes>,
     operator: Operator,
     Path(endpoint): Path<String>,
 ) -> Result<Json<PulseReply>> {
-    let state = api.parts.cluster.state();
+    let state = probes.context.cluster.state();
     let unknown = || ApiError::not_found(format!("there is no endpoint {endpoint}"));
     let id: EndpointId = endpoint.parse().map_err(|_| unknown())?;
     let region = &state.config.endpoint(&id).ok_or_else(unknown)?.1.region;
@@ -50,8 +53,10 @@ pub(crate) async fn heartbeat(
         let what = format!("{who} is {grant}; push reports need the role operator for {region}");
         return Err(ApiError::forbidden(what));
     }
-    let own = api.parts.local.heartbeat(&id).then_some(api.node_id());
-    let told = join_all(api.others().into_iter().map(|node| tell(&api, node, &id))).await;
+    let own = probes.pushed.beat(&id).then_some(probes.context.node_id());
+    let told =
+        join_all(probes.context.others().into_iter().map(|node| tell(&probes.context, node, &id)))
+            .await;
     let heard_by: Vec<u64> = own.into_iter().chain(told.into_iter().flatten()).collect();
     if heard_by.is_empty() {
         let what = format!("{id} has no push monitor: see `kind = \"push\"`");
@@ -61,27 +66,31 @@ pub(crate) async fn heartbeat(
 }
 
 /// Tells another node of a heartbeat; its number if it took it down.
-async fn tell(api: &Api, node: u64, endpoint: &EndpointId) -> Option<u64> {
-    if api.roll.is_silent(node) {
+async fn tell(context: &Context, node: u64, endpoint: &EndpointId) -> Option<u64> {
+    if context.heartbeats.is_silent(node) {
         return None;
     }
-    let (peer, path) = (api.parts.cluster.peer(node), format!("/v1/pulses/{endpoint}"));
+    let (peer, path) = (context.cluster.peer(node), format!("/v1/pulses/{endpoint}"));
     let told = timeout(ASK_WITHIN, peer.post(&path, "")).await;
     matches!(told, Ok(Ok((200, _)))).then_some(node)
 }
 
 /// What the probes of every node measured, of those that answer.
-pub(crate) async fn measured(api: &Api) -> Vec<ProbeLine> {
-    let mut all = api.parts.local.probes();
-    let others = api.others().into_iter().filter(|node| !api.roll.is_silent(*node));
-    let asked = join_all(others.map(|node| measured_by(api, node))).await;
+pub(crate) async fn measured(probes: &Probes) -> Vec<ProbeLine> {
+    let mut all = probes.lines();
+    let others = probes
+        .context
+        .others()
+        .into_iter()
+        .filter(|node| !probes.context.heartbeats.is_silent(*node));
+    let asked = join_all(others.map(|node| measured_by(&probes.context, node))).await;
     all.extend(asked.into_iter().flatten());
     all.sort_by_cached_key(|line| (line.endpoint.clone(), line.monitor.clone(), line.node));
     all
 }
 
-async fn measured_by(api: &Api, node: u64) -> Vec<ProbeLine> {
-    let peer = api.parts.cluster.peer(node);
+async fn measured_by(context: &Context, node: u64) -> Vec<ProbeLine> {
+    let peer = context.cluster.peer(node);
     match timeout(ASK_WITHIN, peer.get("/v1/probes")).await {
         Ok(Ok((200, body))) => serde_json::from_slice(&body).unwrap_or_default(),
         _ => Vec::new(),
@@ -96,4 +105,12 @@ pub(crate) fn frozen(state: &Agreed) -> Vec<FrozenPool> {
         held: state.held_by_brake(id).iter().map(ToString::to_string).collect(),
     };
     frozen.map(line).collect()
+}
+
+pub(crate) async fn peer_heartbeat(
+    probes: Arc<Probes>,
+    Path(endpoint): Path<String>,
+) -> StatusCode {
+    let heard = endpoint.parse().is_ok_and(|id| probes.pushed.beat(&id));
+    if heard { StatusCode::OK } else { StatusCode::NOT_FOUND }
 }

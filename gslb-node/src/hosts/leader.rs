@@ -1,8 +1,8 @@
 //! Agrees on the addresses behind host names, by what the nodes find.
 
-use crate::control::Api;
-use crate::hosts::{Found, agreed, foreign_names};
-use crate::leader::propose;
+use super::peers::found_hosts;
+use super::{Found, HostNames, agreed, foreign_names};
+use crate::context::Context;
 use gslb_model::DnsName;
 use gslb_state::Command;
 use gslb_state::hosts::PutHosts;
@@ -13,11 +13,11 @@ use tokio::time::sleep;
 
 const LOOK: Duration = Duration::from_secs(1);
 
-pub(crate) async fn follow(api: &Api) {
+pub(crate) async fn follow(context: &Context, own: &HostNames) {
     let mut names: (Option<Arc<_>>, BTreeSet<DnsName>) = (None, BTreeSet::new());
     loop {
         sleep(LOOK).await;
-        let state = api.parts.cluster.state();
+        let state = context.cluster.state();
         if names.0.as_ref().is_none_or(|known| !Arc::ptr_eq(known, &state.config)) {
             names = (Some(Arc::clone(&state.config)), foreign_names(&state.config));
         }
@@ -25,7 +25,7 @@ pub(crate) async fn follow(api: &Api) {
         if names.is_empty() && state.hosts.is_empty() {
             continue;
         }
-        let told = api.found_hosts().await;
+        let told = found_hosts(context, own).await;
         let mut hosts: BTreeMap<DnsName, Option<Vec<_>>> = BTreeMap::new();
         for name in names {
             let found: Vec<&Found> = told.iter().filter_map(|of| of.get(name)).collect();
@@ -38,7 +38,7 @@ pub(crate) async fn follow(api: &Api) {
         let unused = state.hosts.keys().filter(|name| !names.contains(*name));
         hosts.extend(unused.map(|name| (name.clone(), None)));
         if !hosts.is_empty() {
-            propose(api, Command::PutHosts(PutHosts { hosts })).await;
+            context.propose_as_leader(Command::PutHosts(PutHosts { hosts })).await;
         }
     }
 }

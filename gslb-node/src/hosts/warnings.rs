@@ -1,6 +1,6 @@
 //! Host names of endpoints that cannot be looked up.
 
-use crate::control::Api;
+use super::HostNames;
 use gslb_model::DnsName;
 use gslb_model::looked_up::HostName;
 use gslb_state::State;
@@ -9,8 +9,8 @@ use std::time::Duration;
 /// How long the last addresses of a name are used without a word.
 const SOON: Duration = Duration::from_secs(300);
 
-pub(crate) fn lookup_warnings(api: &Api, state: &State) -> Vec<String> {
-    let failing = api.host_names.failing();
+pub(crate) fn lookup_warnings(host_names: &HostNames, state: &State) -> Vec<String> {
+    let failing = host_names.failing();
     let gone = state.hosts.iter().filter(|(_, addresses)| addresses.is_empty());
     let gone = gone.map(|(name, _)| (name.clone(), Duration::ZERO, "it does not exist".to_owned()));
     let all: Vec<_> = failing.into_iter().chain(gone).collect();

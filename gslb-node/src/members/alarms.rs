@@ -1,7 +1,8 @@
 //! What an operator should know of the members of the cluster, and what to do.
 
+use super::Members;
 use super::upgrade::generations;
-use crate::context::words::{Members, span_words};
+use crate::context::words::span_words;
 use gslb_api::MemberKind;
 use gslb_state::{Generation, Revision};
 use std::collections::BTreeSet;

@@ -6,7 +6,59 @@
 //! ```
 
 pub(crate) mod alarms;
+pub(crate) mod metrics;
+pub(crate) mod observers;
 pub(crate) mod quorum;
 mod self_checks;
 mod unreachable;
 mod upgrade;
+
+use crate::config::WhenStale;
+use crate::context::reports::heard_reports;
+use gslb_api::{NodeReport, NodeRole, NodeStatus};
+use gslb_consensus::raft::{RaftStatus, Timers};
+
+#[derive(Clone, Copy)]
+pub(crate) struct Members<'a> {
+    pub(crate) nodes: &'a [NodeStatus],
+    pub(crate) raft: &'a RaftStatus,
+    pub(crate) timers: Timers,
+    pub(crate) when_stale: WhenStale,
+}
+
+impl Members<'_> {
+    pub(crate) fn name(&self, id: u64) -> String {
+        self.status(id).map_or_else(|| format!("node {id}"), |n| n.node.name.clone())
+    }
+
+    pub(crate) fn address(&self, id: u64) -> &str {
+        self.status(id).map_or("its address", |n| n.node.raft.as_str())
+    }
+
+    pub(crate) fn hears(&self, id: u64) -> bool {
+        self.status(id).is_some_and(|n| n.heard)
+    }
+
+    pub(crate) fn reports(&self) -> impl Iterator<Item = &NodeReport> {
+        heard_reports(self.nodes)
+    }
+
+    /// The voters that are not heard or do not vote, and the number of all.
+    pub(crate) fn lost_voters(&self) -> (Vec<u64>, usize) {
+        let voters: Vec<u64> = self.raft.members.iter().filter(|m| m.voter).map(|m| m.id).collect();
+        let stopped = |report: &NodeReport| report.is_stranger || report.role == NodeRole::Stopped;
+        let lost = |id: &u64| {
+            let status = self.status(*id);
+            status.is_some_and(|n| !n.heard || n.report.as_ref().is_some_and(stopped))
+        };
+        (voters.iter().copied().filter(lost).collect(), voters.len())
+    }
+
+    pub(crate) fn names(&self, ids: &[u64]) -> String {
+        ids.iter().map(|id| self.name(*id)).collect::<Vec<_>>().join(", ")
+    }
+
+    fn status(&self, id: u64) -> Option<&NodeStatus> {
+        self.nodes.iter().find(|n| n.node.id == id)
+    }
+}

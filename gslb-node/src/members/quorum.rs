@@ -1,25 +1,13 @@
 //! Whether changes are accepted, and how many voters more may be lost.
 
-use crate::context::words::Members;
-use gslb_consensus::raft::RaftStatus;
+use super::Members;
+use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use gslb_state::Revision;
-
-/// A leader hears of its quorum several times within this, whatever the timers, ms.
-const QUORUM_AGE_MS_MAX: u64 = 8_000;
 
 /// What a node says first that was removed: it hears nothing any more, and all else that it says is old.
 pub(crate) const REMOVED: &str = "this node was removed from the cluster, so this status \
                                               is outdated: use another node (`servers` in ctl.toml), \
                                               and stop this one. To join again it needs empty folders";
-
-pub(crate) fn is_lost(raft: &RaftStatus) -> bool {
-    raft.leader.is_none() || raft.quorum_age_ms.is_some_and(|ms| ms > QUORUM_AGE_MS_MAX)
-}
-
-/// Whether this node heard lately that there is a quorum; not before it has heard anything at all.
-pub(crate) fn hears_a_quorum(raft: &RaftStatus) -> bool {
-    !is_lost(raft) && raft.quorum_age_ms.is_some()
-}
 
 impl Members<'_> {
     /// Why no change is accepted, or how near to that the cluster is.

@@ -1,6 +1,7 @@
 //! What a node says is wrong with itself, and what to do.
 
-use crate::context::words::{Members, span_words};
+use super::Members;
+use crate::context::words::span_words;
 use crate::serving::warnings::has_failed_build;
 use gslb_api::{DiskPace, NodeReport, NodeRole, SIGNATURES_LOW_S, SpaceLevel};
 use gslb_state::Revision;

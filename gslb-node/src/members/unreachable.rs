@@ -7,7 +7,8 @@
 //!  heard by the asked node, not by another one       --> the way between is cut
 //! ```
 
-use crate::context::words::{Members, span_words};
+use super::Members;
+use crate::context::words::span_words;
 use gslb_api::{MemberKind, Miss, NodeStatus, Way};
 use gslb_consensus::raft::Timers;
 use std::collections::BTreeMap;

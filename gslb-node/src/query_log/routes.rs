@@ -1,17 +1,19 @@
 //! Who asked this node for a name.
 
-use crate::control::{Api, ApiError, Params, Result, Who};
-use crate::query_log::Wanted;
+use super::{QueryLogs, Wanted};
+use crate::context::{ApiError, Context, Params, Result, Who};
 use axum::{Extension, Json};
 use gslb_api::{QueriesParams, QueriesReply, duration};
 use gslb_clock as clock;
 use gslb_model::Config;
 use gslb_state::{Grant, Role};
+use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// `GET /v1/queries`: the resolvers and client subnets that asked this node for a name; for operators.
 pub(crate) async fn queries(
-    api: Api,
+    context: Arc<Context>,
+    logs: Arc<QueryLogs>,
     Extension(who): Extension<Who>,
     Params(ask): Params<QueriesParams>,
 ) -> Result<Json<QueriesReply>> {
@@ -20,18 +22,18 @@ pub(crate) async fn queries(
     let since = duration("since", ask.since.as_deref().unwrap_or("1h"))?;
     let wanted =
         Wanted { name, below: ask.below, since_ms: clock::unix_ms().saturating_sub(since) };
-    if !may_read(&who.grant, &wanted, &api.parts.cluster.state().config) {
+    if !may_read(&who.grant, &wanted, &context.cluster.state().config) {
         let (name, grant) = (&wanted.name, &who.grant);
         return Err(ApiError::forbidden(format!(
             "{} is {grant}; addresses of clients need the role operator for each zone that {name} stands for",
             who.name
         )));
     }
-    let node = api.parts.identity.name.clone();
-    let Some(log) = api.parts.query_log.clone() else {
+    let node = context.identity.name.clone();
+    let Some(log) = logs.searchable.clone() else {
         return Ok(Json(QueriesReply { node, logged: None }));
     };
-    let turn = api.queues.turn(format!("queries of {}", who.key())).await;
+    let turn = context.queues.turn(format!("queries of {}", who.key())).await;
     // The turn lasts as long as the search, even if the caller goes away.
     let (found, _) =
         spawn_blocking(move || (log.search(&wanted), turn)).await.map_err(ApiError::internal)?;

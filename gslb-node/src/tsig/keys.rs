@@ -1,6 +1,6 @@
 //! The secrets of TSIG keys, encrypted with the cluster key.
 
-use crate::control::{Api, ApiError};
+use crate::context::{ApiError, Context};
 use aws_lc_rs::hmac;
 use gslb_identity::{ClusterKey, Identity, IdentityError};
 use gslb_model::DnsName;
@@ -22,11 +22,11 @@ pub(crate) struct Signer {
 }
 
 impl Signer {
-    pub(crate) fn named(api: &Api, name: &DnsName) -> Result<Self, String> {
-        let state = api.parts.cluster.state();
+    pub(crate) fn named(context: &Context, name: &DnsName) -> Result<Self, String> {
+        let state = context.cluster.state();
         let missing = || format!("there is no key {name}: add it (gslbctl key add --import)");
         let key = state.tsig_keys.get(name).ok_or_else(missing)?;
-        let cluster = api.parts.identity.cluster_key().ok().flatten();
+        let cluster = context.identity.cluster_key().ok().flatten();
         let secret = cluster.and_then(|cluster| cluster.open(PURPOSE, &key.sealed).ok());
         let secret =
             secret.ok_or_else(|| format!("the cluster key does not open the key {name}"))?;
@@ -54,8 +54,8 @@ impl Signer {
 }
 
 /// The time of signatures: by the clocks of the voters, seconds since 1970.
-pub(crate) fn now_s(api: &Api) -> u64 {
-    api.parts.cluster.voters_ms() / 1_000
+pub(crate) fn now_s(context: &Context) -> u64 {
+    context.cluster.voters_ms() / 1_000
 }
 
 /// Refuses an undo that would bring back a secret which is encrypted with an earlier cluster key.

@@ -1,15 +1,19 @@
 //! The keys by which clients sign DNS updates.
 
-use crate::control::{Api, Params, Result};
+use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::{KeyLine, KeysReply, ReadParams};
 use gslb_model::DnsName;
 use gslb_model::zone::type_word;
 use gslb_state::tsig::TsigKey;
+use std::sync::Arc;
 
 /// `GET /v1/keys`: the keys for DNS updates, without their secrets.
-pub(crate) async fn keys(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<KeysReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn keys(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<KeysReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |(name, key): (&DnsName, &TsigKey)| KeyLine {
         name: name.to_string(),
         algorithm: key.algorithm.to_string(),

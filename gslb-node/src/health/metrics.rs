@@ -1,0 +1,100 @@
+//! The metrics of probes and of the committed health.
+
+use super::Probes;
+use crate::probe::{Measured, Target, TargetId, targets};
+use crate::telemetry::{Exposition, Labels, Metrics, by};
+use gslb_model::limits::TIMEOUT_MS_MAX;
+use gslb_model::{Endpoint, EndpointId, MonitorId};
+use gslb_state::{CheckResult, Checks, ProbingNodes, State};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Result {
+    let measured = probes.measures.all();
+    let labels = |(endpoint, monitor): &(EndpointId, MonitorId)| -> Labels {
+        vec![("endpoint", endpoint.to_string()), ("monitor", monitor.to_string())]
+    };
+    let times = measured.iter().flat_map(|(target, of)| {
+        let kinds = [("ewma", of.rtt_us_ewma), ("p50", of.rtt_us_p50), ("p99", of.rtt_us_p99)];
+        kinds.map(|(kind, us)| {
+            let mut labels = labels(target);
+            labels.push(("of", kind.to_owned()));
+            (labels, f64::from(us) / 1e6)
+        })
+    });
+    let help = "Response time of the latest successful probes, average and percentiles";
+    out.gauges("probe_response_seconds", help, times)?;
+    let part = |of: &Measured| f64::from(of.errors_permille) / 1_000.0;
+    let errors = measured.iter().map(|(target, of)| (labels(target), part(of)));
+    out.gauges("probe_error_ratio", "Failures among the last 64 probes", errors)?;
+    let flaps = measured.iter().map(|(target, of)| (labels(target), f64::from(of.flaps)));
+    let help = "How often this node's verdict went down again before it was stable";
+    out.gauges("probe_flaps", help, flaps)?;
+    let warned = measured.iter().filter(|(_, of)| of.warning.is_some());
+    let warned = warned.map(|(target, _)| (labels(target), 1.0));
+    let help = "1 if a probe passed with a warning, such as a certificate that expires soon";
+    out.gauges("probe_warning", help, warned)?;
+    let state = probes.context.cluster.state();
+    let pools = state.config.pools.values().filter(|pool| pool.monitor.is_some());
+    let frozen = pools.map(|pool| (&pool.id, f64::from(state.brakes.since(&pool.id).is_some())));
+    let help = "1 while the mass-failure brake freezes the health of a pool";
+    out.gauges("health_frozen", help, by("pool", frozen))
+}
+
+pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+    let checks = Checks::agreed(state);
+    let checked = state.config.pools.values().filter(|pool| pool.monitor.is_some());
+    let regions = checked.flat_map(|pool| {
+        let checks = &checks;
+        pool.endpoints_by_region().into_iter().map(move |(region, here)| {
+            let labels = vec![("pool", pool.id.to_string()), ("region", region.to_string())];
+            let needs = pool.needs(here.len());
+            let works =
+                |endpoint: &&Endpoint| checks.result(pool, &endpoint.id) != CheckResult::Failing;
+            (labels, f64::from(here.into_iter().filter(works).count() >= needs))
+        })
+    });
+    let help = "1 while enough endpoints of a pool pass their health checks in a region, as the nodes agreed, whatever operators set";
+    out.gauges("region_up", help, regions)?;
+    let endpoints = state.config.endpoints().filter(|(pool, _)| pool.monitor.is_some());
+    let endpoints = endpoints.map(|(pool, endpoint)| {
+        let (id, region) = (endpoint.id.to_string(), endpoint.region.to_string());
+        let labels = vec![("endpoint", id), ("pool", pool.id.to_string()), ("region", region)];
+        (labels, f64::from(state.health.is_up(&endpoint.id)))
+    });
+    out.gauges("endpoint_up", "Agreed health of an endpoint: 1 up, 0 down", endpoints)
+}
+
+/// Forgets what was counted of endpoints that are no longer probed.
+pub(crate) async fn forget_probes(
+    metrics: Metrics,
+    node: u64,
+    mut states: watch::Receiver<Arc<State>>,
+) {
+    let keep = |probed: &BTreeMap<TargetId, Target>| {
+        metrics.keep_probes(&probed.keys().map(|(endpoint, _)| endpoint.as_str()).collect());
+    };
+    loop {
+        let state = Arc::clone(&states.borrow_and_update());
+        let (config, probing_nodes) = (Arc::clone(&state.config), ProbingNodes::of(&state));
+        let probed =
+            targets(&state, &|endpoint, monitor| probing_nodes.probes(node, endpoint, monitor));
+        keep(&probed);
+        let same = |state: &State| {
+            Arc::ptr_eq(&state.config, &config) && ProbingNodes::of(state) == probing_nodes
+        };
+        // A probe that was under way puts its endpoint back once.
+        let ended = Duration::from_millis(2 * TIMEOUT_MS_MAX);
+        let soon = timeout(ended, states.wait_for(|state| !same(state))).await.is_ok();
+        if !soon {
+            keep(&probed);
+        }
+        if states.wait_for(|state| !same(state)).await.is_err() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The metrics of Raft, the feed and the format generation.
+
+use crate::telemetry::{Exposition, by};
+use gslb_consensus::raft::{Cluster, Role};
+use gslb_state::Generation;
+use std::fmt;
+
+pub(crate) fn write_raft(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Result {
+    let status = cluster.status();
+    let voters = status.members.iter().filter(|member| member.voter).count();
+    let (has_leader, is_halted) = (status.leader.is_some(), status.halted.is_some());
+    for (name, help, value) in [
+        ("raft_leader", "1 on the leader", f64::from(status.role == Role::Leader)),
+        ("raft_leader_known", "1 while a leader is known", has_leader.into()),
+        ("raft_term", "The current term", status.term as f64),
+        ("raft_voters", "Voting members of the cluster", voters as f64),
+        ("raft_members", "Members of the cluster", status.members.len() as f64),
+        ("raft_halted", "1 if this node no longer receives updates", is_halted.into()),
+    ] {
+        out.gauge(name, help, value)?;
+    }
+    let free = status.space.free_bytes.map(|bytes| bytes as f64);
+    out.gauge("data_free_bytes", "Free bytes on the disk of the data folder", free)?;
+    let help = "0 enough space; 1 low: refuses configurations; 2 short: gives up leadership; 3 full: Raft stopped";
+    out.gauge("data_space_level", help, f64::from(status.space.level as u8))?;
+    let disk = status.disk;
+    out.counter("log_commits", "Log writes that were synced to disk", disk.commits)?;
+    let seconds = disk.total_us as f64 / 1e6;
+    out.counter("log_commit_seconds", "Total time of all log writes", seconds)?;
+    let help = "The old name of gslb_log_commit_seconds";
+    out.gauge("log_commit_seconds_sum", help, seconds)?;
+    let help = "Slowest log write of the last minute, including one in progress";
+    out.gauge("log_commit_seconds_max", help, disk.slowest_ms as f64 / 1_000.0)?;
+    let help = "1 while the log's disk is too slow for the timers of the cluster";
+    out.gauge("log_slow", help, f64::from(disk.is_slow()))?;
+    let state = cluster.state();
+    let name =
+        |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |record| record.name.clone());
+    let apart = status.clocks_apart_s.iter().map(|(id, by_s)| (name(id), *by_s as f64));
+    let help =
+        "On the leader: how far ahead a node's clock is, if more than 2 s from the voters' median";
+    out.gauges("clock_apart_seconds", help, by("node", apart))?;
+    let help = "Observers that follow this node";
+    out.gauge("feed_followers", help, cluster.followers() as f64)?;
+    if let Some(feed) = cluster.feed_status() {
+        let is_fed = f64::from(feed.upstream.is_some());
+        out.gauge("feed_connected", "1 while this observer follows a node", is_fed)?;
+        let help = "How often this observer had to fetch the whole state again";
+        out.counter("feed_resyncs", help, feed.resyncs)?;
+    }
+    let age = status.quorum_age_ms.map(|ms| ms as f64 / 1_000.0);
+    out.gauge("raft_quorum_age_seconds", "Time since this node last saw a quorum", age)
+}
+
+pub(crate) fn write_generation(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Result {
+    let at = cluster.state().generation.number();
+    out.gauge("generation", "Format generation that the cluster writes", f64::from(at))?;
+    let newest = f64::from(Generation::NEWEST.number());
+    out.gauge("generation_read", "Newest format generation that this node reads", newest)
+}

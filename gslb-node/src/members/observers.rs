@@ -1,0 +1,119 @@
+//! Warnings about observers.
+
+use crate::serving::warnings::has_failed_build;
+use gslb_api::{NodeStatus, SpaceLevel};
+use gslb_state::{Generation, Revision};
+
+/// For how long it is worth a look that an observer asked for the whole state anew, ms.
+const RESYNC_RECENT_MS: u64 = 10 * 60 * 1_000;
+
+/// What an operator should look at; the agreed state is at `at`.
+pub(crate) fn warnings(observers: &[NodeStatus], at: Revision) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for status in observers {
+        let name = &status.node.name;
+        let Some(report) = &status.report else {
+            warnings.push(format!(
+                "observer {name} is not connected: start it; its log shows which nodes it \
+                 tries ([observe] from)"
+            ));
+            continue;
+        };
+        if !status.heard {
+            let seconds = status.heard_ms_ago.unwrap_or(0) / 1_000;
+            warnings.push(format!(
+                "observer {name} has been unreachable for {seconds} s: it is down, or answers from \
+                 revision {}. Check that it is running and reaches a node in its [observe] from",
+                report.served
+            ));
+            continue;
+        }
+        let reads = report.reads_generation;
+        if reads < Generation::NEWEST {
+            warnings.push(format!(
+                "observer {name} runs an older version: upgrade it. New features wait for \
+                 it, up to an hour after it was last reachable"
+            ));
+        }
+        if report.served < at && !has_failed_build(report) {
+            let served = report.served;
+            warnings.push(format!(
+                "observer {name} is behind: it serves revision {served}, the cluster is at {at}"
+            ));
+        }
+        if report.space.level != SpaceLevel::Roomy {
+            warnings.push(format!("observer {name}: {}", report.space));
+        }
+        let Some(feed) = &report.feed else { continue };
+        let ago = |ms: u64| ms.saturating_add(status.heard_ms_ago.unwrap_or(0));
+        if let Some(ago) = feed.resynced_ms_ago.map(ago).filter(|ago| *ago < RESYNC_RECENT_MS) {
+            let (times, seconds) = (feed.resyncs, ago / 1_000);
+            warnings.push(format!(
+                "observer {name} had to fetch the whole state again {seconds} s ago ({times} times \
+                 since its start): its log says why"
+            ));
+        }
+        if feed.places.as_ref().is_some_and(|fed| *fed != report.places.id) {
+            warnings.push(format!(
+                "observer {name} uses other place data than the node that it follows: give it the \
+                 same files, or set [place] from = \"feed\""
+            ));
+        }
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_api::FeedLine;
+    use gslb_api::{NodeLine, NodeReport};
+
+    fn status(heard: bool, report: Option<NodeReport>) -> NodeStatus {
+        let node = NodeLine { id: 9, name: "edge".into(), ..NodeLine::default() };
+        NodeStatus { node, heard, heard_ms_ago: Some(90_000), report }
+    }
+
+    fn report(feed: FeedLine) -> NodeReport {
+        let text = r#"{"id":9,"name":"edge","version":"1","role":"observer","leader":null,"term":0,
+            "quorum_age_ms":null,"halted":null,"revision":"0.7","served":"0.7","uptime_ms":1,
+            "places":{"label":"x","id":"a","built_s":0,"coarse":false},"answers":{},"dns":[]}"#;
+        let reads_generation = Generation::NEWEST;
+        NodeReport { feed: Some(feed), reads_generation, ..serde_json::from_str(text).unwrap() }
+    }
+
+    #[test]
+    fn what_is_wrong_with_an_observer_is_said_in_words() {
+        let fed = |places: &str| FeedLine { places: Some(places.into()), ..FeedLine::default() };
+        let resynced = |resynced_ms_ago| {
+            status(true, Some(report(FeedLine { resyncs: 2, resynced_ms_ago, ..fed("a") })))
+        };
+        let cases = [
+            (status(false, None), Some("is not connected")),
+            (
+                status(false, Some(report(fed("a")))),
+                Some("has been unreachable for 90 s: it is down, or answers from revision 0.7"),
+            ),
+            (status(true, Some(report(fed("b")))), Some("other place data")),
+            (resynced(Some(0)), Some("had to fetch the whole state again 90 s ago")),
+            (resynced(Some(RESYNC_RECENT_MS - 90_001)), Some("(2 times since its start)")),
+            (resynced(Some(RESYNC_RECENT_MS - 90_000)), None),
+            (resynced(None), None),
+            (
+                status(
+                    true,
+                    Some(NodeReport { reads_generation: Generation::FIRST, ..report(fed("a")) }),
+                ),
+                Some("observer edge runs an older version: upgrade it"),
+            ),
+            (status(true, Some(report(fed("a")))), None),
+        ];
+        for (status, wanted) in cases {
+            let told = warnings(std::slice::from_ref(&status), Revision { history: 0, index: 7 });
+            match wanted {
+                Some(wanted) => assert!(told.len() == 1 && told[0].contains(wanted), "{told:?}"),
+                None => assert!(told.is_empty(), "{told:?}"),
+            }
+        }
+    }
+}
