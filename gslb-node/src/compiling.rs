@@ -9,7 +9,6 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
-use crate::dnssec::keyring::Keyring;
 use gslb_data_path::compile::subtract::{subtracted, without};
 use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
 
@@ -20,13 +19,12 @@ pub(crate) struct Compiling {
     compiler: Arc<Mutex<Compiler>>,
     /// The compiler of the last trial, whose results the next build takes over.
     tried: Arc<Mutex<Option<Compiler>>>,
-    pub(crate) keys: Keyring,
 }
 
 impl Compiling {
     /// With nothing built yet; `seed` guards the hash of names.
-    pub(crate) fn new(seed: u64, keys: Keyring) -> Self {
-        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), tried: Arc::default(), keys }
+    pub(crate) fn new(seed: u64) -> Self {
+        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), tried: Arc::default() }
     }
 
     /// Runs `work` on the compiler of the active serving set. Only the fast lane may call it, and only briefly.
@@ -74,10 +72,11 @@ impl Compiling {
         &self,
         state: &State,
         table: &Arc<PlaceTable>,
-    ) -> Result<(Published, Arc<ZoneKeys>), String> {
-        let (mut copy, keys) = (self.copy(), Arc::new(self.keys.own(state)));
-        copy.set_keys(Arc::clone(&keys));
-        Ok((compile(&mut copy, state, table)?, keys))
+        keys: &Arc<ZoneKeys>,
+    ) -> Result<Published, String> {
+        let mut copy = self.copy();
+        copy.set_keys(Arc::clone(keys));
+        compile(&mut copy, state, table)
     }
 
     /// Signs what would be answered if regions failed.

@@ -1,6 +1,7 @@
 //! Generates the keys of signed zones, and re-encrypts them for a new cluster key.
 
-use crate::control::Api;
+use super::cluster_key::cannot_open_keys;
+use crate::context::Context;
 use crate::tsig;
 use gslb_api::{ErrorCode, ImportedKey, Keys, RequestError};
 use gslb_data_path::compile::signing::key_tag;
@@ -19,18 +20,21 @@ fn unable(what: impl ToString) -> RequestError {
 }
 
 /// Refuses while a node could not open a key that is made now.
-fn all_nodes_open_keys(api: &Api) -> Result<(), RequestError> {
-    let Some((node, why)) = api.cannot_open_keys() else { return Ok(()) };
+fn all_nodes_open_keys(context: &Context) -> Result<(), RequestError> {
+    let Some((node, why)) = cannot_open_keys(context) else { return Ok(()) };
     Err(unable(format!(
         "node {node} would answer for the zone with SERVFAIL, for it cannot open its key: {why}. Copy cluster.key \
          from the identity folder of a healthy node to its own (mode 0600)"
     )))
 }
 
-impl Keys for Api {
+/// Generates and encrypts the keys that a requested change needs.
+pub(crate) struct KeyGenerator<'a>(pub(crate) &'a Context);
+
+impl Keys for KeyGenerator<'_> {
     fn seal_tsig(&self, secret: &[u8]) -> Result<Vec<u8>, RequestError> {
-        all_nodes_open_keys(self)?;
-        tsig::keys::seal(&own_cluster_key(self)?, secret).map_err(unable)
+        all_nodes_open_keys(self.0)?;
+        tsig::keys::seal(&own_cluster_key(self.0)?, secret).map_err(unable)
     }
 
     fn next(
@@ -38,7 +42,7 @@ impl Keys for Api {
         zone: &DnsName,
         algorithm: Option<SigningAlgorithm>,
     ) -> Result<RecordKey, RequestError> {
-        new_key(self, zone, algorithm)
+        new_key(self.0, zone, algorithm)
     }
 
     fn first(
@@ -54,28 +58,28 @@ impl Keys for Api {
                     .map_err(|why| RequestError::bad(format!("`key`: {why}")))?
             }
         };
-        sealed_key(self, &key)
+        sealed_key(self.0, &key)
     }
 }
 
-fn own_cluster_key(api: &Api) -> Result<ClusterKey, RequestError> {
-    let cluster = api.parts.identity.cluster_key().map_err(unable)?;
+fn own_cluster_key(context: &Context) -> Result<ClusterKey, RequestError> {
+    let cluster = context.identity.cluster_key().map_err(unable)?;
     cluster.ok_or_else(|| unable("this node has no cluster.key: use another one"))
 }
 
-fn sealed_key(api: &Api, key: &ZoneKey) -> Result<RecordKey, RequestError> {
-    all_nodes_open_keys(api)?;
-    let cluster = own_cluster_key(api)?;
+fn sealed_key(context: &Context, key: &ZoneKey) -> Result<RecordKey, RequestError> {
+    all_nodes_open_keys(context)?;
+    let cluster = own_cluster_key(context)?;
     Ok(RecordKey { public: key.public(), sealed: key.seal(&cluster).map_err(unable)? })
 }
 
 /// A new key for a zone that is signed; by default of the algorithm that it has.
 pub(crate) fn new_key(
-    api: &Api,
+    context: &Context,
     zone: &DnsName,
     algorithm: Option<SigningAlgorithm>,
 ) -> Result<RecordKey, RequestError> {
-    let state = api.parts.cluster.state();
+    let state = context.cluster.state();
     let signed = state.dnssec.get(zone);
     let signed = signed.ok_or_else(|| RequestError::not_found(format!("{zone} is not signed")))?;
     let algorithm = algorithm.unwrap_or(signed.algorithm);
@@ -89,7 +93,7 @@ pub(crate) fn new_key(
         }
         key = create()?;
     }
-    sealed_key(api, &key)
+    sealed_key(context, &key)
 }
 
 fn tags(state: &Agreed) -> BTreeSet<u16> {

@@ -1,12 +1,12 @@
 //! Takes the steps of signed zones that wait for caches: when the parent can have the DS record, and when a
 //! rollover goes on.
 
+use super::Dnssec;
 use super::disable::disable_steps;
 use super::key_generation::{new_key, seal_for_one};
 use super::steps::steps;
-use crate::control::Api;
-use crate::control::status::overview::known_nodes;
-use crate::leader::propose;
+use crate::context::Context;
+use crate::context::reports::{Reports, known_nodes};
 use crate::tsig;
 use gslb_api::{NodeStatus, ParentLine};
 use gslb_data_path::compile::signing::key_tag;
@@ -51,32 +51,37 @@ fn confirmed(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<Comman
     state.dnssec.iter().filter_map(confirm).collect()
 }
 
-pub(crate) async fn follow(api: &Api) {
+pub(crate) async fn follow<F: Future<Output = bool>>(
+    dnssec: &Dnssec,
+    reports: &Reports,
+    passes_trial: impl Fn(Command) -> F,
+) {
+    let context = &dnssec.context;
     // By which agreed state this leader saw first what a step waits for: the nodes must answer by that one.
     let mut seen: BTreeMap<(DnsName, u64), u64> = BTreeMap::new();
     let mut planned: Option<Instant> = None;
     loop {
         sleep(LOOK).await;
-        let (state, raft) = (api.parts.cluster.state(), api.parts.cluster.status());
-        let parents = api.parts.local.parents();
-        let disabled = disable_steps(&state, &parents, api.parts.cluster.voters_ms());
+        let (state, raft) = (context.cluster.state(), context.cluster.status());
+        let parents = dnssec.parents();
+        let disabled = disable_steps(&state, &parents, context.cluster.voters_ms());
         for command in confirmed(&state, &parents).into_iter().chain(disabled) {
-            propose(api, command).await;
+            context.propose_as_leader(command).await;
         }
         if planned.is_none_or(|at| at.elapsed() >= PLANNED) {
             planned = Some(Instant::now());
-            for command in planned_keys(api, &state) {
-                if api.try_scheduled_keys(&command).await {
-                    propose(api, command).await;
+            for command in planned_keys(context, &state) {
+                if passes_trial(command.clone()).await {
+                    context.propose_as_leader(command).await;
                 }
             }
         }
-        let (steps, sealed_for_one) = (steps(&state), new_cluster_key(api, &state));
+        let (steps, sealed_for_one) = (steps(&state), new_cluster_key(context, &state));
         if steps.is_empty() && sealed_for_one.is_none() {
             seen.clear();
             continue;
         }
-        let (mut nodes, observers) = known_nodes(api, &state, &raft).await;
+        let (mut nodes, observers) = known_nodes(reports, &state, &raft).await;
         let mut all_answer = |of: (DnsName, u64), nodes: &[NodeStatus]| {
             let index = *seen.entry(of).or_insert(state.index);
             nodes.iter().all(|node| node.report.as_ref().is_some_and(|of| of.served.index >= index))
@@ -86,16 +91,16 @@ pub(crate) async fn follow(api: &Api) {
             && nodes.iter().all(opens_keys)
         {
             for command in commands {
-                propose(api, command).await;
+                context.propose_as_leader(command).await;
             }
         }
         nodes.extend(observers);
-        let Some(own) = api.parts.local.signing() else { continue };
+        let Some(own) = dnssec.keys.report() else { continue };
         for step in steps {
-            let is_due = step.at_ms <= api.parts.cluster.voters_ms()
+            let is_due = step.at_ms <= context.cluster.voters_ms()
                 && nodes.iter().all(|node| step.held_up(&own, node).is_none());
             if all_answer((step.zone.clone(), step.since_ms), &nodes) && is_due {
-                propose(api, step.command).await;
+                context.propose_as_leader(step.command).await;
             }
         }
     }
@@ -103,18 +108,19 @@ pub(crate) async fn follow(api: &Api) {
 
 /// The secrets of the agreed state are for two cluster keys, until every node has the new one: by which signing key of
 /// the nodes that began, and what ends it.
-fn new_cluster_key(api: &Api, state: &Agreed) -> Option<(u64, Vec<Command>)> {
-    let (issuer, identity) = (state.joining.issuer.as_ref()?, &api.parts.identity);
+fn new_cluster_key(context: &Context, state: &Agreed) -> Option<(u64, Vec<Command>)> {
+    let (issuer, identity) = (state.joining.issuer.as_ref()?, &context.identity);
     let of_zones = seal_for_one(state, identity).map(Command::SealZoneKeys);
     let of_updates = tsig::keys::seal_for_one(state, identity).map(Command::SealTsigKeys);
     let commands: Vec<Command> = of_zones.into_iter().chain(of_updates).collect();
     (!commands.is_empty()).then_some((issuer.ends_s, commands))
 }
 
-fn planned_keys(api: &Api, state: &Agreed) -> Vec<Command> {
-    let (now_ms, mut commands) = (api.parts.cluster.voters_ms(), Vec::new());
+fn planned_keys(context: &Context, state: &Agreed) -> Vec<Command> {
+    let (now_ms, mut commands) = (context.cluster.voters_ms(), Vec::new());
     let mut add =
-        |zone: &DnsName, command: &dyn Fn(RecordKey) -> Command| match new_key(api, zone, None) {
+        |zone: &DnsName, command: &dyn Fn(RecordKey) -> Command| match new_key(context, zone, None)
+        {
             Ok(key) => commands.push(command(key)),
             Err(error) => {
                 let error = error.body.message;

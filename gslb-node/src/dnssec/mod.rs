@@ -7,6 +7,7 @@
 //!                               ^-- parent_watch: the DS records at the parents -> routes, warnings
 //! ```
 
+pub(crate) mod cluster_key;
 pub(crate) mod disable;
 pub(crate) mod key_generation;
 pub(crate) mod keyring;
@@ -17,3 +18,44 @@ mod served_keys;
 pub(crate) mod signatures;
 pub(crate) mod steps;
 pub(crate) mod warnings;
+
+use crate::context::Context;
+use crate::telemetry::Exposition;
+use gslb_state::State;
+use keyring::Keyring;
+use parent_watch::ParentRecords;
+use std::fmt;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+pub(crate) struct Dnssec {
+    context: Arc<Context>,
+    pub(crate) keys: Keyring,
+    /// The DS records at the parents of the zones.
+    pub(crate) parent_records: watch::Sender<ParentRecords>,
+}
+
+impl Dnssec {
+    pub(crate) fn new(context: Arc<Context>, keys: Keyring) -> Self {
+        Self { context, keys, parent_records: watch::Sender::default() }
+    }
+
+    /// Returns the DS records at the parents of the zones. The map is empty unless this node watches the parents.
+    pub(crate) fn parents(&self) -> ParentRecords {
+        Arc::clone(&self.parent_records.borrow())
+    }
+
+    /// Returns how many served zones get SERVFAIL because their key is missing, or `None` if none does.
+    pub(crate) fn zones_without_key(&self, state: &State) -> Option<usize> {
+        let without = self.keys.zones_without();
+        let served = without.iter().filter(|zone| state.config.zones.contains_key(*zone)).count();
+        (served > 0).then_some(served)
+    }
+
+    pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
+        let left = self.keys.report().map(|of| of.ends_in_s as f64);
+        let help =
+            "Time until the first signatures of signed zones end; they are renewed every 3 days";
+        out.gauge("dnssec_signatures_left_seconds", help, left)
+    }
+}

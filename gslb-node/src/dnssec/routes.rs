@@ -1,6 +1,7 @@
 //! Signed zones.
 
-use crate::control::{Api, Params, Result, now_ms};
+use super::Dnssec;
+use crate::context::{Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{
     DisablingLine, DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneLine,
@@ -12,20 +13,21 @@ use gslb_model::signing::KEY_TTL;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, RecordRef};
 use gslb_state::dnssec::{RecordKey, SignedZone, Stage, ZoneSigning};
+use std::sync::Arc;
 
 const DS: u16 = 43;
 const DNSKEY: u16 = 48;
 
 /// `GET /v1/dnssec`: which zones are signed, with which keys.
 pub(crate) async fn signed_zones(
-    api: Api,
+    dnssec: Arc<Dnssec>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<DnssecReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+    let (state, read) = dnssec.context.read(ask.consistency).await?;
     let mut zones: Vec<&DnsName> = state.config.zones.keys().chain(state.dnssec.keys()).collect();
     zones.sort_unstable();
     zones.dedup();
-    let parents = api.parts.local.parents();
+    let parents = dnssec.parents();
     let line = |zone: &DnsName| SignedZoneLine {
         parent: parents.get(zone).cloned(),
         zone: zone.to_string(),

@@ -1,8 +1,8 @@
 //! What signed zones wait for: every node has to answer in a new way for as long as caches keep older answers.
 
+use super::Dnssec;
 use super::disable::disabling_warnings;
 use super::warnings::replaced_warnings;
-use crate::control::Api;
 use gslb_api::{NodeStatus, SigningReport};
 use gslb_model::DnsName;
 use gslb_model::limits::CACHED_MS_MAX;
@@ -66,14 +66,14 @@ pub(crate) fn steps(state: &Agreed) -> Vec<Step<'_>> {
 }
 
 /// Which rollovers wait for too long, for the parent or for a node.
-pub(crate) fn key_warnings(api: &Api, state: &Agreed, nodes: &[NodeStatus]) -> Vec<String> {
-    let cluster = &api.parts.cluster;
+pub(crate) fn key_warnings(dnssec: &Dnssec, state: &Agreed, nodes: &[NodeStatus]) -> Vec<String> {
+    let cluster = &dnssec.context.cluster;
     let now_ms = cluster.voters_ms();
     let mut warnings = replaced_warnings(state, now_ms);
     warnings.extend(disabling_warnings(state, now_ms));
     // An observer does not know how the members are.
     if !cluster.is_observer() {
-        warnings.extend(late_warnings(state, api.parts.local.signing().as_ref(), nodes, now_ms));
+        warnings.extend(late_warnings(state, dnssec.keys.report().as_ref(), nodes, now_ms));
     }
     warnings
 }

@@ -22,8 +22,10 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
+use super::keyring::Keyring;
 use crate::compiling::{Compiling, aside};
 use feed::SignatureFeed;
+use gslb_identity::Identity;
 
 /// The rest after the file was written, for each signature in it: each update of a zone brings new ones.
 const REST: Duration = Duration::from_micros(150);
@@ -32,6 +34,7 @@ const REST: Duration = Duration::from_micros(150);
 #[derive(Clone)]
 pub(crate) struct Signatures {
     pub(crate) store: Arc<SignatureStore>,
+    pub(crate) keys: Keyring,
     file: PathBuf,
     /// How many had come new when it was written.
     kept: Arc<AtomicU64>,
@@ -43,10 +46,11 @@ pub(crate) struct Signatures {
 
 impl Signatures {
     /// Those that are in the data folder.
-    pub(crate) fn load(data: &Path) -> Self {
+    pub(crate) fn load(data: &Path, identity: &Arc<Identity>) -> Self {
         let (file, store) = (file::path(data), Arc::default());
         file::load(&file, &store);
-        Self { store, file, kept: Arc::default(), signed: Arc::default(), feed: None }
+        let keys = Keyring::new(identity, &store);
+        Self { store, keys, file, kept: Arc::default(), signed: Arc::default(), feed: None }
     }
 
     /// The same; an observer fetches what is missing by its cluster.

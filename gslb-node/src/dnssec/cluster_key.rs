@@ -1,0 +1,41 @@
+//! Checks that the nodes can decrypt the secrets in the replicated state. A zone is signed only if all of them can.
+
+use crate::certificates::issuing::issuing_key;
+use crate::context::Context;
+use crate::tsig;
+use gslb_identity::ZoneKey;
+use gslb_state::State;
+
+/// Why this node cannot open what is sealed in the agreed state, if something is and it cannot.
+pub(crate) fn sealed(context: &Context, state: &State) -> Option<String> {
+    let issuer = state.joining.issuer.as_ref().map(|_| issuing_key(context, state).map(drop));
+    if let Some(Err(error)) = issuer {
+        return Some(error.body.message);
+    }
+    if let Some(name) = state.tsig_keys.keys().next()
+        && tsig::keys::Signer::named(context, name).is_err()
+    {
+        return Some("this node cannot decrypt the keys for DNS updates".to_owned());
+    }
+    // Observers have the public keys alone.
+    let signed = state.dnssec.values().find(|signed| !signed.sealed.is_empty())?;
+    let cluster = context.identity.cluster_key().ok().flatten();
+    let Some(cluster) = cluster else {
+        return Some("this node has no cluster.key, and zones are signed".to_owned());
+    };
+    let opened = ZoneKey::open(&cluster, signed.algorithm, &signed.sealed);
+    opened.err().map(|error| error.to_string())
+}
+
+/// A member that said last that it cannot open what is sealed in the agreed state, and why.
+pub(crate) fn cannot_open_keys(context: &Context) -> Option<(String, String)> {
+    let state = context.cluster.state();
+    state.nodes.iter().find_map(|(id, node)| {
+        let why = if *id == context.node_id() {
+            sealed(context, &state)
+        } else {
+            context.heartbeats.last(*id)?.report.sealed
+        };
+        Some((node.name.clone(), why?))
+    })
+}
