@@ -2,8 +2,7 @@
 
 use crate::context;
 use crate::context::activation::Pending;
-use crate::control::Api;
-use crate::leader::propose;
+use crate::context::reports::Reports;
 use gslb_api::NodeReport;
 use gslb_state::places::{Rollout, UsePlaces};
 use gslb_state::{Command, State};
@@ -12,13 +11,16 @@ use tokio::time::sleep;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) async fn follow(api: &Api) {
+pub(crate) async fn follow(reports: &Reports) {
     loop {
         sleep(POLL_INTERVAL).await;
-        let places = api.parts.cluster.state().places.clone();
+        let places = reports.context.cluster.state().places.clone();
         if let Some(next) = &places.next
-            && context::activation::wait(api, next).await
-            && propose(api, Command::UsePlaces(UsePlaces { index: next.index })).await
+            && context::activation::wait(reports, next).await
+            && reports
+                .context
+                .propose_as_leader(Command::UsePlaces(UsePlaces { index: next.index }))
+                .await
         {
             tracing::info!(files = next.files.len(), "the new GeoIP data is active");
         }

@@ -1,8 +1,9 @@
 //! Where an address is, and who would move with other place data.
 
+use super::Geoip;
 use super::routes::may_roll_out;
 use crate::context::budget::off_requests;
-use crate::control::{Api, ApiError, Operator, Params, Result};
+use crate::context::{ApiError, Operator, Params, Result};
 use axum::Json;
 use axum::body::{Body as Upload, HttpBody as _};
 use bytes::Bytes;
@@ -25,12 +26,12 @@ const FAILED: &str = "cannot read the place data: see the node's log";
 
 /// `GET /v1/place-data/lookup`: the place of an address, as this node steers by it.
 pub(crate) async fn lookup(
-    api: Api,
+    geoip: Arc<Geoip>,
     Params(ask): Params<LookupParams>,
 ) -> Result<Json<LookupReply>> {
     let address = ask.address.to_canonical();
     let look = move || {
-        let (table, state) = (api.parts.local.places(), api.parts.cluster.state());
+        let (table, state) = (geoip.table(), geoip.context.cluster.state());
         let (place, prefix) = table.place_of(address);
         let declared = state.config.places.iter().map(|of| of.prefix);
         let declared = declared.filter(|of| of.contains(address)).max_by_key(|of| of.length());
@@ -44,12 +45,12 @@ pub(crate) async fn lookup(
 ///
 /// The files come to the node because the addresses of its clients do not leave it.
 pub(crate) async fn diff(
-    api: Api,
+    geoip: Arc<Geoip>,
     operator: Operator,
     Params(ask): Params<PlaceDiffParams>,
     body: Upload,
 ) -> Result<Json<PlaceDiff>> {
-    may_roll_out(&api, &operator)?;
+    may_roll_out(&geoip, &operator)?;
     let lengths: Option<Vec<u32>> =
         ask.lengths.split(',').map(|of| of.trim().parse().ok()).collect();
     let lengths =
@@ -63,9 +64,9 @@ pub(crate) async fn diff(
         return Err(wrong_length());
     }
     // One comparison at a time takes disk space and memory.
-    let turn = api.queues.turn("place data diff".to_owned()).await;
-    let folder = api.parts.places.folder().map_err(disk_error)?;
-    let reserved_bytes = api.parts.cluster.status().space.wanted_bytes;
+    let turn = geoip.context.queues.turn("place data diff".to_owned()).await;
+    let folder = geoip.store.folder().map_err(disk_error)?;
+    let reserved_bytes = geoip.context.cluster.status().space.wanted_bytes;
     if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(folder)) {
         // A client that is still sending would get a closed connection instead of the refusal.
         discard(body, total).await;
@@ -73,16 +74,16 @@ pub(crate) async fn diff(
     }
     let directory = TempDir::new_in(folder).map_err(disk_error)?;
     let paths = save_files(body, &lengths, directory.path()).await?;
-    let node = api.clone();
+    let context = Arc::clone(&geoip.context);
     let compare = move || {
         let (_turn, _directory) = (turn, directory);
         let invalid = |error: LoadError| ApiError::bad_request(format!("a file: {}", error.fault));
         let new = Arc::new(PlaceTable::load(&paths).map_err(invalid)?);
-        let (state, local) = (api.parts.cluster.state(), &api.parts.local);
+        let state = geoip.context.cluster.state();
         let new = Compiler::new(0).places(&state, &new).map_err(ApiError::internal)?;
-        Ok(Json(place_diff(&state, &local.demand(), &local.places(), &new)))
+        Ok(Json(place_diff(&state, &geoip.sampler.sample(), &geoip.table(), &new)))
     };
-    node.within_memory("comparing these files", compare).await?
+    context.within_memory("comparing these files", compare).await?
 }
 
 /// Refuses files that would take the disk space that is reserved for the Raft log.
@@ -174,7 +175,10 @@ mod tests {
         let path = "/v1/place-data/diff?lengths=4";
         let message = node.refused("POST", path, "junk", (400, "bad_request")).await;
         assert!(message.starts_with("a file: is not a valid MaxMind DB file"), "{message}");
-        assert_eq!(fs::read_dir(node.api.parts.places.folder().unwrap()).unwrap().count(), 0);
+        assert_eq!(
+            fs::read_dir(node.control.features.geoip.store.folder().unwrap()).unwrap().count(),
+            0
+        );
     }
 
     #[test]

@@ -16,3 +16,98 @@ pub(crate) mod rule_check;
 pub(crate) mod startup;
 pub(crate) mod tables;
 pub(crate) mod warnings;
+
+use crate::context::Context;
+use crate::dns::sampler::Sampler;
+use crate::telemetry::Exposition;
+use files::PlaceReport;
+use geo::PlaceTable;
+use gslb_api::PlaceEdition;
+use gslb_clock as clock;
+use gslb_consensus::follow::PlaceStore;
+use gslb_state::State;
+use rollout::PlaceRollout;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use tables::PlaceTables;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+pub(crate) struct Geoip {
+    context: Arc<Context>,
+    sampler: Sampler,
+    /// The files of place data for all nodes.
+    pub(crate) store: PlaceStore,
+    tables: watch::Receiver<PlaceTables>,
+    /// The place data with the operators' prefixes over it.
+    served: watch::Receiver<Arc<PlaceTable>>,
+    pub(crate) report: watch::Receiver<PlaceReport>,
+    build_started: watch::Receiver<Option<Instant>>,
+    /// The log index of the active rollout, if this node lacked its files when one was uploaded; otherwise 0.
+    rollout_in_repair: AtomicU64,
+}
+
+impl Geoip {
+    pub(crate) fn new(
+        context: Arc<Context>,
+        sampler: Sampler,
+        rollout: &PlaceRollout,
+        served: watch::Receiver<Arc<PlaceTable>>,
+    ) -> Self {
+        Self {
+            context,
+            sampler,
+            store: rollout.store.clone(),
+            tables: rollout.tables.subscribe(),
+            served,
+            report: rollout.reports.subscribe(),
+            build_started: rollout.build_started.subscribe(),
+            rollout_in_repair: AtomicU64::new(0),
+        }
+    }
+
+    /// Returns the GeoIP table in use, which includes the prefixes that the configuration declares.
+    pub(crate) fn table(&self) -> Arc<PlaceTable> {
+        Arc::clone(&self.served.borrow())
+    }
+
+    /// Describes the GeoIP table in use, for the node's report.
+    pub(crate) fn edition(&self) -> PlaceEdition {
+        let (table, report) = (self.table(), self.report.borrow().clone());
+        let edition = table.edition();
+        PlaceEdition {
+            label: edition.label.clone(),
+            id: edition.id.to_string(),
+            built_s: edition.build_epoch_s,
+            coarse: report.files.is_empty(),
+            refused: report.refused,
+            next: report.next,
+            lacks_rollout: self.lacks_rollout(&self.context.cluster.state()),
+        }
+    }
+
+    /// Returns for how long a rollout has been building, or `None` if none is.
+    pub(crate) fn building_ms(&self) -> Option<u64> {
+        let started = (*self.build_started.borrow())?;
+        Some(started.elapsed().as_millis().try_into().unwrap_or(u64::MAX))
+    }
+
+    /// Returns whether this node steers by other data than the GeoIP files of the active rollout.
+    fn lacks_rollout(&self, state: &State) -> bool {
+        let files = &state.places.active.files;
+        let loaded = self.tables.borrow().rolled_out(files).map(|loaded| loaded.table.edition().id);
+        !files.is_empty() && loaded != Some(self.served.borrow().base_edition())
+    }
+
+    pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
+        let report = self.report.borrow().clone();
+        let age_s = (clock::unix_ms() / 1_000).saturating_sub(report.built_s);
+        let known = (report.built_s > 0).then_some(age_s as f64);
+        out.gauge("place_data_age_seconds", "Time since the place data was built", known)?;
+        let labels = vec![("edition", report.edition), ("label", report.label)];
+        out.gauges("place_data", "Place data in use", [(labels, 1.0)])?;
+        let help = "1 while a new place file is rejected and the old data is used";
+        out.gauge("place_data_stuck", help, f64::from(report.refused.is_some()))
+    }
+}

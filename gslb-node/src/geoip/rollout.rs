@@ -9,14 +9,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::files::{PlaceFiles, PlaceReport, report_of};
 use super::routes::piece_from_members;
 use super::tables::{PlaceTables, RolledOut};
 use crate::compiling::{Compiling, aside};
 use crate::fallback::Fallback;
-use crate::latency::builds::BuildProgress;
 
 /// When it is tried again to fetch or load what could not be.
 const AGAIN: Duration = Duration::from_secs(2);
@@ -25,9 +24,10 @@ pub(crate) struct PlaceRollout {
     cluster: Cluster,
     compiling: Compiling,
     fallback: Fallback,
-    pub(crate) progress: BuildProgress,
+    /// The time since which files are being fetched, loaded or built.
+    pub(super) build_started: watch::Sender<Option<Instant>>,
     pub(crate) store: PlaceStore,
-    tables: watch::Sender<PlaceTables>,
+    pub(super) tables: watch::Sender<PlaceTables>,
     /// What became of the node's own files.
     own: watch::Receiver<PlaceReport>,
     /// The data that it answers by.
@@ -46,7 +46,7 @@ impl PlaceRollout {
             cluster: cluster.clone(),
             compiling: compiling.clone(),
             fallback: fallback.clone(),
-            progress: BuildProgress::default(),
+            build_started: watch::Sender::default(),
             store: PlaceStore::new(data),
             tables: own.tables.clone(),
             own: own.reports.subscribe(),
@@ -61,9 +61,9 @@ impl PlaceRollout {
         loop {
             let committed = Arc::clone(&states.borrow_and_update());
             let state = self.fallback.filter(&committed);
-            self.progress.start_geoip();
+            self.build_started.send_replace(Some(Instant::now()));
             let loaded = self.load(&state).await;
-            self.progress.finish_geoip();
+            self.build_started.send_replace(None);
             let is_whole = loaded.is_ok();
             if !is_whole {
                 self.tables.send_if_modified(|tables| {

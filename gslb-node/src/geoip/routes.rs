@@ -6,9 +6,9 @@
 //! GET /v1/place-data              what they answer by, and what each has
 //! ```
 
-use crate::context::words::heard_reports;
-use crate::control::status::overview::{hear_all, known_nodes};
-use crate::control::{Api, ApiError, Operator, Params, Result};
+use super::Geoip;
+use crate::context::reports::{Reports, hear_all, heard_reports, known_nodes};
+use crate::context::{ApiError, Operator, Params, Result};
 use axum::Json;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::Path;
@@ -28,6 +28,7 @@ use gslb_state::places::{RollOutPlaces, Rollout, names};
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::slice::from_ref;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
@@ -39,19 +40,19 @@ pub(crate) const PEER_PATH: &str = "/v1/place-data/";
 
 /// `PUT /v1/place-data/files/{name}`: a place file, to be rolled out afterwards.
 pub(crate) async fn upload(
-    api: Api,
+    geoip: Arc<Geoip>,
     operator: Operator,
     Path(name): Path<String>,
     body: Body,
 ) -> Result<Json<PlaceFileLine>> {
-    may_roll_out(&api, &operator)?;
+    may_roll_out(&geoip, &operator)?;
     let too_large = || {
         ApiError::bad_request(format!("{name} is larger than {} MiB", PLACE_FILE_BYTES_MAX >> 20))
     };
     if body.size_hint().lower() > PLACE_FILE_BYTES_MAX {
         return Err(too_large());
     }
-    let store = api.parts.places.clone();
+    let store = geoip.store.clone();
     let disk = |error: std::io::Error| ApiError::internal(format!("cannot keep the file: {error}"));
     let written = NamedTempFile::new_in(store.folder().map_err(disk)?).map_err(disk)?;
     let mut file = tokio::fs::File::from_std(written.reopen().map_err(disk)?);
@@ -65,11 +66,11 @@ pub(crate) async fn upload(
         file.write_all(&piece).await.map_err(disk)?;
     }
     file.flush().await.map_err(disk)?;
-    let state = api.parts.cluster.state();
-    if api.parts.local.lacks_rollout(&state) {
-        api.rollout_in_repair.store(state.places.active.index, Ordering::Relaxed);
+    let state = geoip.context.cluster.state();
+    if geoip.lacks_rollout(&state) {
+        geoip.rollout_in_repair.store(state.places.active.index, Ordering::Relaxed);
     }
-    let limits = api.budget().exploring_limits();
+    let limits = geoip.context.budget().exploring_limits();
     let take = move || {
         let path = written.path().to_owned();
         let no_place =
@@ -87,19 +88,19 @@ pub(crate) async fn upload(
 ///
 /// Such a rollout changes no replicated state: the nodes keep trying to load the active files, and now succeed.
 pub(crate) fn repaired_rollout(
-    api: &Api,
+    geoip: &Geoip,
     operator: &Operator,
     request: &ChangeRequest,
 ) -> Option<Applied> {
     let ChangeRequest::PlaceData(request) = request else { return None };
-    let state = api.parts.cluster.state();
+    let state = geoip.context.cluster.state();
     let files = &state.places.active.files;
     let is_repair = state.places.next.is_none()
         && !files.is_empty()
         && files.iter().map(line).eq(request.files.iter().cloned())
-        && files.iter().all(|file| api.parts.places.contains(file))
-        && may_roll_out(api, operator).is_ok()
-        && api.rollout_in_repair.swap(0, Ordering::Relaxed) == state.places.active.index;
+        && files.iter().all(|file| geoip.store.contains(file))
+        && may_roll_out(geoip, operator).is_ok()
+        && geoip.rollout_in_repair.swap(0, Ordering::Relaxed) == state.places.active.index;
     is_repair.then(|| {
         let change = format!("supply the missing GeoIP files {}", names(files));
         tracing::info!(by = operator.who.name, change, "repaired the active rollout");
@@ -108,22 +109,23 @@ pub(crate) fn repaired_rollout(
 }
 
 /// Files take disk or memory of a node: only who may roll them out may send them.
-pub(crate) fn may_roll_out(api: &Api, operator: &Operator) -> Result<()> {
+pub(crate) fn may_roll_out(geoip: &Geoip, operator: &Operator) -> Result<()> {
     let (files, reason) = (Vec::new(), String::new());
     let roll_out = Command::RollOutPlaces(RollOutPlaces { files, reason });
     let who = &operator.who;
-    Ok(api.parts.cluster.state().may(&who.name, &who.grant, &roll_out.into())?)
+    Ok(geoip.context.cluster.state().may(&who.name, &who.grant, &roll_out.into())?)
 }
 
 /// `GET /v1/place-data`: the place data that all nodes use, and what is being rolled out.
 pub(crate) async fn place_data(
-    api: Api,
+    reports: Arc<Reports>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<PlaceDataReply>> {
     let began = Instant::now();
-    hear_all(&api).await;
-    let (state, read) = api.read(ask.consistency).await?;
-    let (members, observers) = known_nodes(&api, &state, &api.parts.cluster.status()).await;
+    hear_all(&reports.context).await;
+    let (state, read) = reports.context.read(ask.consistency).await?;
+    let (members, observers) =
+        known_nodes(&reports, &state, &reports.context.cluster.status()).await;
     // A member counts as heard for some seconds after it stops, but its last report may predate a rollout.
     let waited_ms = began.elapsed().as_millis();
     let silent = members
@@ -165,12 +167,12 @@ pub(crate) struct From {
 
 /// A piece of a file, for another member.
 pub(crate) async fn piece(
-    api: Api,
+    geoip: Arc<Geoip>,
     Path(sha256): Path<String>,
     Params(ask): Params<From>,
 ) -> Result<Vec<u8>> {
     let sha256 = unhex_hash(&sha256).ok_or_else(|| ApiError::bad_request("expected a SHA-256"))?;
-    api.parts.places.read(sha256, ask.from).await.map_err(ApiError::not_found)
+    geoip.store.read(sha256, ask.from).await.map_err(ApiError::not_found)
 }
 
 /// Fetches a piece of a file from the first member that has it.
@@ -193,11 +195,11 @@ pub(crate) fn piece_from_members(
     .boxed()
 }
 
-impl Api {
+impl Geoip {
     /// Returns the paths of uploaded GeoIP files, after fetching those that were sent to another member.
     pub(crate) async fn geoip_paths(&self, files: &[PlaceFile]) -> Result<Vec<PathBuf>> {
-        let ask = |hash, from| piece_from_members(&self.parts.cluster, hash, from);
+        let ask = |hash, from| piece_from_members(&self.context.cluster, hash, from);
         let missing = |error| ApiError::not_found(format!("{error}; upload the file again"));
-        self.parts.places.download(files, &ask).await.map_err(missing)
+        self.store.download(files, &ask).await.map_err(missing)
     }
 }

@@ -6,18 +6,19 @@ use gslb_state::feed::PlaceFile;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-use crate::control::{Api, LocalStatus as _, PLACE_DATA_PEER_PATH};
-use crate::node::local_status::LocalStatus;
+use super::Geoip;
+use super::routes::PEER_PATH;
+use crate::fallback::Fallback;
 
 /// Time to download, load and compile the files. Afterwards the node answers with the data that it has.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(crate) async fn wait_for_rollout(api: &Api, local: &LocalStatus) {
+pub(crate) async fn wait_for_rollout(geoip: &Geoip, fallback: &Fallback) {
     let served = async {
-        let mut compiled = local.laid.clone();
-        while local.lacks_rollout(&local.fallback.filter(&api.parts.cluster.state())) {
+        let mut compiled = geoip.served.clone();
+        while geoip.lacks_rollout(&fallback.filter(&geoip.context.cluster.state())) {
             // The state may also change to a rollout that is served already.
             if let Ok(Err(_)) = timeout(POLL_INTERVAL, compiled.changed()).await {
                 return;
@@ -27,7 +28,7 @@ pub(crate) async fn wait_for_rollout(api: &Api, local: &LocalStatus) {
     tokio::select! {
         biased;
         () = served => {}
-        file = unavailable_file(api) => {
+        file = unavailable_file(geoip) => {
             tracing::warn!(file, "no reachable node has this rolled-out GeoIP file: using this node's own data");
         }
         () = sleep(TIMEOUT) => {
@@ -37,10 +38,10 @@ pub(crate) async fn wait_for_rollout(api: &Api, local: &LocalStatus) {
 }
 
 /// Returns the name of a file of the active rollout once that file turns out to be unavailable.
-async fn unavailable_file(api: &Api) -> String {
+async fn unavailable_file(geoip: &Geoip) -> String {
     loop {
-        for file in &api.parts.cluster.state().places.active.files {
-            if !may_be_available(api, file).await {
+        for file in &geoip.context.cluster.state().places.active.files {
+            if !may_be_available(geoip, file).await {
                 return file.name.clone();
             }
         }
@@ -49,14 +50,14 @@ async fn unavailable_file(api: &Api) -> String {
 }
 
 /// Returns false if neither this node nor a reachable member has the file, as after the restore of a backup without it.
-async fn may_be_available(api: &Api, file: &PlaceFile) -> bool {
-    if api.parts.places.contains(file) {
+async fn may_be_available(geoip: &Geoip, file: &PlaceFile) -> bool {
+    if geoip.store.contains(file) {
         return true;
     }
-    let (cluster, state) = (&api.parts.cluster, api.parts.cluster.state());
+    let (cluster, state) = (&geoip.context.cluster, geoip.context.cluster.state());
     let status = cluster.status();
     // The chunk at the end of a file is empty.
-    let path = format!("{PLACE_DATA_PEER_PATH}{}?from={}", hex(&file.sha256), file.bytes);
+    let path = format!("{PEER_PATH}{}?from={}", hex(&file.sha256), file.bytes);
     let may_have = async |id: u64| match cluster.peer(id).get(&path).await {
         Ok((code, _)) => code != 404,
         // The leader was reachable a moment ago, and usually has the file.

@@ -1,6 +1,6 @@
 //! What an operator should know of the nodes' place data.
 
-use crate::context::words::heard_reports;
+use crate::context::reports::heard_reports;
 use gslb_api::{NodeReport, NodeStatus};
 use gslb_state::State;
 use gslb_state::places::names;

@@ -1,6 +1,5 @@
 //! Builds the next latency table before it becomes active, and tracks such builds for the node's report.
 
-use gslb_api::PendingBuilds;
 use gslb_model::latency::Measured;
 use gslb_state::State;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -11,7 +10,7 @@ use crate::compiling::{Compiling, aside};
 use crate::fallback::Fallback;
 use crate::geoip::tables::PlaceTables;
 
-/// The progress of this node with pending latency tables and GeoIP rollouts. Clones share it.
+/// The progress of this node with pending latency tables. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct BuildProgress(Arc<Mutex<Progress>>);
 
@@ -20,30 +19,17 @@ struct Progress {
     /// The latency table that was built last.
     latency_built: Weak<Measured>,
     latency_since: Option<Instant>,
-    geoip_since: Option<Instant>,
 }
 
 impl BuildProgress {
-    /// Returns the builds that this node has not finished at `state`.
-    pub(crate) fn report(&self, state: &State) -> PendingBuilds {
+    /// Returns for how long the pending table of `state` has been building, or `None` if it is built.
+    pub(crate) fn building_ms(&self, state: &State) -> Option<u64> {
         let progress = self.lock();
         let elapsed_ms =
             |since: Instant| since.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
         // The task may not have seen the table yet.
         let is_due = progress.unbuilt_table(state).is_some();
-        PendingBuilds {
-            latency_ms: progress.latency_since.map(elapsed_ms).or(is_due.then_some(0)),
-            geoip_ms: progress.geoip_since.map(elapsed_ms),
-        }
-    }
-
-    /// Records that GeoIP files are being fetched, loaded or built.
-    pub(crate) fn start_geoip(&self) {
-        self.lock().geoip_since = Some(Instant::now());
-    }
-
-    pub(crate) fn finish_geoip(&self) {
-        self.lock().geoip_since = None;
+        progress.latency_since.map(elapsed_ms).or(is_due.then_some(0))
     }
 
     /// Builds the serving set for each pending latency table, until the node ends.
@@ -95,7 +81,6 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::dnssec::keyring::Keyring;
 
     fn with_next_table() -> Arc<State> {
         let mut state = State::default();
@@ -106,17 +91,17 @@ mod tests {
     #[tokio::test]
     async fn a_latency_table_is_reported_as_pending_until_that_table_is_built() {
         let (progress, first) = (BuildProgress::default(), with_next_table());
-        assert_eq!(progress.report(&State::default()), PendingBuilds::default());
-        assert_eq!(progress.report(&first).latency_ms, Some(0));
+        assert_eq!(progress.building_ms(&State::default()), None);
+        assert_eq!(progress.building_ms(&first), Some(0));
 
         // Without senders the task ends once it has nothing left to build.
         let (_, states) = watch::channel(Arc::clone(&first));
         let (_, tables) = watch::channel(PlaceTables::new(geo::PlaceTable::empty()));
-        let compiling = Compiling::new(0, Keyring::default());
+        let compiling = Compiling::new(0);
         let data = tempfile::tempdir().unwrap();
         let fallback = Fallback::open(data.path());
         progress.clone().build_latency_tables(compiling, fallback, states, tables).await;
-        assert_eq!(progress.report(&first).latency_ms, None);
-        assert_eq!(progress.report(&with_next_table()).latency_ms, Some(0));
+        assert_eq!(progress.building_ms(&first), None);
+        assert_eq!(progress.building_ms(&with_next_table()), Some(0));
     }
 }

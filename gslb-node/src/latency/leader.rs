@@ -1,11 +1,12 @@
 //! Makes the table of measured round trips that all nodes answer by, of what load balancers reported to any of them.
 
+use super::LatencyTables;
 use super::rtt::hour;
 use crate::context;
+use crate::context::Context;
 use crate::context::activation::Pending;
-use crate::control::Api;
-use crate::leader::propose;
-use crate::trial::admission::Subject;
+use crate::context::reports::Reports;
+use crate::trial::admission::{Admission, Subject};
 use gslb_api::NodeReport;
 use gslb_clock::unix_ms;
 use gslb_model::latency::{Measured, Samples};
@@ -67,12 +68,12 @@ impl NewestTable {
     }
 }
 
-pub(crate) async fn follow(api: &Api) {
+pub(crate) async fn follow(tables: &LatencyTables, reports: &Reports, admission: &Admission) {
     let (mut looked, mut is_due): (Option<Instant>, bool) = (None, false);
-    let mut newest = NewestTable(Arc::clone(&api.parts.cluster.state().latency.measured));
+    let mut newest = NewestTable(Arc::clone(&tables.context.cluster.state().latency.measured));
     loop {
         sleep(LOOK).await;
-        let state = api.parts.cluster.state();
+        let state = tables.context.cluster.state();
         let latency = &state.latency;
         is_due |= newest.was_rolled_back(latency);
         if state.generation < Generation::FOURTEENTH || latency.held.is_some() {
@@ -87,22 +88,22 @@ pub(crate) async fn follow(api: &Api) {
                 seen_at: state.revision(),
                 unreported_build_time: Duration::from_secs(rows / UNREPORTED_ROWS_PER_S),
             };
-            if context::activation::wait(api, &pending).await {
-                propose(api, Command::UseMeasured(UseMeasured {})).await;
+            if context::activation::wait(reports, &pending).await {
+                tables.context.propose_as_leader(Command::UseMeasured(UseMeasured {})).await;
             }
             continue;
         }
         let every = Duration::from_millis(EVERY_MS);
         let is_new = unix_ms().saturating_sub(latency.at_ms) < EVERY_MS;
         let is_early = is_new || looked.is_some_and(|at| at.elapsed() < every);
-        let is_forced = api.latency_override.take();
-        let is_refused = api.refusals.is_recent(&Subject::Latency);
+        let is_forced = admission.trials.latency_override.take();
+        let is_refused = admission.refusals.is_recent(&Subject::Latency);
         if (is_refused || (!latency.measured.is_empty() && is_early)) && !(is_due || is_forced) {
             continue;
         }
         (looked, is_due) = (Some(Instant::now()), false);
-        let samples = api.all_round_trips().await;
-        let (places, before) = (api.parts.local.places(), latency.measured.clone());
+        let samples = tables.all_round_trips().await;
+        let (places, before) = (tables.geoip.table(), latency.measured.clone());
         let config = state.config.clone();
         let work = move || {
             let place_of = |network: geo::Prefix| places.place_of(network.address()).0.clone();
@@ -111,21 +112,21 @@ pub(crate) async fn follow(api: &Api) {
             measured.differs(&before).then(|| Arc::new(measured))
         };
         if let Ok(Some(measured)) = spawn_blocking(work).await
-            && api.try_latency(&measured, is_forced).await
+            && admission.try_latency(&measured, is_forced).await
         {
-            put(api, &measured).await;
+            put(&tables.context, &measured).await;
         }
     }
 }
 
-async fn put(api: &Api, measured: &Measured) {
+async fn put(context: &Context, measured: &Measured) {
     let (chunks, put) = PutMeasured::of(measured);
     for bytes in chunks {
-        if !propose(api, Command::StageChunk(StageChunk { bytes })).await {
+        if !context.propose_as_leader(Command::StageChunk(StageChunk { bytes })).await {
             return;
         }
     }
-    if propose(api, Command::PutMeasured(put)).await {
+    if context.propose_as_leader(Command::PutMeasured(put)).await {
         let (networks, regions) = (measured.networks, measured.reporting.len());
         tracing::info!(networks, regions, "new table of measured round trips");
     }

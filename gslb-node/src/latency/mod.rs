@@ -5,7 +5,29 @@
 //!        -> builds: each node builds the pending table -> node report -> leader: activates it
 //! ```
 
-pub(crate) mod builds;
+mod builds;
 pub(crate) mod leader;
 pub(crate) mod routes;
 pub(crate) mod rtt;
+
+use crate::context::Context;
+use crate::geoip::Geoip;
+use std::sync::Arc;
+
+pub(crate) struct LatencyTables {
+    context: Arc<Context>,
+    geoip: Arc<Geoip>,
+    samples: rtt::RoundTrips,
+    pub(crate) builds: builds::BuildProgress,
+}
+
+impl LatencyTables {
+    pub(crate) fn new(context: Arc<Context>, geoip: Arc<Geoip>) -> Self {
+        Self {
+            context,
+            geoip,
+            samples: rtt::RoundTrips::default(),
+            builds: builds::BuildProgress::default(),
+        }
+    }
+}

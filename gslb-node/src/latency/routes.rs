@@ -1,7 +1,8 @@
 //! Accepts and shows the round trips that load balancers measured.
 
+use super::LatencyTables;
 use super::rtt::hour;
-use crate::control::{Api, ApiError, Body, Operator, Params, Result};
+use crate::context::{ApiError, Body, Context, Operator, Params, Result};
 use axum::Json;
 use gslb_api::{
     DetourLine, LatencyReply, LatencyReport, LatencyTaken, MeasuredLatency, MeasuredNetwork,
@@ -9,17 +10,18 @@ use gslb_api::{
 };
 use gslb_model::latency::{Detour, Measured, Sample, least_tenths};
 use gslb_state::Role;
+use std::sync::Arc;
 
 /// Most networks of one report.
 const NETWORKS_MAX: usize = 1_000;
 
 /// `POST /v1/latency/reports`: round trips that a load balancer measured, to any node.
 pub(crate) async fn report(
-    api: Api,
+    tables: Arc<LatencyTables>,
     operator: Operator,
     Body(report): Body<LatencyReport>,
 ) -> Result<Json<LatencyTaken>> {
-    let state = api.parts.cluster.state();
+    let state = tables.context.cluster.state();
     let (who, grant, id) = (&operator.who.name, &operator.who.grant, &report.region);
     let is_outside = grant.is_limited() && !grant.regions.contains(id);
     if grant.role == Role::Viewer || is_outside {
@@ -33,7 +35,7 @@ pub(crate) async fn report(
         let what = format!("a report has at most {NETWORKS_MAX} networks: send several");
         return Err(ApiError::bad_request(what));
     }
-    let (places, hour) = (api.parts.local.places(), hour());
+    let (places, hour) = (tables.geoip.table(), hour());
     let (mut samples, mut taken) = (Vec::new(), LatencyTaken::default());
     for MeasuredNetwork { clients, ms, connections } in report.networks {
         let site = if clients.address().is_ipv4() { 24 } else { 48 };
@@ -55,16 +57,16 @@ pub(crate) async fn report(
         samples.push(Sample { network: clients, region: id.clone(), tenths, connections, hour });
     }
     let reporter = if report.reporter.is_empty() { who } else { &report.reporter };
-    api.round_trips.add(reporter, samples);
+    tables.samples.add(reporter, samples);
     Ok(Json(taken))
 }
 
 /// `GET /v1/latency`: what load balancers measured, and where another region than the nearest is faster.
 pub(crate) async fn latency(
-    api: Api,
+    context: Arc<Context>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<LatencyReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+    let (state, read) = context.read(ask.consistency).await?;
     let latency = &state.latency;
     let rolled_back = latency.held.as_ref();
     Ok(Json(LatencyReply {

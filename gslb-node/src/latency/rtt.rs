@@ -2,7 +2,7 @@
 //!
 //! They are in memory only: who reports sends what goes on, and the agreed table outlives a restart.
 
-use crate::control::Api;
+use super::LatencyTables;
 use futures::future::join_all;
 use geo::Prefix;
 use gslb_model::RegionId;
@@ -56,22 +56,22 @@ fn newest(told: impl Iterator<Item = (String, Sample)>) -> Vec<Sample> {
     all.into_values().collect()
 }
 
-impl Api {
+impl LatencyTables {
     pub(crate) fn told_round_trips(&self) -> Vec<u8> {
-        postcard::to_stdvec(&self.round_trips.told(hour())).unwrap_or_default()
+        postcard::to_stdvec(&self.samples.told(hour())).unwrap_or_default()
     }
 
     /// What load balancers reported to the nodes that answer.
     pub(crate) async fn all_round_trips(&self) -> Vec<Sample> {
-        let theirs = self.others().into_iter().map(|id| {
-            let peer = self.parts.cluster.peer(id);
+        let theirs = self.context.others().into_iter().map(|id| {
+            let peer = self.context.cluster.peer(id);
             async move { peer.get(PEER_PATH).await }
         });
         let answers = join_all(theirs).await.into_iter().flatten();
         let theirs = answers.filter(|(status, _)| *status == 200).flat_map(|(_, body)| {
             postcard::from_bytes::<Vec<(String, Sample)>>(&body).unwrap_or_default()
         });
-        newest(self.round_trips.told(hour()).into_iter().chain(theirs))
+        newest(self.samples.told(hour()).into_iter().chain(theirs))
     }
 }
 
