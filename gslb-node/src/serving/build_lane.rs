@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
 use crate::compiling::{Compiling, aside};
-use crate::dns::sampler::Demand;
+use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Attempt;
 
@@ -42,7 +42,7 @@ pub(super) struct Builder {
     pub(super) compiling: Compiling,
     pub(super) signatures: Signatures,
     pub(super) sources: Sources,
-    pub(super) demand: Demand,
+    pub(super) demand: Sampler,
     /// The longest time until the clocks of the other nodes have been read.
     pub(super) clock_timeout: Duration,
 }
@@ -143,13 +143,13 @@ impl Builder {
         let is_same_config = Arc::ptr_eq(&inputs.state.config, &active.state.config);
         let limit =
             if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
-        let compiling = self.compiling.clone();
+        let (compiling, keyring) = (self.compiling.clone(), self.signatures.keys.clone());
         // DNS is closed until the first build ends, so there is nothing to yield to.
         let priority = if active.state.index == 0 { Priority::Normal } else { Priority::Low };
         let built = on_thread(priority, move || {
             let mut compiler = compiling.for_next_build();
             compacted.into_iter().for_each(|copy| compiler.take_over_names(copy));
-            let keys = compiling.keys.of(&inputs.state, fetched);
+            let keys = keyring.of(&inputs.state, fetched);
             let build = AssertUnwindSafe(|| Compiled::build(&mut compiler, inputs, keys, limit));
             let compiled =
                 catch_unwind(build).map_err(|_| "the compiler panicked".to_owned())??;
@@ -180,7 +180,7 @@ impl Builder {
         );
         // Observers have to wait for the new signatures.
         self.signatures.store.set_zones(Bytes::new());
-        let clock = self.compiling.keys.clock();
+        let clock = self.signatures.keys.clock();
         let mut corrections = clock.corrections();
         if clock.forget_if_set() {
             let _ = timeout(self.clock_timeout, corrections.wait_for(Option::is_some)).await;
@@ -211,7 +211,7 @@ impl Builder {
 
 impl Candidate {
     /// Applies the traffic state of `latest`. It blocks.
-    pub(super) fn catch_up(mut self, latest: Inputs, demand: &Demand) -> Result<Self, String> {
+    pub(super) fn catch_up(mut self, latest: Inputs, demand: &Sampler) -> Result<Self, String> {
         self.compiled = self.compiled.catch_up(&mut self.compiler, latest, demand)?;
         Ok(self)
     }

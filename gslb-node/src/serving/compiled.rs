@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::inputs::Inputs;
 use crate::compiling::build_maps;
-use crate::dns::sampler::Demand;
+use crate::dns::sampler::Sampler;
 
 /// The number of signatures in a step for outdated names: about 20 ms of CPU with ECDSA P-256.
 const URGENT_SIGNATURES: usize = 500;
@@ -93,7 +93,7 @@ impl Compiled {
         &self,
         compiler: &mut Compiler,
         latest: Inputs,
-        demand: &Demand,
+        demand: &Sampler,
     ) -> Result<Self, String> {
         let limit = match self.is_urgent(&latest) {
             true => SigningLimit::SomeOutdated(URGENT_SIGNATURES),
@@ -109,7 +109,7 @@ impl Compiled {
         &self,
         compiler: &mut Compiler,
         latest: Inputs,
-        demand: &Demand,
+        demand: &Sampler,
     ) -> Result<Self, String> {
         self.update(compiler, latest, demand, SigningLimit::Outdated)
     }
@@ -118,7 +118,7 @@ impl Compiled {
         &self,
         compiler: &mut Compiler,
         latest: Inputs,
-        demand: &Demand,
+        demand: &Sampler,
         limit: SigningLimit,
     ) -> Result<Self, String> {
         let mut next = self.clone();

@@ -9,9 +9,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::config::WhenStale;
-use crate::control::Api;
+use crate::context::Context;
+use crate::fallback::Fallback;
+use crate::geoip::Geoip;
 use crate::geoip::startup::wait_for_rollout;
-use crate::node::local_status::LocalStatus;
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 use gslb_serve::Publication;
@@ -24,8 +25,8 @@ const ASK_AGAIN: Duration = Duration::from_millis(10);
 const LOOK: Duration = Duration::from_millis(500);
 
 /// Waits until there is something to answer by: state at all, then what the others know, for a while.
-pub(crate) async fn wait_for_state(api: &Api, local: &LocalStatus) {
-    let (cluster, mut served) = (&api.parts.cluster, api.parts.served.clone());
+pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &Fallback) {
+    let (cluster, mut served) = (&context.cluster, context.served.clone());
     let has_state = |state: &Arc<State>| state.config_index > 0 || !state.nodes.is_empty();
     let mut states = cluster.watch();
     if !has_state(&states.borrow()) {
@@ -47,11 +48,13 @@ pub(crate) async fn wait_for_state(api: &Api, local: &LocalStatus) {
         tracing::warn!("no contact with other nodes: using the stored state");
     }
     let applied = cluster.state().revision();
-    wait_for_rollout(api, local).await;
-    let mut pending = api.parts.pending.clone();
+    wait_for_rollout(geoip, fallback).await;
+    let mut pending = context.pending.clone();
     // A node that has given up a change answers by the last state that worked, if it has one.
     let has_fallback = |pending: &PendingChange| {
-        !pending.failed.is_empty() && pending.traffic_served >= applied && api.served().index > 0
+        !pending.failed.is_empty()
+            && pending.traffic_served >= applied
+            && context.served().index > 0
     };
     tokio::select! {
         true = async { served.wait_for(|served| *served >= applied).await.is_ok() } => {}

@@ -18,17 +18,17 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
+use super::Serving;
 use super::build_lane::{BuildError, BuildLane, Builder, Candidate};
 use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
 use super::signing_pace::SigningPace;
 use super::upkeep::{Upkeep, until};
 use crate::compiling::{Compiling, aside};
-use crate::dns::sampler::Demand;
+use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::dnssec::signatures::expiry::{SignaturesEnd, has_passed};
 use crate::dnssec::signatures::feed::SignatureFeed;
-use crate::node::start_error::StartError;
 use crate::telemetry::Metrics;
 
 /// How often the node checks whether signatures are due for renewal.
@@ -59,7 +59,7 @@ pub(crate) struct Lanes {
     sources: Sources,
     compiling: Compiling,
     signatures: Signatures,
-    demand: Demand,
+    demand: Sampler,
     metrics: Metrics,
     active: Compiled,
 }
@@ -88,9 +88,9 @@ impl Lanes {
         compiling: &Compiling,
         signatures: Signatures,
         own_for_observers: watch::Sender<OwnVerdicts>,
-        demand: &Demand,
+        demand: &Sampler,
         metrics: &Metrics,
-    ) -> Result<Self, StartError> {
+    ) -> Result<Self, String> {
         let empty = Inputs {
             state: Arc::default(),
             own: OwnVerdicts::new(),
@@ -100,7 +100,7 @@ impl Lanes {
         };
         let build =
             |compiler: &mut _| Compiled::build(compiler, empty, Arc::default(), SigningLimit::All);
-        let active = compiling.with_active(build).map_err(StartError::System)?;
+        let active = compiling.with_active(build)?;
         let outputs = Outputs {
             publication: Publication::new(Arc::clone(&active.published)),
             served: watch::Sender::default(),
@@ -125,12 +125,24 @@ impl Lanes {
         }
     }
 
+    /// Returns a read-only view of the serving set.
+    pub(crate) fn serving(&self) -> Serving {
+        Serving {
+            publication: Arc::clone(&self.outputs.publication),
+            subtracted: self.outputs.subtracted.subscribe(),
+            compiling: self.compiling.clone(),
+            fallback: self.sources.fallback.clone(),
+            keys: self.signatures.keys.clone(),
+            tables: self.sources.tables.clone(),
+        }
+    }
+
     fn is_observer(&self) -> bool {
         self.signatures.feed.is_some()
     }
 
     fn signatures_end(&self) -> SignaturesEnd {
-        let (clock, feed) = (self.compiling.keys.clock(), self.signatures.feed.clone());
+        let (clock, feed) = (self.signatures.keys.clock(), self.signatures.feed.clone());
         SignaturesEnd::new(&self.active.keys, clock, feed, &self.outputs.publication)
     }
 
@@ -202,7 +214,7 @@ impl Running {
             builds: BuildLane::new(builder),
             upkeep: Upkeep::new(&lanes.compiling, &lanes.signatures, &lanes.outputs.publication),
             pace: SigningPace::new(lanes.signatures.feed.clone()),
-            corrections: lanes.compiling.keys.clock().corrections(),
+            corrections: lanes.signatures.keys.clock().corrections(),
             fed_zones: lanes.signatures.store.zones(),
             rebuild_at: None,
             first_build_by: Instant::now() + GEOIP_WAIT,
@@ -269,7 +281,7 @@ impl Running {
         if !self.builds.is_running()
             && std::mem::take(&mut self.must_check_keys)
             && !lanes.is_observer()
-            && lanes.compiling.keys.need_renewal(&latest.state, &lanes.active.keys)
+            && lanes.signatures.keys.need_renewal(&latest.state, &lanes.active.keys)
         {
             self.builds.request();
         }
@@ -356,7 +368,7 @@ impl Running {
             lanes.compiling.with_active(|active| replace(active, compiler));
         let old = lanes.publish(compiled);
         lanes.signatures_end();
-        lanes.compiling.keys.note_served(&lanes.active.keys);
+        lanes.signatures.keys.note_served(&lanes.active.keys);
         let took = clock::now().saturating_duration_since(began);
         lanes.metrics.compiled(took);
         let (active, fallback) = (&lanes.active, &lanes.sources.fallback);

@@ -20,5 +20,61 @@ mod signing_pace;
 mod upkeep;
 pub(crate) mod warnings;
 
+use crate::compiling::Compiling;
+use crate::dnssec::keyring::Keyring;
+use crate::fallback::Fallback;
+use crate::geoip::tables::PlaceTables;
+use gslb_data_path::answer::Staleness;
+use gslb_data_path::compile::subtract::Subtracted;
+use gslb_data_path::compile::{Published, ZoneKeys};
+use gslb_serve::Publication;
+use gslb_state::{Revision, State};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::watch;
+
 pub(crate) use inputs::Sources;
 pub(crate) use lanes::Lanes;
+
+/// A read-only view of the serving set, for the other features.
+pub(crate) struct Serving {
+    pub(crate) publication: Arc<Publication>,
+    subtracted: watch::Receiver<Arc<Subtracted>>,
+    pub(crate) compiling: Compiling,
+    pub(crate) fallback: Fallback,
+    pub(crate) keys: Keyring,
+    pub(crate) tables: watch::Receiver<PlaceTables>,
+}
+
+impl Serving {
+    /// Returns the served revision, and the share of each region in the answers of all names, per mille.
+    pub(crate) fn shares(&self) -> (Revision, BTreeMap<String, u16>) {
+        let published = self.publication.current();
+        (published.revision, published.shares())
+    }
+
+    /// Returns the endpoints that this node omits because its own probes fail while it has no quorum.
+    pub(crate) fn subtracted(&self) -> Arc<Subtracted> {
+        Arc::clone(&self.subtracted.borrow())
+    }
+
+    /// Returns whether this node answers only SERVFAIL because it has had no quorum for too long.
+    pub(crate) fn answers_servfail(&self) -> bool {
+        self.publication.staleness() == Staleness::Refused
+    }
+
+    /// Compiles `state` without serving it, and returns the result with its zone keys. This call blocks.
+    pub(crate) fn compile_aside(
+        &self,
+        state: &State,
+    ) -> Result<(Published, Arc<ZoneKeys>), String> {
+        if self.fallback.replaces_part_of(state) {
+            return Err(
+                "this node has given up a change that killed it: see gslbctl status".to_owned()
+            );
+        }
+        let table = Arc::clone(self.tables.borrow().of(state));
+        let keys = Arc::new(self.keys.own(state));
+        Ok((self.compiling.aside(state, &table, &keys)?, keys))
+    }
+}

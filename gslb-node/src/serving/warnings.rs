@@ -1,6 +1,7 @@
 //! Warnings about nodes that died twice while they built a change, or that are late with a build.
 
-use crate::context::words::{heard_reports, span_words};
+use crate::context::reports::heard_reports;
+use crate::context::words::span_words;
 use gslb_api::{NodeReport, NodeStatus, ServingPart};
 use gslb_state::State;
 

@@ -3,16 +3,18 @@
 //! The leader tries configurations and zone transfers when they reach its log. Other changes, and all previews, are
 //! tried here by the node that proposes them: it has the GeoIP files, and no forwarded command has to wait for a trial.
 
+use super::Trials;
 use crate::context::budget::off_requests;
-use crate::control::{Api, ApiError, Result};
-use gslb_api::{Budget, ErrorCode, NodeStatus};
-use gslb_budget::{Limits, Measured, memory_in_use, run};
+use crate::context::reports::heard_reports;
+use crate::context::{ApiError, Context, Result};
+use crate::geoip::Geoip;
+use gslb_api::{ErrorCode, NodeStatus};
 use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
 use gslb_model::latency;
 use gslb_state::dnssec::ChangeAlgorithm;
 use gslb_state::history::{AppliedConfig, Past, Revert};
-use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
+use gslb_state::{Command, Proposal, Reply, State};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -30,18 +32,18 @@ const FAILED: &str = "the trial of the change failed, and nothing was changed: s
 const FORCE_LATENCY: &str =
     "; an admin can force it with gslbctl latency resume --override-safety and --reason";
 
-pub struct LargeChange {
-    pub subject: Subject,
-    pub before: State,
+pub(crate) struct LargeChange {
+    pub(crate) subject: Subject,
+    pub(crate) before: State,
     /// The state once the change is active.
-    pub next: State,
-    pub purpose: Purpose,
+    pub(crate) next: State,
+    pub(crate) purpose: Purpose,
     /// Whether it is accepted beyond the budget, as rollbacks and overrides are. It must still be servable.
-    pub is_exempt: bool,
+    pub(crate) is_exempt: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Subject {
+pub(crate) enum Subject {
     Configuration,
     /// The new files on this node; none if each node is to use its own.
     GeoIp(Vec<PathBuf>),
@@ -65,7 +67,7 @@ impl fmt::Display for Subject {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub(crate) enum Purpose {
     /// The results of the build are kept for serving.
     Commit,
     Preview,
@@ -121,41 +123,6 @@ pub(crate) fn rollback_warning(state: &State, past: Past) -> Option<String> {
         "{cause} since this configuration was served, so it may need more memory now. The budget does not apply to a \
          rollback: check gslbctl status afterwards"
     ))
-}
-
-/// The smallest budgets among the members, with the nodes that have them.
-pub(crate) struct ClusterBudget {
-    pub(crate) memory_bytes: u64,
-    pub(crate) memory_node: String,
-    pub(crate) cpu: Duration,
-    pub(crate) cpu_node: String,
-}
-
-impl ClusterBudget {
-    pub(crate) fn of(node: &str, budget: Budget) -> Self {
-        Self {
-            memory_bytes: budget.memory_bytes,
-            memory_node: format!("node {node}"),
-            cpu: Duration::from_millis(budget.cpu_ms),
-            cpu_node: format!("node {node}"),
-        }
-    }
-
-    fn smallest(mut self, other: Self) -> Self {
-        if other.memory_bytes < self.memory_bytes {
-            (self.memory_bytes, self.memory_node) = (other.memory_bytes, other.memory_node);
-        }
-        if other.cpu < self.cpu {
-            (self.cpu, self.cpu_node) = (other.cpu, other.cpu_node);
-        }
-        self
-    }
-
-    /// Returns the limits for work on this node alone that may exceed the budget, such as finding out by how much.
-    pub(crate) fn exploring_limits(&self) -> Limits {
-        let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * memory_in_use());
-        Limits { memory_bytes, cpu: self.cpu }
-    }
 }
 
 /// Changes of the leader's own that were refused, with the reason and the time.
@@ -218,7 +185,7 @@ impl LatencyOverride {
 }
 
 pub(crate) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<String> {
-    let reports = crate::context::words::heard_reports(nodes);
+    let reports = heard_reports(nodes);
     reports.flat_map(|report| report.refused_changes.clone()).collect()
 }
 
@@ -234,20 +201,23 @@ fn signed_zone(command: &Command) -> Option<&DnsName> {
     }
 }
 
-impl Api {
-    /// Returns the budget for large changes. Members that are down count with their last report; older versions
-    /// report no budget.
-    pub(crate) fn budget(&self) -> ClusterBudget {
-        let own = ClusterBudget::of(&self.parts.identity.name, self.parts.local.budget());
-        let reports = self.others().into_iter().filter_map(|id| Some(self.roll.last(id)?.report));
-        let serving = reports.filter(|report| !report.dns.is_empty());
-        let others =
-            serving.filter_map(|report| Some(ClusterBudget::of(&report.name, report.budget?)));
-        others.fold(own, ClusterBudget::smallest)
+/// Runs the trials of the changes that this node proposes or previews.
+pub(crate) struct Admission {
+    context: Arc<Context>,
+    geoip: Arc<Geoip>,
+    pub(crate) trials: Arc<Trials>,
+    pub(crate) refusals: Refusals,
+}
+
+impl Admission {
+    /// Creates the admission, and makes `trials` use the budget of the cluster from now on.
+    pub(crate) fn new(context: Arc<Context>, geoip: Arc<Geoip>, trials: Arc<Trials>) -> Self {
+        trials.context.get_or_init(|| Arc::clone(&context));
+        Self { context, geoip, trials, refusals: Refusals::default() }
     }
 
     pub(crate) fn refused_changes(&self) -> Vec<String> {
-        if self.parts.cluster.status().role != Role::Leader {
+        if self.context.cluster.status().role != Role::Leader {
             return Vec::new();
         }
         self.refusals.reported()
@@ -255,7 +225,7 @@ impl Api {
 
     /// Tries a GeoIP rollout or a change of keys. Other commands pass at once.
     pub(crate) async fn try_command(&self, proposal: &Proposal, purpose: Purpose) -> Result<()> {
-        let (before, command) = (self.parts.cluster.state(), &proposal.command);
+        let (before, command) = (self.context.cluster.state(), &proposal.command);
         // A command that the state refuses gets its usual reply when it is proposed.
         let tried = || before.tried(proposal).ok();
         let (subject, next) = match (command, signed_zone(command)) {
@@ -265,7 +235,7 @@ impl Api {
                     places.active.files == *files || places.before.as_ref() == Some(files);
                 let Some(mut next) = tried().filter(|_| !is_rollback) else { return Ok(()) };
                 Arc::make_mut(&mut next.places).active.files.clone_from(files);
-                (Subject::GeoIp(self.geoip_paths(files).await?), next)
+                (Subject::GeoIp(self.geoip.geoip_paths(files).await?), next)
             }
             (_, Some(zone)) => {
                 let Some(next) = tried() else { return Ok(()) };
@@ -306,7 +276,7 @@ impl Api {
         measured: &Arc<latency::Measured>,
         is_exempt: bool,
     ) -> bool {
-        let before = State::clone(&self.parts.cluster.state());
+        let before = State::clone(&self.context.cluster.state());
         let mut next = before.clone();
         Arc::make_mut(&mut next.latency).measured = Arc::clone(measured);
         let (subject, purpose) = (Subject::Latency, Purpose::Commit);
@@ -320,36 +290,18 @@ impl Api {
         self.refusals.record(Subject::Latency, result)
     }
 
-    /// Runs work that only this node does, and abandons it before the node runs out of memory.
-    pub(crate) async fn within_memory<T: Send + 'static>(
-        &self,
-        what: &str,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T> {
-        let failed = format!("{what} failed, and nothing was changed: see the node's log");
-        let Measured { result, cost } =
-            off_requests(&failed, move || run(Limits::NONE, work)).await?;
-        result.map_err(|_| {
-            let (mib, node) = (cost.peak_bytes >> 20, &self.parts.identity.name);
-            let message = format!(
-                "{what} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
-                 memory, or use a node that has more. Under ulimit, restarting the node frees the memory of earlier trials",
-                gslb_budget::room()
-            );
-            ApiError::refused(RefusalCode::Limit, message)
-        })
-    }
-
     async fn try_change(&self, change: LargeChange) -> Result<()> {
         // Every role may preview, so previews run one at a time. Real changes do not wait for them.
         let turn = match change.purpose {
-            Purpose::Preview => Some(self.queues.turn("trials for previews".to_owned()).await),
+            Purpose::Preview => {
+                Some(self.context.queues.turn("trials for previews".to_owned()).await)
+            }
             Purpose::Commit => None,
         };
-        let local = Arc::clone(&self.parts.local);
+        let trials = Arc::clone(&self.trials);
         let check = move || {
             let _turn = turn;
-            local.try_change(&change)
+            trials.check(&change)
         };
         off_requests(FAILED, check).await?.map_err(ApiError::from)
     }

@@ -76,7 +76,7 @@ impl Trial<'_> {
     }
 
     fn build_fully(&self, state: &State, table: &Arc<PlaceTable>, limits: Limits) -> FullBuild {
-        let keys = placeholder_keys(&self.trials.compiling.keys, state, None);
+        let keys = placeholder_keys(&self.trials.keys, state, None);
         let built = run(limits, || build_from_scratch(state, table, Arc::clone(&keys)));
         let (stop, bytes) = match built.result {
             Ok(Ok(_)) => (None, built.cost.retained_bytes),

@@ -31,9 +31,7 @@ impl Trials {
             }
             Command::ForceLatency(_) => {
                 state.tried(proposal)?;
-                if let Some(api) = self.api.get() {
-                    api.latency_override.grant();
-                }
+                self.latency_override.grant();
                 Ok(())
             }
             // Number 1 is the founder's, which records itself once it leads.

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! gate (leader): configurations, transfers --+
-//! control::trials: GeoIP, keys, latency, ----+-> build on top of the active state -> within the budget? -> accepted
-//!                  previews                          | no
+//! admission: GeoIP, keys, latency, ----------+-> build on top of the active state -> within the budget? -> accepted
+//!            previews                                | no
 //!                                                    `-> an override or a rollback? -> accepted
 //!                                                         | no
 //!                                                         `-> compare: no costlier than the active state? -> accepted
@@ -27,26 +27,24 @@ mod transfers;
 mod tests;
 
 use geo::PlaceTable;
-use gslb_api::Budget;
-use gslb_budget::{Cost, Limits, Measured, Stop, memory_in_use, memory_limit, run};
+use gslb_budget::{Cost, Limits, Measured, Stop, memory_in_use, run};
 use gslb_consensus::follow::SignatureStore;
 use gslb_serve::give_back_memory;
 use gslb_state::{RefusalCode, Reply, State};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
 use crate::compiling::Compiling;
 use crate::config::BudgetConfig;
-use crate::control::ApiSlot;
+use crate::context::Context;
+use crate::context::budget::{ClusterBudget, own_budget};
+use crate::dnssec::keyring::Keyring;
 use crate::geoip::tables::{PlaceTables, RolledOut};
-use admission::{ClusterBudget, LargeChange, Purpose, Subject};
+use admission::{LargeChange, LatencyOverride, Purpose, Subject};
 use compare::Comparison;
 use placeholder_keys::placeholder_keys;
 use refusal::Overrun;
 use transfers::Transfers;
-
-/// The default budget, as a part of a node's memory. The rest is for queries, probes, snapshots and requests.
-const DEFAULT_MEMORY_PERCENT: u64 = 75;
 
 /// After a trial that used this much, its memory is returned to the system.
 const LARGE_BYTES: u64 = 32 << 20;
@@ -57,7 +55,10 @@ pub(crate) struct Trials {
     tables: watch::Sender<PlaceTables>,
     signatures: Arc<SignatureStore>,
     /// Has the budgets of the other members, once the node has started.
-    api: ApiSlot,
+    keys: Keyring,
+    /// Empty until the cluster has started, because the gate is created first.
+    context: OnceLock<Arc<Context>>,
+    pub(crate) latency_override: LatencyOverride,
     transfers: Transfers,
 }
 
@@ -67,31 +68,23 @@ impl Trials {
         compiling: &Compiling,
         tables: &watch::Sender<PlaceTables>,
         signatures: &Arc<SignatureStore>,
-        api: &ApiSlot,
+        keys: &Keyring,
     ) -> Arc<Self> {
         Arc::new(Self {
             config,
             compiling: compiling.clone(),
             tables: tables.clone(),
             signatures: Arc::clone(signatures),
-            api: Arc::clone(api),
+            keys: keys.clone(),
+            context: OnceLock::new(),
+            latency_override: LatencyOverride::default(),
             transfers: Transfers::default(),
         })
     }
 
-    /// Returns the budget of this node. It follows the memory limit, since a container can be resized.
-    pub(crate) fn own_budget(&self) -> Budget {
-        let default =
-            || memory_limit().map_or(u64::MAX, |bytes| bytes / 100 * DEFAULT_MEMORY_PERCENT);
-        Budget {
-            memory_bytes: self.config.memory_bytes.unwrap_or_else(default),
-            cpu_ms: self.config.cpu.as_millis().try_into().unwrap_or(u64::MAX),
-        }
-    }
-
     fn budget(&self) -> ClusterBudget {
-        let alone = || ClusterBudget::of("(starting)", self.own_budget());
-        self.api.get().map_or_else(alone, |api| api.budget())
+        let alone = || ClusterBudget::of("(starting)", own_budget(&self.config));
+        self.context.get().map_or_else(alone, |context| context.budget())
     }
 
     fn table_of(&self, state: &State) -> Arc<PlaceTable> {
@@ -192,18 +185,18 @@ impl Trial<'_> {
     }
 
     fn build(&self, table: &Arc<PlaceTable>) -> Result<(), String> {
-        let (Trials { compiling, signatures, .. }, change) = (self.trials, self.change);
+        let (Trials { compiling, signatures, keys, .. }, change) = (self.trials, self.change);
         if let Subject::Transfer(apex) = &change.subject
             && let Some(alone) = change.next.transferred_zone_alone(&change.before, apex)
         {
-            let keys = placeholder_keys(&compiling.keys, &alone, Some(signatures));
+            let keys = placeholder_keys(keys, &alone, Some(signatures));
             return compare::build_from_scratch(&alone, table, keys).map(drop);
         }
         if change.purpose == Purpose::Commit && !matches!(change.subject, Subject::Keys(_)) {
             return compiling.try_next(&change.next, table);
         }
         let mut compiler = compiling.copy();
-        compiler.set_keys(placeholder_keys(&compiling.keys, &change.next, Some(signatures)));
+        compiler.set_keys(placeholder_keys(keys, &change.next, Some(signatures)));
         compiler.compile(&change.next, table).map(drop).map_err(|error| error.to_string())
     }
 

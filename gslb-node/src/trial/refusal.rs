@@ -5,10 +5,11 @@ use gslb_model::Config;
 use gslb_state::{RefusalCode, Reply};
 use std::time::Duration;
 
-use super::admission::{ClusterBudget, LargeChange, Subject};
+use super::admission::{LargeChange, Subject};
 use super::causes;
 use super::causes::OBJECTS_NAMED;
 use super::compare::{Comparison, FullBuild};
+use crate::context::budget::ClusterBudget;
 
 /// A build that exceeded the budget.
 pub(super) struct Overrun {

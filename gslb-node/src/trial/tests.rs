@@ -1,15 +1,20 @@
 //! The gate with budgets that no growth fits into, and the estimates against measured memory.
 
+use gslb_api::Budget;
 use gslb_model::document;
 use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::dnssec::SignedZone;
 use gslb_state::history::Past;
 use gslb_state::{Command, Generation, NodeRecord, Proposal, Revert};
 use std::fmt::Write as _;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 
 use super::admission::rollback_warning;
-use super::*;
+use super::{Trials, *};
+use crate::compiling::Compiling;
+use crate::config::BudgetConfig;
 use crate::dnssec::keyring::Keyring;
 use crate::probe::declared;
 
@@ -19,8 +24,8 @@ const NO_MEMORY: BudgetConfig = BudgetConfig { memory_bytes: Some(1), ..AMPLE };
 
 fn pass(budget: BudgetConfig, state: &State, proposal: impl Into<Proposal>) -> Result<(), Reply> {
     let tables = watch::Sender::new(PlaceTables::new(PlaceTable::empty()));
-    let compiling = Compiling::new(0, Keyring::default());
-    let trials = Trials::new(budget, &compiling, &tables, &Arc::default(), &ApiSlot::default());
+    let compiling = Compiling::new(0);
+    let trials = Trials::new(budget, &compiling, &tables, &Arc::default(), &Keyring::default());
     trials.gate()(state, &proposal.into())
 }
 
