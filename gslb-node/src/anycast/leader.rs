@@ -1,7 +1,6 @@
 //! Records which observers answer at the anycast addresses: they have no part in Raft.
 
-use crate::control::Api;
-use crate::leader::propose;
+use crate::context::Context;
 use gslb_api::{NodeStatus, SiteCondition};
 use gslb_state::anycast::{Condition, ReportAnnouncer};
 use gslb_state::{Command, Generation, State};
@@ -16,19 +15,19 @@ const QUIET: Duration = Duration::from_secs(5);
 /// Until a leader that has just started is sure to have heard of the observers that are there.
 const SETTLED: Duration = Duration::from_secs(30);
 
-pub(crate) async fn follow(api: &Api) {
+pub(crate) async fn follow(context: &Context) {
     loop {
-        let state = api.parts.cluster.state();
+        let state = context.cluster.state();
         let announces = |id: &u64| state.observers.contains_key(id);
         let any = state.anycast.announcers.keys().any(announces);
         sleep(if any { ROUND } else { QUIET }).await;
         if state.generation < Generation::THIRTEENTH {
             continue;
         }
-        let observers = api.observers(&state).await;
-        let is_settled = api.started.elapsed() > SETTLED;
+        let observers = context.observers(&state).await;
+        let is_settled = context.started.elapsed() > SETTLED;
         for report in due(&state, &observers, is_settled) {
-            propose(api, Command::ReportAnnouncer(report)).await;
+            context.propose_as_leader(Command::ReportAnnouncer(report)).await;
         }
     }
 }

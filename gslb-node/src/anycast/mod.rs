@@ -15,7 +15,7 @@
 //! endpoints are no reason to withdraw: only answers that fail are, and what operators set.
 
 mod announcer;
-mod arrivals;
+pub(crate) mod arrivals;
 mod bgp;
 mod decision;
 mod drain;
@@ -30,6 +30,42 @@ mod routing;
 pub(crate) mod status;
 pub(crate) mod warnings;
 
+use crate::config::Family;
+use crate::telemetry::{Exposition, by};
+use gslb_api::{AnycastReport, RouteState};
+use std::fmt;
+use std::sync::OnceLock;
+
 pub use announcer::{Announcer, Parts};
 pub use health::OwnHealth;
 pub use reporting::forget_routes;
+
+/// The announcer of this node, once it has started. It stays empty on a node without `[anycast]`.
+#[derive(Default)]
+pub(crate) struct Anycast {
+    pub(crate) announcer: OnceLock<Announcer>,
+}
+
+impl Anycast {
+    /// Returns the state of the routes of this node, or `None` if it announces none.
+    pub(crate) fn report(&self) -> Option<AnycastReport> {
+        self.announcer.get().map(Announcer::status)
+    }
+
+    /// Promises to keep announcing `family`. Returns the duration of the promise in ms, or `None` if it is refused.
+    fn stay_announced(&self, family: Family) -> Option<u64> {
+        let stays = self.announcer.get()?.stay(family)?;
+        u64::try_from(stays.as_millis()).ok()
+    }
+
+    pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
+        let report = self.report();
+        let routes =
+            report.iter().map(|of| (&of.site, f64::from(of.route == RouteState::Announced)));
+        let help = "1 while this node announces its anycast routes";
+        out.gauges("anycast_announced", help, by("site", routes))?;
+        let routers = report.iter().flat_map(|of| &of.routers);
+        let routers = by("router", routers.map(|of| (&of.address, f64::from(of.is_up))));
+        out.gauges("anycast_session_up", "1 while there is a BGP session with the router", routers)
+    }
+}

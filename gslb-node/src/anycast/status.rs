@@ -1,20 +1,27 @@
 //! Which sites announce the anycast addresses.
 
+use super::Anycast;
+use crate::context::reports::{Reports, known_nodes};
 use crate::context::words::node_name;
-use crate::control::status::overview::known_nodes;
-use crate::control::{Api, Params, Result, now_ms};
-use axum::Json;
+use crate::context::{ApiError, Params, Result, now_ms};
+use axum::extract::Path;
+use axum::{Extension, Json};
 use gslb_api::{AnycastReply, NodeStatus, ReadParams, RouteState, SiteLine, SiteNode};
 use gslb_clock as clock;
+use gslb_identity::Peer;
 use gslb_state::State as Agreed;
 use gslb_state::anycast::{Condition, Route};
+use std::sync::Arc;
 
 /// `GET /v1/anycast`: the sites, what each announces to whom, since when and why.
-pub(crate) async fn sites(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<AnycastReply>> {
-    api.ask_all("/v1/node").await;
-    let (state, read) = api.read(ask.consistency).await?;
-    let raft = api.parts.cluster.status();
-    let (mut nodes, observers) = known_nodes(&api, &state, &raft).await;
+pub(crate) async fn sites(
+    reports: Arc<Reports>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<AnycastReply>> {
+    reports.context.ask_all("/v1/node").await;
+    let (state, read) = reports.context.read(ask.consistency).await?;
+    let raft = reports.context.cluster.status();
+    let (mut nodes, observers) = known_nodes(&reports, &state, &raft).await;
     nodes.extend(observers);
     Ok(Json(AnycastReply {
         revision: state.revision(),
@@ -87,4 +94,16 @@ fn why(state: &Agreed, site: &str, (route, nodes): (Route, &[SiteNode])) -> Stri
     let set = state.anycast.overrides.get(site);
     let set = set.map(|of| format!("{} by {}: {}", of.kind, of.owner, of.reason));
     failing.chain(drained).chain(set).collect::<Vec<_>>().join("; ")
+}
+
+/// For how long this node stays announced, ms, so that another one may withdraw its routes; none: it may not stay.
+pub(crate) async fn peer_stays(
+    anycast: Arc<Anycast>,
+    Extension(peer): Extension<Peer>,
+    Path(family): Path<String>,
+) -> Result<Json<Option<u64>>> {
+    if !matches!(peer, Peer::Node(_) | Peer::Observer(_)) {
+        return Err(ApiError::forbidden("only nodes may use this path"));
+    }
+    Ok(Json(family.parse().ok().and_then(|family| anycast.stay_announced(family))))
 }

@@ -1,6 +1,6 @@
 //! What the load balancers of each region report of their work, by the probes of all nodes.
 
-use crate::control::Api;
+use super::Capacity;
 use gslb_api::{BalancerLoad, ProbeLine, ProbePhase};
 use gslb_model::{Check, LoadLimits, MonitorId, RegionId};
 use gslb_state::State;
@@ -19,15 +19,15 @@ pub(crate) type RegionLoads = BTreeMap<RegionId, BalancerLoad>;
 #[derive(Default)]
 pub(crate) struct LastProbes(Mutex<Option<(Instant, Arc<Vec<ProbeLine>>)>>);
 
-impl Api {
+impl Capacity {
     /// What the probes of all nodes measured; at most 2 s old.
     pub(crate) async fn probes_of_all(&self) -> Arc<Vec<ProbeLine>> {
-        let mut last = self.last_probes.0.lock().await;
+        let mut last = self.cached_probes.0.lock().await;
         if let Some((_, probes)) = last.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
             return Arc::clone(probes);
         }
-        let mut probes = self.parts.local.probes();
-        probes.extend(self.listed_by_others::<ProbeLine>("/v1/probes").await);
+        let mut probes = self.probes.lines();
+        probes.extend(self.context.listed_by_others::<ProbeLine>("/v1/probes").await);
         let probes = Arc::new(probes);
         *last = Some((Instant::now(), Arc::clone(&probes)));
         probes

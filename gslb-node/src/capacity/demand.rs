@@ -3,15 +3,16 @@
 //! Each node tells a tally of its own, and nobody adds two of them up before they come together: so the
 //! newest word of an observer counts once, whoever fed it before.
 
-use crate::control::Api;
+use super::Capacity;
 use futures::future::join_all;
 use gslb_consensus::follow::ObserverReport;
 use gslb_data_path::demand::{Arrivals, Tally, WINDOW_S};
 use gslb_state::State;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 /// Where members tell each other what they are asked for, and the observers that they feed.
 pub(crate) const PEER_PATH: &str = "/v1/demand";
@@ -96,19 +97,20 @@ impl ClusterDemand {
     }
 }
 
-impl Api {
+impl Capacity {
     pub(crate) async fn own_demand(&self) -> Vec<u8> {
-        let api = self.clone();
+        let (context, sampler) = (Arc::clone(&self.context), self.sampler.clone());
+        let geoip = Arc::clone(&self.geoip);
         let work = move || {
-            let (local, cluster) = (&api.parts.local, &api.parts.cluster);
+            let cluster = &context.cluster;
             let most = if cluster.is_observer() {
                 // One alone gets no more than 1,024, and one of very many still 32.
                 OBSERVERS_LINES / cluster.state().observers.len().clamp(8, 256)
             } else {
                 MEMBER_LINES
             };
-            let tally = Tally::new(&local.demand(), &local.places());
-            tally.with_statics(&local.static_demand()).thinned(most).encode()
+            let tally = Tally::new(&sampler.sample(), &geoip.table());
+            tally.with_statics(&sampler.statics()).thinned(most).encode()
         };
         // A full sample takes a while: off the threads that answer requests.
         spawn_blocking(work).await.unwrap_or_default()
@@ -117,8 +119,8 @@ impl Api {
     /// The same with what the observers told that this node feeds.
     async fn demands(&self) -> Vec<ObserverReport> {
         let said = self.own_demand().await.into();
-        let mut words = self.parts.cluster.observer_demands();
-        words.push(ObserverReport { id: self.node_id(), age_ms: 0, said });
+        let mut words = self.context.cluster.observer_demands();
+        words.push(ObserverReport { id: self.context.node_id(), age_ms: 0, said });
         words
     }
 
@@ -128,22 +130,37 @@ impl Api {
 
     /// What all nodes are asked for, as far as they tell it.
     pub(crate) async fn asked(&self) -> ClusterDemand {
-        let state = self.parts.cluster.state();
-        let theirs = join_all(self.others().into_iter().map(|id| self.demands_of(id)));
+        let state = self.context.cluster.state();
+        let theirs = join_all(self.context.others().into_iter().map(|id| self.demands_of(id)));
         let (own, theirs) = tokio::join!(self.demands(), theirs);
         let theirs: Vec<ObserverReport> = theirs.into_iter().flatten().collect();
         // A member that starts anew knows nothing of its observers until they tell it again.
-        self.parts.cluster.remember_demands(theirs.clone());
-        let up_ms = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
+        self.context.cluster.remember_demands(theirs.clone());
+        let up_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         ClusterDemand::new(&state, theirs.into_iter().chain(own), up_ms)
     }
 
     /// What a member tells; if it does not answer, what it told of itself a moment ago.
     async fn demands_of(&self, id: u64) -> Vec<ObserverReport> {
-        let body = self.got_from(id, PEER_PATH).await.unwrap_or_default();
+        let body = self.context.got_from(id, PEER_PATH).await.unwrap_or_default();
         let mut told: Vec<ObserverReport> = postcard::from_bytes(&body).unwrap_or_default();
-        told.extend(self.last_words.recall(id, &told));
+        told.extend(self.member_demand.recall(id, &told));
         told
+    }
+}
+
+/// How often an observer tells what it is asked for.
+pub(crate) const DEMAND_EVERY: Duration = Duration::from_secs(10);
+
+/// Tells what this node is asked for, and what those behind it told.
+pub(crate) async fn tell_demand(capacity: Arc<Capacity>) {
+    let cluster = &capacity.context.cluster;
+    loop {
+        cluster.is_fed().await;
+        if let Err(error) = cluster.tell_demand(capacity.own_demand().await.into()).await {
+            tracing::debug!(%error, "cannot send this observer's query statistics");
+        }
+        sleep(DEMAND_EVERY).await;
     }
 }
 

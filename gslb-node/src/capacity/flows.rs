@@ -1,19 +1,21 @@
 //! Where clients go.
 
+use super::Capacity;
 use super::loads::Demand;
-use crate::control::{Api, Params, Result};
+use crate::context::{Params, Result};
 use axum::Json;
 use gslb_api::{ReadParams, RegionPosition, TrafficReply};
 use gslb_data_path::demand::{Flows, flows};
+use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// `GET /v1/traffic`: from which countries clients are sent to which regions, by the queries of the last minutes.
 pub(crate) async fn traffic_flows(
-    api: Api,
+    capacity: Arc<Capacity>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<TrafficReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
-    let Demand { tally, is_whole: complete, .. } = api.demand().await;
+    let (state, read) = capacity.context.read(ask.consistency).await?;
+    let Demand { tally, is_whole: complete, .. } = capacity.demand().await;
     let covers_s = tally.covers_s;
     let (revision, config) = (state.revision(), state.config.clone());
     // Much may be asked for, by many places: off the threads that answer requests.

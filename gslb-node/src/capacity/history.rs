@@ -1,9 +1,9 @@
 //! Records the load of the regions each minute, and serves that history.
 
+use super::Capacity;
 use super::history_files::LoadMinute;
-use crate::control::status::overview::known_nodes;
-use crate::control::status::regions::answers;
-use crate::control::{Api, ApiError, Params, Result};
+use crate::context::reports::{Reports, answers, known_nodes};
+use crate::context::{ApiError, Params, Result};
 use axum::Json;
 use axum::http::StatusCode;
 use gslb_api::{
@@ -30,27 +30,27 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 const STEPS_MAX: u64 = 1_440;
 
-impl Api {
+impl Capacity {
     /// Writes down what the regions answered, for as long as the node lives: spawn it once.
-    pub async fn keep_load_history(self) {
+    pub(crate) async fn keep_load_history(self: Arc<Self>, reports: Arc<Reports>) {
         let mut failed = false;
         loop {
             let rest = MINUTE_MS - clock::unix_ms() % MINUTE_MS;
             tokio::time::sleep(Duration::from_millis(rest)).await;
             // The clock may have been set, or read a moment too early.
             let ended = (clock::unix_ms() + MINUTE_MS / 2) / MINUTE_MS;
-            let (state, raft) = (self.parts.cluster.state(), self.parts.cluster.status());
-            let (mut nodes, observers) = known_nodes(&self, &state, &raft).await;
+            let (state, raft) = (self.context.cluster.state(), self.context.cluster.status());
+            let (mut nodes, observers) = known_nodes(&reports, &state, &raft).await;
             nodes.extend(observers);
             let answers = answers(&nodes, |of| of.last_minute as f64).into_iter();
             let answers = answers.map(|(region, count)| (region.to_owned(), count as u64));
             let answers = answers.filter(|(_, count)| *count > 0).collect();
-            let rtt_us = response_times(&state, &self.parts.local.probes());
+            let rtt_us = response_times(&state, &self.probes.lines());
             let (at, pools) = (ended.saturating_sub(1) * 60, self.pools_last_minute(&state).await);
             let balancers = self.balancer_loads(&state).await.into_iter();
             let balancers = balancers.map(|(region, load)| (region.to_string(), load)).collect();
             let minute = LoadMinute { at, answers, rtt_us, pools, balancers };
-            let history = self.parts.loads.clone();
+            let history = self.history.clone();
             let written = spawn_blocking(move || history.add(&minute)).await;
             let error = written.map_err(std::io::Error::other).flatten().err();
             if let Some(error) = error.as_ref().filter(|_| !failed) {
@@ -144,7 +144,10 @@ fn hundredths(number: f64) -> f64 {
 }
 
 /// `GET /v1/load`: what each region answered over the last hours, up to eight days back.
-pub(crate) async fn load(api: Api, Params(ask): Params<LoadParams>) -> Result<Json<LoadReply>> {
+pub(crate) async fn load(
+    capacity: Arc<Capacity>,
+    Params(ask): Params<LoadParams>,
+) -> Result<Json<LoadReply>> {
     if !(1..=HOURS_MAX).contains(&ask.hours) || ask.step_minutes == 0 {
         let what = format!("`hours` is 1 to {HOURS_MAX}, and `step_minutes` at least 1");
         return Err(ApiError::bad_request(what));
@@ -155,7 +158,7 @@ pub(crate) async fn load(api: Api, Params(ask): Params<LoadParams>) -> Result<Js
     // The step that goes on now is the last.
     let from_s =
         (clock::unix_ms() / 1_000 / step_s + 1) * step_s - span_s.div_ceil(step_s) * step_s;
-    let history = api.parts.loads.clone();
+    let history = capacity.history.clone();
     let read = spawn_blocking(move || history.between(from_s, from_s + span_s + step_s)).await;
     let minutes = read.map_err(std::io::Error::other).flatten().map_err(|error| {
         let what = format!("the load history cannot be read: {error}");
@@ -168,7 +171,7 @@ pub(crate) async fn load(api: Api, Params(ask): Params<LoadParams>) -> Result<Js
             step.add(minute, ask.region.as_deref());
         }
     }
-    let state = api.parts.cluster.state();
+    let state = capacity.context.cluster.state();
     let balancers = |region: &RegionId| {
         let all: Vec<_> =
             steps.iter().map(|step| step.balancers.get(region.as_str()).copied()).collect();

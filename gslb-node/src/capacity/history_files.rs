@@ -25,28 +25,28 @@ const DAY_BYTES_MAX: u64 = 16 << 20;
 
 /// What every region answered in a minute.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LoadMinute {
+pub(crate) struct LoadMinute {
     /// When it began, s since 1970.
-    pub at: u64,
+    pub(crate) at: u64,
     /// Steered answers of all nodes; a region that is not there had none.
-    pub answers: BTreeMap<String, u64>,
+    pub(crate) answers: BTreeMap<String, u64>,
     /// How fast the endpoints of each region answer this node's probes, the median, us.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub rtt_us: BTreeMap<String, u64>,
+    pub(crate) rtt_us: BTreeMap<String, u64>,
     /// The answers for the pools that are asked for most, by pool and region.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub pools: BTreeMap<String, BTreeMap<String, u64>>,
+    pub(crate) pools: BTreeMap<String, BTreeMap<String, u64>>,
     /// What the load balancers of each region reported at its end.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub balancers: BTreeMap<String, BalancerLoad>,
+    pub(crate) balancers: BTreeMap<String, BalancerLoad>,
 }
 
 /// The folder with those files; clones share it.
 #[derive(Clone, Debug)]
-pub struct LoadHistory(Arc<Path>);
+pub(crate) struct LoadHistory(Arc<Path>);
 
 impl LoadHistory {
-    pub fn new(folder: &Path) -> Self {
+    pub(crate) fn new(folder: &Path) -> Self {
         Self(Arc::from(folder))
     }
 
@@ -56,7 +56,7 @@ impl LoadHistory {
     }
 
     /// Adds a minute, and removes what is too old.
-    pub fn add(&self, minute: &LoadMinute) -> io::Result<()> {
+    pub(crate) fn add(&self, minute: &LoadMinute) -> io::Result<()> {
         let day = minute.at / DAY_S;
         let path = self.file(day);
         if !path.exists() {
@@ -85,7 +85,7 @@ impl LoadHistory {
     }
 
     /// Every minute from one moment to before another, s since 1970.
-    pub fn between(&self, from_s: u64, to_s: u64) -> io::Result<Vec<LoadMinute>> {
+    pub(crate) fn between(&self, from_s: u64, to_s: u64) -> io::Result<Vec<LoadMinute>> {
         let mut minutes = Vec::new();
         for day in from_s / DAY_S..=to_s / DAY_S {
             let text = match fs::read(self.file(day)) {

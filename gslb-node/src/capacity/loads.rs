@@ -1,7 +1,8 @@
 //! The load of the regions, by the demand of all nodes. A manual change that would overload one is refused.
 
+use super::Capacity;
 use super::projection::{after, without};
-use crate::control::{Api, ApiError, Result};
+use crate::context::{ApiError, Result};
 use gslb_data_path::demand::{Arrivals, Cells, Tally, overloaded};
 use gslb_model::{Config, RegionId};
 use gslb_state::{Command, Proposal, RefusalCode, State};
@@ -33,11 +34,11 @@ pub(crate) struct Demand {
 #[derive(Default)]
 pub(crate) struct Gathered(Mutex<Option<(Instant, Demand)>>);
 
-impl Api {
+impl Capacity {
     /// What all nodes are asked for that tell it; at most 5 s old.
     pub(crate) async fn demand(&self) -> Demand {
-        let state = self.parts.cluster.state();
-        let mut gathered = self.gathered.0.lock().await;
+        let state = self.context.cluster.state();
+        let mut gathered = self.cached_demand.0.lock().await;
         if let Some((at, demand)) = gathered.as_ref()
             && at.elapsed() < FRESH
             && demand.cells.config_index == state.config_index
@@ -71,7 +72,7 @@ impl Api {
     pub(crate) async fn refuse_overload(&self, proposal: &Proposal) -> Result<()> {
         let command = &proposal.command;
         let declares = |config: &Config| config.regions.values().any(|r| r.capacity.is_some());
-        let state = self.parts.cluster.state();
+        let state = self.context.cluster.state();
         let is_declared = match command {
             Command::PutConfig(put) => declares(&put.config),
             // What it comes to may declare other capacities than are declared now.

@@ -10,7 +10,53 @@ pub(crate) mod balancers;
 pub(crate) mod demand;
 pub(crate) mod flows;
 pub(crate) mod history;
-pub(crate) mod history_files;
+mod history_files;
 pub(crate) mod leader;
 pub(crate) mod loads;
+pub(crate) mod metrics;
 pub(crate) mod projection;
+pub(crate) mod uniform;
+pub(crate) mod warnings;
+
+use crate::context::Context;
+use crate::dns::sampler::Sampler;
+use crate::geoip::Geoip;
+use crate::health::Probes;
+use std::path::Path;
+use std::sync::Arc;
+
+pub(crate) struct Capacity {
+    context: Arc<Context>,
+    sampler: Sampler,
+    geoip: Arc<Geoip>,
+    probes: Arc<Probes>,
+    history: history_files::LoadHistory,
+    /// The demand that each member reported last.
+    member_demand: demand::LastWords,
+    cached_demand: loads::Gathered,
+    cached_probes: balancers::LastProbes,
+    /// The demand that is assumed while there are no queries.
+    pub(crate) uniform_demand: Arc<uniform::Alike>,
+}
+
+impl Capacity {
+    pub(crate) fn new(
+        context: Arc<Context>,
+        sampler: Sampler,
+        geoip: Arc<Geoip>,
+        probes: Arc<Probes>,
+        data: &Path,
+    ) -> Self {
+        Self {
+            context,
+            sampler,
+            geoip,
+            probes,
+            history: history_files::LoadHistory::new(&data.join("load")),
+            member_demand: demand::LastWords::default(),
+            cached_demand: loads::Gathered::default(),
+            cached_probes: balancers::LastProbes::default(),
+            uniform_demand: Arc::default(),
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! What would be answered if a region was out, decided by the code that will decide.
 
-use crate::control::{Api, ApiError, Result};
+use super::Capacity;
+use crate::context::{ApiError, Result};
 use gslb_data_path::compile::Compiler;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::{Condition, Drill, StartDrill, Test};
@@ -36,18 +37,18 @@ pub(crate) struct Projection {
 
 /// Refuses a drill whose own condition on a share would abort it. Returns `None` if it has no such condition.
 pub(crate) async fn check_abort_shares(
-    api: &Api,
+    capacity: &Capacity,
     start: &StartDrill,
 ) -> Result<Option<Projection>> {
     let conditions = start.abort_if.as_ref().map_or(&[][..], Condition::tests);
     if !conditions.iter().any(|test| matches!(test, Test::Share(..))) {
         return Ok(None);
     }
-    let now = api.parts.cluster.state();
+    let now = capacity.context.cluster.state();
     let state = without(&now, now.drills.last_id + 1, &start.region, start.pool.as_ref());
-    let (shares, is_measured) = match api.asked_shares(&state).await {
+    let (shares, is_measured) = match capacity.asked_shares(&state).await {
         Some(shares) => (shares, true),
-        None => (decided_shares(api, state).await?, false),
+        None => (decided_shares(capacity, state).await?, false),
     };
     let Some(why) = exceeded(conditions, &shares) else {
         return Ok(Some(Projection { shares, is_measured }));
@@ -61,10 +62,11 @@ pub(crate) async fn check_abort_shares(
 }
 
 /// The shares by what would be decided, every class of a name alike.
-async fn decided_shares(api: &Api, state: State) -> Result<BTreeMap<String, u16>> {
-    let places = api.parts.local.places();
+async fn decided_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
+    let places = capacity.geoip.table();
     let compile = move || Compiler::new(0).compile(&state, &places);
-    let compiled = api.within_memory("computing the effect of the drill", compile).await?;
+    let compiled =
+        capacity.context.within_memory("computing the effect of the drill", compile).await?;
     let failed =
         |why: String| ApiError::internal(format!("cannot compute the effect of the drill: {why}"));
     Ok(compiled.map_err(|fault| failed(fault.to_string()))?.shares())

@@ -7,3 +7,18 @@
 pub(crate) mod leader;
 pub(crate) mod reports;
 pub(crate) mod schedules;
+
+use crate::telemetry::Exposition;
+use gslb_state::State;
+use std::fmt;
+
+pub(crate) fn write_metrics(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+    let drills = state.drills.running.values().map(|drill| {
+        let pool = drill.pool.as_ref().map_or_else(String::new, ToString::to_string);
+        let (id, region) = (drill.id.to_string(), drill.region.to_string());
+        let labels = vec![("drill", id), ("region", region), ("pool", pool)];
+        (labels, f64::from(drill.keep) / 1_000.0)
+    });
+    let help = "Running drills, and the part of its traffic that the region keeps";
+    out.gauges("drill_kept_ratio", help, drills)
+}

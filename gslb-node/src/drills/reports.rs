@@ -1,24 +1,21 @@
-//! Starts and stops drills, and reports on them.
+//! Reports on drills, and warns about running and aborted ones.
 
-use crate::capacity::loads::{PATIENCE, is_representative, shares_per_mille};
-use crate::capacity::projection::{Projection, check_abort_shares, without};
 use crate::context::words::{node_name, span_words};
-use crate::control::changes::make::{proposal, propose};
-use crate::control::changes::staying::staying_after;
-use crate::control::{Api, Body, Operator, Params, Result, now_ms};
+use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
-use gslb_api::{
-    ChangeRequest, DrillEnd, DrillRefusal, DrillReport, DrillRequest, DrillStarted, DrillStep,
-    DrillsReply, ReadParams,
-};
+use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, ReadParams};
 use gslb_state::State as Agreed;
 use gslb_state::anycast::SiteDrill;
 use gslb_state::drill::plan::WHOLE;
 use gslb_state::drill::{Drill, End, Ended, Phase, Refusal, TakenStep};
+use std::sync::Arc;
 
 /// `GET /v1/drills`: the drills that run or have ended lately.
-pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<DrillsReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn list(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<DrillsReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     Ok(Json(DrillsReply {
         revision: state.revision(),
         read,
@@ -39,42 +36,6 @@ fn ended(state: &Agreed) -> Vec<DrillReport> {
     let mut ended: Vec<DrillReport> = regions.chain(sites).collect();
     ended.sort_by_key(|drill| drill.ended.as_ref().map(|ended| ended.at_ms));
     ended
-}
-
-/// `POST /v1/drills`: starts a drill.
-pub(crate) async fn start(
-    api: Api,
-    operator: Operator,
-    Body(ask): Body<DrillRequest>,
-) -> Result<Json<DrillStarted>> {
-    let start = ask.start()?;
-    let checked = check_abort_shares(&api, &start).await?;
-    let proposal = proposal(&api, &ChangeRequest::Drill(ask))?;
-    let change = proposal.summary();
-    let before = api.parts.cluster.state();
-    let (revision, id) = propose(&api, proposal, operator).await?;
-    let (id, after) = (id.unwrap_or(0), without(&before, 0, &start.region, start.pool.as_ref()));
-    let find_stays = {
-        let after = after.clone();
-        move || staying_after(&before, &after, Some(&start.region))
-    };
-    let projection = async { if checked.is_some() { checked } else { project(&api, after).await } };
-    let (stays, projection) = tokio::join!(api.summaries.compute(find_stays), projection);
-    let Projection { shares: projected, is_measured: measured } = projection.unwrap_or_default();
-    let stays = stays.unwrap_or_default();
-    Ok(Json(DrillStarted { id, revision, change, projected, measured, stays }))
-}
-
-/// Estimates the shares of the regions in a state. Returns `None` if they are not ready in time.
-async fn project(api: &Api, state: Agreed) -> Option<Projection> {
-    let measured = api.asked_lately(PATIENCE).await.filter(|cells| is_representative(cells));
-    let shared = api.clone();
-    let work = move || {
-        let is_measured = measured.is_some();
-        let cells = measured.unwrap_or_else(|| shared.alike.of(&state));
-        Projection { shares: shares_per_mille(&cells, &state), is_measured }
-    };
-    api.summaries.compute(work).await
 }
 
 /// How long it is told that a drill was given up, ms.

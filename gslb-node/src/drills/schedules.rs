@@ -1,18 +1,19 @@
 //! Drills that are due each week.
 
-use crate::control::{Api, Params, Result, now_ms};
+use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{ReadParams, ScheduleLine, SchedulesReply};
 use gslb_state::State as Agreed;
 use gslb_state::drill::{Came, Schedule};
 use gslb_state::safety::week::WEEK_MS;
+use std::sync::Arc;
 
 /// `GET /v1/drill-schedules`: the weekly drills.
 pub(crate) async fn list(
-    api: Api,
+    context: Arc<Context>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<SchedulesReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+    let (state, read) = context.read(ask.consistency).await?;
     let now_ms = now_ms(&state);
     let schedules = state.drills.schedules.iter().map(|(name, of)| line(name, of, now_ms));
     let (revision, schedules) = (state.revision(), schedules.collect());

@@ -3,8 +3,8 @@
 //! What a step does shows only later: resolvers keep answers for their TTL, connections live on, and reports are some
 //! seconds old. So each step waits until the last one can be seen, and traffic returns only as far as it then fits.
 
+use crate::capacity::Capacity;
 use crate::capacity::balancers::used;
-use crate::control::Api;
 use gslb_data_path::demand::Kept;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
@@ -70,14 +70,14 @@ impl LoadLimiter {
     }
 
     /// What regions keep of their traffic for their limits, per mille; who is not named keeps all.
-    pub(crate) async fn look(&mut self, api: &Api, state: &State) -> &Kept {
+    pub(crate) async fn look(&mut self, capacity: &Capacity, state: &State) -> &Kept {
         let regions = &state.config.regions;
         // The others can shed no load any more.
         self.kept.retain(|region, _| is_limited(state, region));
         if self.kept.is_empty() && regions.values().all(|region| region.limits.is_none()) {
             return &self.kept;
         }
-        let loads = api.balancer_loads(state).await;
+        let loads = capacity.balancer_loads(state).await;
         let (now, mut uses) = (Instant::now(), BTreeMap::new());
         let mut over = Vec::new();
         for region in regions.values().filter(|region| state.is_enabled(&region.id)) {

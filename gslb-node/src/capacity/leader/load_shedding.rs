@@ -1,10 +1,9 @@
 //! Sheds load from regions over their capacity, and aborts drills that overload one.
 
 use super::load_limits::LoadLimiter;
+use crate::capacity::Capacity;
 use crate::capacity::loads::{Demand, overload};
 use crate::capacity::projection::without;
-use crate::control::Api;
-use crate::leader::propose;
 use gslb_data_path::demand::{Cells, Kept, capacities, spread};
 use gslb_state::drill::{AbortDrill, Drill, Phase};
 use gslb_state::{Command, SetLoadShedding, State};
@@ -22,19 +21,19 @@ const SLACK: u16 = 20;
 /// A region that is asked for more than this times what it can take does not wait.
 const URGENT: f64 = 1.02;
 
-pub(crate) async fn watch(api: &Api) {
-    let mut states = api.parts.cluster.watch();
+pub(crate) async fn watch(capacity: &Capacity) {
+    let mut states = capacity.context.cluster.watch();
     let mut last: Option<Instant> = None;
     let mut limiter = LoadLimiter::begin(&states.borrow());
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        let by_limits = limiter.look(api, &state).await.clone();
+        let by_limits = limiter.look(capacity, &state).await.clone();
         let is_idle = capacities(&state).is_empty() && state.load_shedding.is_empty();
         if !(is_idle && by_limits.is_empty()) {
-            let demand = api.demand().await;
-            let overloads = give_up_drills(api, &demand.cells, &state).await;
+            let demand = capacity.demand().await;
+            let overloads = give_up_drills(capacity, &demand.cells, &state).await;
             let limited = (by_limits, limiter.why.clone());
-            if !overloads && shed_load(api, (demand, limited), state, last).await {
+            if !overloads && shed_load(capacity, (demand, limited), state, last).await {
                 last = Some(Instant::now());
                 limiter.why = None;
             }
@@ -46,7 +45,7 @@ pub(crate) async fn watch(api: &Api) {
 }
 
 /// Gives drills up by which a region is asked for more than it can take; tells whether there was one.
-async fn give_up_drills(api: &Api, cells: &Cells, state: &State) -> bool {
+async fn give_up_drills(capacity: &Capacity, cells: &Cells, state: &State) -> bool {
     let takes = |drill: &&Drill| {
         !drill.overrules && matches!(drill.phase(), Phase::RampingDown | Phase::Holding)
     };
@@ -57,7 +56,10 @@ async fn give_up_drills(api: &Api, cells: &Cells, state: &State) -> bool {
         let out = without(&before, drill.id, &drill.region, drill.pool.as_ref());
         let Some(why) = overload((cells, &before), (cells, &out)) else { continue };
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
-        propose(api, Command::AbortDrill(AbortDrill { id: drill.id, taken, why })).await;
+        capacity
+            .context
+            .propose_as_leader(Command::AbortDrill(AbortDrill { id: drill.id, taken, why }))
+            .await;
         found = true;
     }
     found
@@ -65,7 +67,7 @@ async fn give_up_drills(api: &Api, cells: &Cells, state: &State) -> bool {
 
 /// Proposes what regions keep if it is another; tells whether it did.
 async fn shed_load(
-    api: &Api,
+    capacity: &Capacity,
     (demand, (by_limits, exceeded)): (Demand, (Kept, Option<String>)),
     state: Arc<State>,
     last: Option<Instant>,
@@ -95,7 +97,7 @@ async fn shed_load(
     };
     tracing::warn!(?kept, "load shedding changed: regions keep only part of their traffic");
     let command = Command::SetLoadShedding(SetLoadShedding { kept, why });
-    propose(api, command).await
+    capacity.context.propose_as_leader(command).await
 }
 
 /// What regions with a capacity keep now.

@@ -1,8 +1,7 @@
 //! Agrees on which part of its servers each load balancer has up, as probes hear of it: clients follow where the pool has
 //! `partial_weight`.
 
-use crate::control::Api;
-use crate::leader::propose;
+use crate::capacity::Capacity;
 use gslb_api::ProbeLine;
 use gslb_model::{Check, EndpointId};
 use gslb_state::health::PutServerShares;
@@ -15,16 +14,19 @@ const LOOK: Duration = Duration::from_secs(2);
 /// What changes by less moves no clients, percent: servers come and go all the time.
 const STEP: u8 = 10;
 
-pub(crate) async fn follow(api: &Api) {
+pub(crate) async fn follow(capacity: &Capacity) {
     loop {
         sleep(LOOK).await;
-        let state = api.parts.cluster.state();
+        let state = capacity.context.cluster.state();
         if state.server_shares.is_empty() && !is_told(&state) {
             continue;
         }
-        let shares = changed(&state.server_shares, &api.probes_of_all().await);
+        let shares = changed(&state.server_shares, &capacity.probes_of_all().await);
         if !shares.is_empty() {
-            propose(api, Command::PutServerShares(PutServerShares { shares })).await;
+            capacity
+                .context
+                .propose_as_leader(Command::PutServerShares(PutServerShares { shares }))
+                .await;
         }
     }
 }

@@ -1,0 +1,54 @@
+//! The metrics of declared capacities and of the load that load balancers report.
+
+use super::Capacity;
+use super::balancers::by_region;
+use crate::telemetry::{Exposition, by};
+use gslb_api::BalancerLoad;
+use gslb_model::RegionId;
+use gslb_state::State;
+use std::fmt;
+
+pub(crate) fn write_capacities(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+    let declared = || state.config.regions.values().filter(|region| region.capacity.is_some());
+    let most = declared().map(|region| (&region.id, region.answers_max().unwrap_or_default()));
+    let help = "Declared capacity of a region, in answers a second";
+    out.gauges("region_capacity_answers", help, by("region", most))?;
+    let kept = |region: &RegionId| f64::from(state.load_kept(region)) / 1_000.0;
+    let kept = declared().map(|region| (&region.id, kept(&region.id)));
+    let help = "Part of its traffic that a region keeps under load shedding; 1: all";
+    out.gauges("region_kept_ratio", help, by("region", kept))
+}
+
+pub(crate) fn write_balancers(
+    capacity: &Capacity,
+    state: &State,
+    out: &mut Exposition<'_>,
+) -> fmt::Result {
+    let loads = by_region(state, &capacity.probes.lines());
+    type Pick = fn(&BalancerLoad) -> Option<f64>;
+    let figures: [(&str, &str, Pick); 6] = [
+        ("servers", "Servers behind the load balancers of a region", |of| {
+            of.servers.map(|count| count as f64)
+        }),
+        ("servers_up", "Servers that the load balancers of a region have up", |of| {
+            of.servers_up.map(|count| count as f64)
+        }),
+        ("connections", "Open connections at the load balancers of a region", |of| {
+            of.connections.map(|count| count as f64)
+        }),
+        ("queue", "Requests that wait for a server at the load balancers of a region", |of| {
+            of.queue.map(|count| count as f64)
+        }),
+        ("error_ratio", "Part of the requests of a region that end with a server error", |of| {
+            of.errors_permille.map(|errors| f64::from(errors) / 1_000.0)
+        }),
+        ("response_seconds", "How long the servers of a region take to answer", |of| {
+            of.response_ms.map(|ms| ms as f64 / 1_000.0)
+        }),
+    ];
+    for (name, help, pick) in figures {
+        let told = loads.iter().filter_map(|(region, load)| Some((region, pick(load)?)));
+        out.gauges(&format!("region_{name}"), help, by("region", told))?;
+    }
+    Ok(())
+}
