@@ -22,13 +22,22 @@ pub(crate) use primary::prepared::{Prepared, has_other_transfers};
 pub(crate) use primary::sent::{PEER_PATH as SENT_PATH, Taker};
 pub(crate) use secondary::notify::PEER_PATH as NOTIFIED_PATH;
 
+use crate::context::Context;
+use crate::geoip::Geoip;
+use crate::serving::Serving;
+use crate::telemetry::{Exposition, by};
+use crate::trial::admission::Admission;
 use crate::zones;
 use std::collections::BTreeSet;
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-#[derive(Default)]
-pub(crate) struct Transfers {
+pub(crate) struct Zones {
+    context: Arc<Context>,
+    serving: Arc<Serving>,
+    geoip: Arc<Geoip>,
+    admission: Arc<Admission>,
     prepared: Mutex<Option<Arc<Prepared>>>,
     sent: Mutex<zones::primary::sent::Sent>,
     pub(crate) notified: zones::secondary::notify::Notified,
@@ -36,7 +45,34 @@ pub(crate) struct Transfers {
     silent: Mutex<BTreeSet<(String, SocketAddr)>>,
 }
 
-impl Transfers {
+impl Zones {
+    pub(crate) fn new(
+        context: Arc<Context>,
+        serving: Arc<Serving>,
+        geoip: Arc<Geoip>,
+        admission: Arc<Admission>,
+    ) -> Self {
+        let (prepared, sent, notified, silent) = Default::default();
+        Self { context, serving, geoip, admission, prepared, sent, notified, silent }
+    }
+
+    pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
+        let state = self.context.cluster.state();
+        let (mut current, mut stale, mut empty) = (0.0, 0.0, 0.0);
+        for zone in state.secondary_zones.values() {
+            *match (&zone.zone, &zone.failure) {
+                (Some(_), None) => &mut current,
+                (Some(_), Some(_)) => &mut stale,
+                (None, _) => &mut empty,
+            } += 1.0;
+        }
+        let zones = by("state", [("current", current), ("stale", stale), ("empty", empty)]);
+        let help = "Secondary zones: current, stale (refreshes fail) or empty (not transferred, or expired)";
+        out.gauges("secondary_zones", help, zones)?;
+        let help = "Addresses of secondary servers that do not answer the NOTIFY of this node";
+        out.gauge("secondaries_silent", help, self.silent().len() as f64)
+    }
+
     pub(crate) fn silent(&self) -> MutexGuard<'_, BTreeSet<(String, SocketAddr)>> {
         lock(&self.silent)
     }

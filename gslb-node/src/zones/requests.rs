@@ -8,8 +8,7 @@
 //! ```
 
 use super::signature::Authenticated;
-use super::{primary, secondary, update};
-use crate::control::api::ApiSlot;
+use super::{Zones, primary, secondary, update};
 use gslb_data_path::wire::code::rcode;
 use gslb_data_path::wire::header::{LENGTH, TC, write_answer};
 use gslb_data_path::wire::name;
@@ -22,7 +21,7 @@ use tokio::sync::{Semaphore, mpsc};
 
 /// What the sockets hand over to the node.
 pub(crate) struct DnsRequests {
-    api: ApiSlot,
+    zones: Arc<Zones>,
     /// The sockets have threads of their own, and Raft lives here.
     runtime: Handle,
     transfers: Arc<Semaphore>,
@@ -35,9 +34,9 @@ const WAITING: usize = 4;
 
 impl DnsRequests {
     /// Must be called within the runtime of the node.
-    pub(crate) fn new(api: ApiSlot) -> Self {
+    pub(crate) fn new(zones: Arc<Zones>) -> Self {
         let transfers = Arc::new(Semaphore::new(TRANSFERS));
-        Self { api, runtime: Handle::current(), transfers }
+        Self { zones, runtime: Handle::current(), transfers }
     }
 }
 
@@ -49,18 +48,16 @@ impl fmt::Debug for DnsRequests {
 
 impl Operations for DnsRequests {
     fn update(&self, message: Vec<u8>, source: SocketAddr) -> Answering {
-        let (api, runtime) = (self.api.get().cloned(), self.runtime.clone());
+        let (context, runtime) = (Arc::clone(&self.zones.context), self.runtime.clone());
         Box::pin(async move {
-            let Some(api) = api else { return Some(reply(&message, rcode::SERVFAIL)) };
             let answered =
-                runtime.spawn(async move { update::answer(&api, &message, source).await });
+                runtime.spawn(async move { update::answer(&context, &message, source).await });
             answered.await.ok()
         })
     }
 
     fn authenticate(&self, message: &[u8]) -> Result<SignAnswer, Vec<u8>> {
-        let api = self.api.get().ok_or_else(|| reply(message, rcode::SERVFAIL))?;
-        let asked = Authenticated::new(api, message)?;
+        let asked = Authenticated::new(&self.zones.context, message)?;
         let mut cut = reply(message, rcode::NOERROR);
         if let Some(flags) = cut.get_mut(2) {
             *flags |= TC;
@@ -75,10 +72,10 @@ impl Operations for DnsRequests {
     }
 
     fn notify(&self, message: Vec<u8>, source: SocketAddr) -> Answering {
-        let (api, source) = (self.api.get().cloned(), source.ip().to_canonical());
+        let (zones, source) = (Arc::clone(&self.zones), source.ip().to_canonical());
         let answered = self
             .runtime
-            .spawn(async move { secondary::notify::answer(&api?, &message, source).await });
+            .spawn(async move { secondary::notify::answer(&zones, &message, source).await });
         Box::pin(async move { answered.await.ok()? })
     }
 
@@ -89,17 +86,14 @@ impl Operations for DnsRequests {
         protocol: Protocol,
     ) -> mpsc::Receiver<Vec<u8>> {
         let (sender, messages) = mpsc::channel(WAITING);
-        let (api, running) = (self.api.get().cloned(), Arc::clone(&self.transfers));
+        let (zones, running) = (Arc::clone(&self.zones), Arc::clone(&self.transfers));
         self.runtime.spawn(async move {
-            let Some(api) = api else {
-                return drop(sender.send(reply(&message, rcode::SERVFAIL)).await);
-            };
             let request = primary::transfer::Request {
                 message,
                 source: source.ip().to_canonical(),
                 protocol,
             };
-            primary::transfer::answer(&api, request, &running, sender).await;
+            primary::transfer::answer(&zones, request, &running, sender).await;
         });
         messages
     }

@@ -1,7 +1,7 @@
 //! The routes that list zones, dynamic records and secondary servers.
 
-use super::SENT_PATH;
-use crate::control::{Api, Params, Result};
+use super::{SENT_PATH, Zones};
+use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::{
     PrimaryLine, ReadParams, RecordLine, RecordsReply, SecondariesReply, SecondaryLine,
@@ -13,10 +13,14 @@ use gslb_state::State as Agreed;
 use gslb_state::records::SingleRecord;
 use gslb_state::secondaries::{Client, Secondary};
 use std::cmp::Reverse;
+use std::sync::Arc;
 
 /// `GET /v1/zones`: every zone with its serial, and where secondary zones come from.
-pub(crate) async fn zones(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<ZonesReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn zones(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<ZonesReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |apex: &DnsName| {
         let zone = state.zone(apex);
         let servers = zone.map(|zone| zone.name_servers()).unwrap_or_default().into_iter();
@@ -50,10 +54,10 @@ fn primary(state: &Agreed, apex: &DnsName) -> Option<PrimaryLine> {
 
 /// `GET /v1/records`: the records that stand beside the traffic file.
 pub(crate) async fn records(
-    api: Api,
+    context: Arc<Context>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<RecordsReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |SingleRecord { zone, record, hidden }: SingleRecord<'_>| {
         let (rtype, data) = presentation(record);
         let (zone, name) = (zone.to_string(), record.owner_name().to_string());
@@ -65,12 +69,12 @@ pub(crate) async fn records(
 
 /// `GET /v1/secondaries`: the secondary servers, and the last transfer of each zone to them.
 pub(crate) async fn secondaries(
-    api: Api,
+    zones: Arc<Zones>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<SecondariesReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
-    let mut transfers: Vec<TransferLine> = api.listed_by_others(SENT_PATH).await;
-    transfers.extend(api.transfers_sent());
+    let (state, read) = zones.context.read(ask.consistency).await?;
+    let mut transfers: Vec<TransferLine> = zones.context.listed_by_others(SENT_PATH).await;
+    transfers.extend(zones.transfers_sent());
     transfers.retain(|of| state.secondaries.contains_key(&of.secondary));
     let taker = |of: &TransferLine| (of.secondary.clone(), of.zone.clone(), of.address);
     transfers.sort_by_cached_key(|of| (taker(of), Reverse(of.at_ms)));

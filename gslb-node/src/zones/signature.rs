@@ -1,7 +1,7 @@
 //! Checks the signatures of messages, and signs the answers (RFC 8945 5.2, 5.3).
 
 use super::requests::reply;
-use crate::control::Api;
+use crate::context::Context;
 use crate::tsig::keys::{Signer, now_s};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use gslb_data_path::wire::code::rcode;
@@ -24,8 +24,8 @@ pub(crate) struct Authenticated {
 impl Authenticated {
     /// # Errors
     /// The answer that says what is wrong with the signature.
-    pub(crate) fn new(api: &Api, message: &[u8]) -> Result<Self, Vec<u8>> {
-        let now_s = now_s(api);
+    pub(crate) fn new(context: &Context, message: &[u8]) -> Result<Self, Vec<u8>> {
+        let now_s = now_s(context);
         let Some(tsig) = Tsig::of(message) else { return Err(reply(message, rcode::REFUSED)) };
         if !tsig.is_sound {
             return Err(reply(message, rcode::FORMERR));
@@ -37,12 +37,12 @@ impl Authenticated {
             tsig.answer(&mut answer, (code, now_s), sign, PAYLOAD.into());
             answer
         };
-        let state = api.parts.cluster.state();
+        let state = context.cluster.state();
         let name = DnsName::from_wire(&tsig.key).ok();
         let found = name.and_then(|name| Some((state.tsig_keys.get(&name)?.clone(), name)));
         let Some((key, name)) = found else { return Err(refused(error::BADKEY, None)) };
         let is_meant = |of: &Signer| of.algorithm.eq_ignore_ascii_case(&tsig.algorithm);
-        let Some(signer) = Signer::named(api, &name).ok().filter(is_meant) else {
+        let Some(signer) = Signer::named(context, &name).ok().filter(is_meant) else {
             return Err(refused(error::BADKEY, None));
         };
         if !signer.may_have(tsig.mac.len()) {

@@ -1,7 +1,7 @@
 //! Secondary zones that cannot be refreshed, and secondary servers that do not follow.
 
+use super::Zones;
 use crate::context::words::span_words;
-use crate::control::Api;
 use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
 use gslb_state::State;
@@ -35,12 +35,12 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
     warnings
 }
 
-pub(crate) fn secondary_warnings(api: &Api, state: &State) -> Vec<String> {
+pub(crate) fn secondary_warnings(zones: &Zones, state: &State) -> Vec<String> {
     let without_key = state.secondaries.iter().filter_map(|(name, of)| {
         let key = of.key.as_ref().filter(|key| !state.tsig_keys.contains_key(*key))?;
         Some(format!("secondary {name} gets no zones: its key {key} was removed"))
     });
-    let silent = api.transfers.silent();
+    let silent = zones.silent();
     let silent = silent.iter().map(|(name, address)| {
         format!(
             "secondary {name} does not answer NOTIFY at {address}: it may give old answers until its next refresh. \

@@ -1,6 +1,6 @@
 //! Packs the records of a transfer into messages (RFC 5936 2.2), each signed if the request was (RFC 8945 5.3.1).
 
-use crate::control::Api;
+use crate::context::Context;
 use crate::tsig::keys::now_s;
 use crate::zones::requests::reply;
 use crate::zones::signature::Authenticated;
@@ -17,7 +17,7 @@ const FULL: usize = 16 << 10;
 const APEX: [u8; 2] = [0xc0, LENGTH as u8];
 
 pub(crate) struct Messages<'a> {
-    api: &'a Api,
+    context: &'a Context,
     signed: Option<&'a Authenticated>,
     sender: &'a Sender<Vec<u8>>,
     /// Header and question.
@@ -29,13 +29,13 @@ pub(crate) struct Messages<'a> {
 
 impl<'a> Messages<'a> {
     pub(crate) fn new(
-        api: &'a Api,
+        context: &'a Context,
         request: &[u8],
         has_edns: bool,
         signed: Option<&'a Authenticated>,
         sender: &'a Sender<Vec<u8>>,
     ) -> Self {
-        Self { api, signed, sender, head: reply(request, rcode::NOERROR), has_edns, last: None }
+        Self { context, signed, sender, head: reply(request, rcode::NOERROR), has_edns, last: None }
     }
 
     pub(crate) async fn refuse(&mut self, code: u16) {
@@ -72,7 +72,7 @@ impl<'a> Messages<'a> {
         }
         self.last = self.signed.map(|signed| match &self.last {
             None => signed.sign(&mut message),
-            Some(last) => signed.sign_next(&mut message, now_s(self.api), last),
+            Some(last) => signed.sign_next(&mut message, now_s(self.context), last),
         });
         self.sender.send(message).await.is_ok()
     }

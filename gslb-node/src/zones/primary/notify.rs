@@ -3,8 +3,8 @@
 //! Every member does, once it serves the serial itself: a secondary takes a NOTIFY only from the nodes that it knows, and
 //! asks at once.
 
-use crate::control::Api;
 use crate::tsig::keys::{Signer, now_s};
+use crate::zones::Zones;
 use crate::zones::exchange::Exchange;
 use crate::zones::schedule::Schedule;
 use futures::future::join_all;
@@ -35,16 +35,16 @@ const AT_ONCE: usize = 16;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// `own` are the addresses at which this node alone answers DNS.
-pub(crate) async fn notify_secondaries(api: Api, own: Vec<IpAddr>) {
-    let mut states = api.parts.cluster.watch();
+pub(crate) async fn notify_secondaries(zones: Arc<Zones>, own: Vec<IpAddr>) {
+    let mut states = zones.context.cluster.watch();
     loop {
         let secondaries = Arc::clone(&states.borrow_and_update().secondaries);
-        api.transfers.silent().clear();
+        zones.silent().clear();
         let mut targets = Vec::new();
         for (name, secondary) in secondaries.iter() {
             for address in secondary.notify.iter().copied() {
                 let source = source_for(address.ip(), &own);
-                targets.push(Target { api: &api, name, secondary, address, source }.follow());
+                targets.push(Target { zones: &zones, name, secondary, address, source }.follow());
             }
         }
         let follow = async {
@@ -71,7 +71,7 @@ fn source_for(target: IpAddr, own: &[IpAddr]) -> IpAddr {
 }
 
 struct Target<'a> {
-    api: &'a Api,
+    zones: &'a Zones,
     name: &'a str,
     secondary: &'a Secondary,
     address: SocketAddr,
@@ -89,7 +89,7 @@ struct Open {
 impl Target<'_> {
     async fn follow(self) {
         let (mut states, mut served) =
-            (self.api.parts.cluster.watch(), self.api.parts.served.clone());
+            (self.zones.context.cluster.watch(), self.zones.context.served.clone());
         let mut known = Arc::<SharedMap<DnsName, u32>>::default();
         let (mut open, mut silent_rounds) = (Open::default(), 0);
         loop {
@@ -127,21 +127,23 @@ impl Target<'_> {
         if due.is_empty() {
             return;
         }
-        let signer = self.secondary.key.as_ref().and_then(|key| Signer::named(self.api, key).ok());
+        let signer = self
+            .secondary
+            .key
+            .as_ref()
+            .and_then(|key| Signer::named(&self.zones.context, key).ok());
         let sent = join_all(due.iter().map(|apex| self.send(apex, signer.as_ref()))).await;
         let target = (self.name.to_owned(), self.address);
         match sent.first() {
             Some(Err(error)) if sent.iter().all(Result::is_err) => {
                 *silent_rounds = silent_rounds.saturating_add(1);
-                if *silent_rounds >= ROUNDS_UNTIL_WARNING
-                    && self.api.transfers.silent().insert(target)
-                {
+                if *silent_rounds >= ROUNDS_UNTIL_WARNING && self.zones.silent().insert(target) {
                     tracing::warn!(secondary = self.name, address = %self.address, %error, "NOTIFY is not answered");
                 }
             }
             _ => {
                 *silent_rounds = 0;
-                self.api.transfers.silent().remove(&target);
+                self.zones.silent().remove(&target);
             }
         }
         for (apex, sent) in due.into_iter().zip(sent) {
@@ -157,8 +159,11 @@ impl Target<'_> {
 
     /// Any answer ends it (RFC 1996 3.6): a secondary refuses those of the nodes that it does not transfer from.
     async fn send(&self, apex: &DnsName, signer: Option<&Signer>) -> io::Result<()> {
-        let mut exchange =
-            Exchange::new(request(0, NOTIFY | AA, apex, rtype::SOA), signer, now_s(self.api));
+        let mut exchange = Exchange::new(
+            request(0, NOTIFY | AA, apex, rtype::SOA),
+            signer,
+            now_s(&self.zones.context),
+        );
         let socket = UdpSocket::bind((self.source, 0)).await?;
         socket.connect(self.address).await?;
         socket.send(&exchange.request).await?;
@@ -168,7 +173,7 @@ impl Target<'_> {
                 let length = socket.recv(&mut buffer).await?;
                 let answer = buffer.get(..length).unwrap_or_default();
                 if exchange.is_answer(answer) {
-                    return io::Result::Ok(exchange.check(answer, now_s(self.api)));
+                    return io::Result::Ok(exchange.check(answer, now_s(&self.zones.context)));
                 }
             }
         };

@@ -1,7 +1,6 @@
 //! The steered answers, keys and zones that secondary servers get.
 
-use crate::control::Api;
-use crate::zones::lock;
+use crate::zones::{Zones, lock};
 use gslb_data_path::compile::explain::client_in;
 use gslb_data_path::compile::{SteeredRecords, ZoneCopy, ZoneKeys};
 use gslb_model::digest::sha256;
@@ -30,10 +29,10 @@ pub(crate) struct Prepared {
     steered: BTreeMap<Client, SteeredRecords>,
 }
 
-impl Api {
+impl Zones {
     /// Returns the data for transfers at `state`, and reuses it for all zones while it stays valid. It blocks.
     pub(crate) fn prepared(&self, state: &Arc<State>) -> Result<Arc<Prepared>, String> {
-        let mut last = lock(&self.transfers.prepared);
+        let mut last = lock(&self.prepared);
         if let Some(known) = last.as_ref().filter(|known| known.is_valid_for(state)) {
             return Ok(Arc::clone(known));
         }
@@ -43,9 +42,9 @@ impl Api {
 
 impl Prepared {
     /// It blocks.
-    pub(crate) fn new(api: &Api, state: &Arc<State>) -> Result<Self, String> {
-        let (published, keys) = api.parts.local.compile_aside(&state.if_all_healthy())?;
-        let (config, places) = (state.served_config(), api.parts.local.places());
+    pub(crate) fn new(zones: &Zones, state: &Arc<State>) -> Result<Self, String> {
+        let (published, keys) = zones.serving.compile_aside(&state.if_all_healthy())?;
+        let (config, places) = (state.served_config(), zones.geoip.table());
         let records = |client: Client| {
             let address = match client {
                 Client::Unknown => UNKNOWN,

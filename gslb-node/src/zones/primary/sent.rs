@@ -3,8 +3,7 @@
 //! They are kept for each server apart. Nodes make other ECDSA signatures of the same records, so the serial alone does
 //! not say what a server has.
 
-use crate::control::Api;
-use crate::zones::lock;
+use crate::zones::{Zones, lock};
 use gslb_api::TransferLine;
 use gslb_data_path::compile::ZoneCopy;
 use gslb_model::DnsName;
@@ -61,9 +60,9 @@ impl Sent {
     }
 }
 
-impl Api {
+impl Zones {
     pub(crate) fn sent_copy(&self, taker: &Taker, serial: u32) -> Option<Arc<ZoneCopy>> {
-        let sent = lock(&self.transfers.sent);
+        let sent = lock(&self.sent);
         sent.all.get(taker)?.copies().find(|copy| copy.serial == serial).cloned()
     }
 
@@ -75,7 +74,7 @@ impl Api {
         before: Option<Arc<ZoneCopy>>,
     ) {
         let last = Last { copy, before, at_ms: gslb_clock::unix_ms() };
-        let mut sent = lock(&self.transfers.sent);
+        let mut sent = lock(&self.sent);
         sent.remove(&taker);
         while sent.bytes + last.bytes() > BYTES_MAX
             && let Some((_, oldest)) = sent.by_age.pop_first()
@@ -93,9 +92,9 @@ impl Api {
             zone: taker.zone.to_string(),
             address: taker.address,
             serial: last.copy.serial,
-            node: self.parts.identity.name.clone(),
+            node: self.context.identity.name.clone(),
             at_ms: last.at_ms,
         };
-        lock(&self.transfers.sent).all.iter().map(line).collect()
+        lock(&self.sent).all.iter().map(line).collect()
     }
 }

@@ -1,9 +1,8 @@
 //! Answers requests for a zone transfer (AXFR, RFC 5936; IXFR, RFC 1995).
 
 use super::messages::Messages;
-use crate::control::Api;
-use crate::zones::Taker;
 use crate::zones::signature::Authenticated;
+use crate::zones::{Taker, Zones};
 use gslb_data_path::compile::ZoneCopy;
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::records::Reader;
@@ -44,22 +43,23 @@ struct Wanted {
 type Refusal = (u16, String);
 
 pub(crate) async fn answer(
-    api: &Api,
+    zones: &Arc<Zones>,
     request: Request,
     running: &Semaphore,
     sender: Sender<Vec<u8>>,
 ) {
     let message = &request.message;
-    let signed = Tsig::of(message).map(|_| Authenticated::new(api, message)).transpose();
+    let signed = Tsig::of(message).map(|_| Authenticated::new(&zones.context, message)).transpose();
     let signed = match signed {
         Ok(signed) => signed,
         Err(refused) => return drop(sender.send(refused).await),
     };
     let wanted = Wanted::read(message);
     let has_edns = wanted.as_ref().is_some_and(|wanted| wanted.has_edns);
-    let mut messages = Messages::new(api, message, has_edns, signed.as_ref(), &sender);
+    let mut messages = Messages::new(&zones.context, message, has_edns, signed.as_ref(), &sender);
     let Some(wanted) = wanted else { return messages.refuse(rcode::FORMERR).await };
-    let transfer = Transfer { api, state: api.parts.cluster.state(), request: &request, wanted };
+    let transfer =
+        Transfer { zones, state: zones.context.cluster.state(), request: &request, wanted };
     if let Err((code, why)) = transfer.send(signed.as_ref(), running, &mut messages).await {
         // Whoever has no key may send any number of these.
         let (zone, source) = (&transfer.wanted.apex, request.source);
@@ -94,7 +94,7 @@ impl Wanted {
 }
 
 struct Transfer<'a> {
-    api: &'a Api,
+    zones: &'a Arc<Zones>,
     state: Arc<State>,
     request: &'a Request,
     wanted: Wanted,
@@ -125,7 +125,7 @@ impl Transfer<'_> {
         let copy = Arc::new(self.copy(taker.as_ref()).await.map_err(|why| failed(&why))?);
         let serial = copy.serial;
         let before = taker.as_ref().zip(self.wanted.since);
-        let before = before.and_then(|(taker, since)| self.api.sent_copy(taker, since));
+        let before = before.and_then(|(taker, since)| self.zones.sent_copy(taker, since));
         let soa = [copy.soa.as_ref()];
         let (form, is_whole) = match &before {
             Some(old) => {
@@ -140,7 +140,7 @@ impl Transfer<'_> {
             tracing::warn!(zone = %apex, %source, form, "a zone transfer broke off");
         } else if let Some(taker) = taker {
             tracing::info!(zone = %apex, %source, secondary = taker.secondary, form, serial, "zone transferred");
-            self.api.note_sent(taker, copy, before);
+            self.zones.note_sent(taker, copy, before);
         }
         Ok(())
     }
@@ -174,7 +174,7 @@ impl Transfer<'_> {
     }
 
     async fn copy(&self, taker: Option<&Taker>) -> Result<ZoneCopy, String> {
-        let (api, apex) = (self.api.clone(), self.wanted.apex.clone());
+        let (zones, apex) = (self.zones.clone(), self.wanted.apex.clone());
         let secondary = taker.and_then(|of| self.state.secondaries.get(&of.secondary)).cloned();
         let state = match secondary {
             Some(_) => self.state_with_its_serial().await,
@@ -183,7 +183,7 @@ impl Transfer<'_> {
         let copy = move || {
             let zone = state.zone(&apex).ok_or("the zone has no records")?;
             if let Some(secondary) = secondary {
-                return api.prepared(&state)?.copy(&state, &apex, &secondary);
+                return zones.prepared(&state)?.copy(&state, &apex, &secondary);
             }
             // What a program can change: no steered names, and no signatures.
             let serial = state.serials.get(&apex).copied().unwrap_or_default();
@@ -196,13 +196,14 @@ impl Transfer<'_> {
 
     /// New steered answers under the old serial would stay on the secondary, should the change be undone at once.
     async fn state_with_its_serial(&self) -> Arc<State> {
-        let (mut states, end) = (self.api.parts.cluster.watch(), Instant::now() + NEW_SERIAL);
+        let (mut states, end) = (self.zones.context.cluster.watch(), Instant::now() + NEW_SERIAL);
         loop {
             let state = Arc::clone(&states.borrow_and_update());
-            let (api, of, apex) = (self.api.clone(), Arc::clone(&state), self.wanted.apex.clone());
+            let (zones, of, apex) =
+                (self.zones.clone(), Arc::clone(&state), self.wanted.apex.clone());
             let is_behind = move || {
                 let known = of.transfer_digests.get(&apex);
-                api.prepared(&of).is_ok_and(|now| now.digest(&apex).as_ref() != known)
+                zones.prepared(&of).is_ok_and(|now| now.digest(&apex).as_ref() != known)
             };
             if !spawn_blocking(is_behind).await.unwrap_or_default()
                 || Instant::now() >= end

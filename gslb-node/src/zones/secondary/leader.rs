@@ -1,10 +1,9 @@
 //! Keeps secondary zones up to date: on NOTIFY, and by the refresh, retry and expire of their SOA records.
 
 use super::refresh::refresh;
-use crate::control::Api;
-use crate::leader::propose;
 use crate::probe::TlsSettings;
 use crate::trial::admission::Subject;
+use crate::zones::Zones;
 use crate::zones::schedule::Schedule;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -50,8 +49,8 @@ struct Timers {
     regular: Schedule,
 }
 
-pub(crate) async fn follow(api: &Api) {
-    let (mut states, tls) = (api.parts.cluster.watch(), TlsSettings::default());
+pub(crate) async fn follow(zones: &Zones) {
+    let (mut states, tls) = (zones.context.cluster.watch(), TlsSettings::default());
     let (mut timers, mut running) = (Timers::default(), FuturesUnordered::new());
     let mut seen = Arc::<State>::default();
     loop {
@@ -63,19 +62,19 @@ pub(crate) async fn follow(api: &Api) {
             && let Some((apex, timer)) = timers.start_due(now)
         {
             let is_hurried = std::mem::take(&mut timer.is_hurried);
-            running.push(keep_up(api, apex, timer.confirmed_ms, is_hurried, &tls));
+            running.push(keep_up(zones, apex, timer.confirmed_ms, is_hurried, &tls));
         }
         let next = timers.next_due().filter(|_| running.len() < AT_ONCE);
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
             () = sleep_until(next.unwrap_or(now)), if next.is_some() => {}
-            zones = api.transfers.notified.take() => for apex in zones {
+            notified = zones.notified.take() => for apex in notified {
                 timers.update(&apex, Timer::hurry);
             },
             Some((apex, confirmed_ms)) = running.next() => {
                 // The zone may have been removed meanwhile. Its timer goes with the next state.
-                let zone = api.parts.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
-                timers.update(&apex, |timer| timer.set(&zone, confirmed_ms, api.parts.cluster.voters_ms()));
+                let zone = zones.context.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
+                timers.update(&apex, |timer| timer.set(&zone, confirmed_ms, zones.context.cluster.voters_ms()));
             }
         }
     }
@@ -176,27 +175,28 @@ fn pause_s(soa: Option<Soa>, failures: u32) -> u32 {
 
 /// Refreshes a zone that was last confirmed then, and logs what is news; gives the time if it is confirmed now.
 async fn keep_up(
-    api: &Api,
+    zones: &Zones,
     apex: DnsName,
     last_ms: u64,
     is_hurried: bool,
     tls: &TlsSettings,
 ) -> (DnsName, Option<u64>) {
-    let state = api.parts.cluster.state();
+    let state = zones.context.cluster.state();
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
     // Without news from the primary or an operator, a zone that was too large would only be refused again.
-    let is_held = !is_hurried && api.refusals.is_recent(&Subject::Transfer(apex.clone()));
+    let is_held =
+        !is_hurried && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
     let refreshed = match known.failure.clone().filter(|_| is_held) {
         Some(refusal) => Err(refusal),
-        None => refresh(api, &state, &apex, is_hurried, tls).await,
+        None => refresh(&zones.context, &state, &apex, is_hurried, tls).await,
     };
     let failure = match refreshed {
-        Ok(Some(zone)) => put(api, known.clone(), zone).await.err(),
+        Ok(Some(zone)) => put(zones, known.clone(), zone).await.err(),
         Ok(None) => None,
         Err(why) => Some(why),
     };
     let failure = failure.map(|why| why.chars().take(REASON_LEN_MAX).collect::<String>());
-    let (state, now_ms) = (api.parts.cluster.state(), api.parts.cluster.voters_ms());
+    let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
     let confirmed_ms = failure.is_none().then_some(now_ms);
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
     let is_due = known.expires_ms().is_some_and(|expires_ms| match failure {
@@ -212,15 +212,15 @@ async fn keep_up(
             confirmed_ms: confirmed_ms.unwrap_or(last_ms),
             failure,
         };
-        propose(api, Command::NoteRefresh(note)).await;
+        zones.context.propose_as_leader(Command::NoteRefresh(note)).await;
     }
     (apex, confirmed_ms)
 }
 
-async fn put(api: &Api, known: SecondaryZone, zone: Zone) -> Result<(), String> {
+async fn put(zones: &Zones, known: SecondaryZone, zone: Zone) -> Result<(), String> {
     let (apex, serial, records) =
         (zone.name.clone(), zone.soa().map(|soa| soa.serial), zone.records.len());
-    let (state, now_ms) = (api.parts.cluster.state(), api.parts.cluster.voters_ms());
+    let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
     // What would be refused is not staged, with every retry.
     let cut = move || {
         if let Err(Reply::Refused { message, .. }) = state.check_transfer(&zone) {
@@ -233,17 +233,17 @@ async fn put(api: &Api, known: SecondaryZone, zone: Zone) -> Result<(), String> 
     let (chunks, put) = spawn_blocking(cut).await.map_err(|error| error.to_string())??;
     let chunks = chunks.into_iter().map(|bytes| Command::StageChunk(StageChunk { bytes }));
     for command in chunks.chain([Command::PutTransfer(put)]) {
-        match api.parts.cluster.propose_within(command, Origin::new("leader"), PUT).await {
+        match zones.context.cluster.propose_within(command, Origin::new("leader"), PUT).await {
             Ok(Reply::Done { .. }) => {}
             Ok(Reply::Refused { code, message, .. }) => {
                 let too_large = (code == RefusalCode::Limit).then_some(message.as_str());
-                api.refusals.record_transfer(&apex, too_large);
+                zones.admission.refusals.record_transfer(&apex, too_large);
                 return Err(message);
             }
             Err(error) => return Err(error.to_string()),
         }
     }
-    api.refusals.record_transfer(&apex, None);
+    zones.admission.refusals.record_transfer(&apex, None);
     tracing::info!(zone = %apex, serial, records, "secondary zone transferred");
     Ok(())
 }

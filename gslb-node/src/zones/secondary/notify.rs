@@ -1,9 +1,9 @@
 //! Handles a NOTIFY from the primary of a secondary zone (RFC 1996). Any member accepts it and informs the leader.
 
-use crate::control::Api;
-use crate::zones::lock;
+use crate::context::Context;
 use crate::zones::requests::reply;
 use crate::zones::signature::Authenticated;
+use crate::zones::{Zones, lock};
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::header::{AA, LENGTH, write_answer};
 use gslb_data_path::wire::records::Reader;
@@ -15,15 +15,17 @@ use std::sync::Mutex;
 use tokio::sync::Notify;
 
 /// None: the leader cannot be told. Without an answer the primary sends it again (RFC 1996 3.6).
-pub(crate) async fn answer(api: &Api, message: &[u8], source: IpAddr) -> Option<Vec<u8>> {
-    let signed = match Tsig::of(message).map(|_| Authenticated::new(api, message)).transpose() {
-        Ok(signed) => signed,
-        Err(refused) => return Some(refused),
-    };
-    let (flags, code) = match zone_of(api, message, signed.as_ref().map(|of| &of.name), source) {
-        Ok(apex) => api.tell_leader_of_notify(&apex).await.then_some((AA, rcode::NOERROR))?,
-        Err(code) => (0, code),
-    };
+pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Option<Vec<u8>> {
+    let signed =
+        match Tsig::of(message).map(|_| Authenticated::new(&zones.context, message)).transpose() {
+            Ok(signed) => signed,
+            Err(refused) => return Some(refused),
+        };
+    let (flags, code) =
+        match zone_of(&zones.context, message, signed.as_ref().map(|of| &of.name), source) {
+            Ok(apex) => zones.tell_leader_of_notify(&apex).await.then_some((AA, rcode::NOERROR))?,
+            Err(code) => (0, code),
+        };
     let mut answer = reply(message, code);
     let questions = u16::from(answer.len() > LENGTH);
     write_answer(&mut answer, flags, code, [questions, 0, 0, 0]);
@@ -36,7 +38,7 @@ pub(crate) async fn answer(api: &Api, message: &[u8], source: IpAddr) -> Option<
 /// The zone that is to be refreshed, or the code of the refusal. The serial that the message may have is no more than a
 /// hint (RFC 1996 3.7).
 fn zone_of(
-    api: &Api,
+    context: &Context,
     message: &[u8],
     key: Option<&DnsName>,
     source: IpAddr,
@@ -46,10 +48,10 @@ fn zone_of(
     if question.rtype != rtype::SOA || question.class != class::IN {
         return Err(rcode::NOTIMP);
     }
-    let primaries = api.parts.cluster.state().primaries(&question.name).ok_or(rcode::NOTAUTH)?;
+    let primaries = context.cluster.state().primaries(&question.name).ok_or(rcode::NOTAUTH)?;
     let is_known = primaries.addresses.iter().any(|at| at.ip() == source)
         || key.is_some_and(|key| primaries.key.as_ref() == Some(key));
-    if !is_known || api.parts.cluster.is_observer() {
+    if !is_known || context.cluster.is_observer() {
         tracing::debug!(zone = %question.name, %source, "NOTIFY refused: it is not of a primary, or this is an observer");
         return Err(rcode::REFUSED);
     }
@@ -72,12 +74,12 @@ impl Notified {
     }
 }
 
-impl Api {
+impl Zones {
     /// False: the leader cannot be reached.
     pub(crate) async fn tell_leader_of_notify(&self, apex: &DnsName) -> bool {
-        let cluster = &self.parts.cluster;
+        let cluster = &self.context.cluster;
         match cluster.status().leader {
-            Some(leader) if leader == self.node_id() => {
+            Some(leader) if leader == self.context.node_id() => {
                 self.note_notify(&apex.to_string());
                 true
             }
@@ -89,10 +91,10 @@ impl Api {
     }
 
     pub(crate) fn note_notify(&self, apex: &str) {
-        let state = self.parts.cluster.state();
+        let state = self.context.cluster.state();
         if let Some(apex) = apex.parse().ok().filter(|of| state.secondary_zones.contains_key(of)) {
-            lock(&self.transfers.notified.zones).insert(apex);
-            self.transfers.notified.wake.notify_one();
+            lock(&self.notified.zones).insert(apex);
+            self.notified.wake.notify_one();
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::connection::Connection;
 use super::received::{Received, answers};
-use crate::control::Api;
+use crate::context::Context;
 use crate::probe::TlsSettings;
 use crate::tsig::keys::{Signer, now_s};
 use crate::zones::exchange::Exchange;
@@ -26,7 +26,7 @@ const TRANSFER: Duration = Duration::from_secs(1_800);
 const OTHERS: Duration = Duration::from_secs(1);
 
 struct Refresh<'a> {
-    api: &'a Api,
+    context: &'a Context,
     apex: &'a DnsName,
     primaries: Primaries,
     signer: Option<Signer>,
@@ -41,7 +41,7 @@ struct Refresh<'a> {
 /// # Errors
 /// Why no primary confirmed it, or why a later one could not be had.
 pub(crate) async fn refresh(
-    api: &Api,
+    context: &Context,
     state: &State,
     apex: &DnsName,
     expects_news: bool,
@@ -51,9 +51,9 @@ pub(crate) async fn refresh(
     else {
         return Ok(None);
     };
-    let signer = primaries.key.as_ref().map(|key| Signer::named(api, key)).transpose()?;
+    let signer = primaries.key.as_ref().map(|key| Signer::named(context, key)).transpose()?;
     let may_be_signed = primaries.is_catalog || state.dnssec.contains_key(apex);
-    let refresh = &Refresh { api, apex, primaries, signer, tls, may_be_signed };
+    let refresh = &Refresh { context, apex, primaries, signer, tls, may_be_signed };
     let base = known.zone.as_ref().filter(|_| !known.wants_all);
     let own = base.and_then(|zone| zone.soa()).map(|soa| soa.serial);
     let ask = |at: &SocketAddr| {
@@ -99,7 +99,7 @@ impl Refresh<'_> {
         request: Vec<u8>,
     ) -> Result<(Connection, Exchange<'_>), String> {
         let mut connection = Connection::open(at, self.primaries.tls.as_ref(), self.tls).await?;
-        let exchange = Exchange::new(request, self.signer.as_ref(), now_s(self.api));
+        let exchange = Exchange::new(request, self.signer.as_ref(), now_s(self.context));
         connection.send(&exchange.request).await?;
         Ok((connection, exchange))
     }
@@ -108,7 +108,7 @@ impl Refresh<'_> {
         let (mut connection, mut exchange) =
             self.ask(at, request(0, 0, self.apex, rtype::SOA)).await?;
         let answer = connection.receive().await?;
-        exchange.check(&answer, now_s(self.api))?;
+        exchange.check(&answer, now_s(self.context))?;
         let is_authoritative = answer.get(2).is_some_and(|flags| flags & AA != 0);
         let records = answers(&answer)?;
         let soa = records.iter().find(|of| of.rtype == rtype::SOA && of.owner == *self.apex);
@@ -147,7 +147,7 @@ impl Refresh<'_> {
             let mut received = Received::new(self.apex.clone(), base.cloned());
             while !received.is_done() {
                 let message = connection.receive().await?;
-                exchange.check(&message, now_s(self.api))?;
+                exchange.check(&message, now_s(self.context))?;
                 received.add(&message)?;
                 // The API has the same threads.
                 tokio::task::yield_now().await;

@@ -1,7 +1,7 @@
 //! An observer has no keys: it passes an update on as it came, and the signed answer back (RFC 2136 6).
 
 use super::{Answered, agree};
-use crate::control::{Api, ApiError, Result};
+use crate::context::{ApiError, Context, Result};
 use crate::zones::requests::reply;
 use axum::body::Bytes;
 use axum::{Extension, Json};
@@ -9,6 +9,7 @@ use gslb_data_path::wire::code::rcode;
 use gslb_identity::Peer;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 pub(crate) const PEER_PATH: &str = "/v1/dns-update";
 
@@ -19,9 +20,9 @@ struct Forwarded {
 }
 
 /// Sends an update to the node that is followed, which may be an observer in turn.
-pub(crate) async fn to_member(api: &Api, message: &[u8], source: IpAddr) -> Answered {
+pub(crate) async fn to_member(context: &Context, message: &[u8], source: IpAddr) -> Answered {
     let body = serde_json::to_vec(&Forwarded { message: message.to_vec(), source });
-    let told = api.parts.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
+    let told = context.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
     let read = |body: Bytes| serde_json::from_slice(&body).map_err(|error| error.to_string());
     told.and_then(read).unwrap_or_else(|why| {
         tracing::info!(%source, why, "cannot pass a DNS update on");
@@ -31,15 +32,14 @@ pub(crate) async fn to_member(api: &Api, message: &[u8], source: IpAddr) -> Answ
 
 /// What an observer passes on. It gains nothing by that: the update has to be signed as any other.
 pub(crate) async fn from_observer(
-    api: Api,
+    context: Arc<Context>,
     Extension(peer): Extension<Peer>,
     body: Bytes,
 ) -> Result<Json<Answered>> {
-    if !matches!(peer, Peer::Observer(id) if api.parts.cluster.state().observers.contains_key(&id))
-    {
+    if !matches!(peer, Peer::Observer(id) if context.cluster.state().observers.contains_key(&id)) {
         return Err(ApiError::forbidden("only observers may use this path"));
     }
     let Forwarded { message, source } =
         serde_json::from_slice(&body).map_err(|error| ApiError::bad_request(error.to_string()))?;
-    Ok(Json(agree(&api, &message, source).await))
+    Ok(Json(agree(&context, &message, source).await))
 }

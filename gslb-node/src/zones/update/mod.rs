@@ -10,7 +10,7 @@ mod read;
 
 use super::requests::reply;
 use super::signature::Authenticated;
-use crate::control::Api;
+use crate::context::Context;
 use gslb_consensus::raft::Origin;
 use gslb_data_path::wire::code::{option, rcode};
 use gslb_data_path::wire::edns::Edns;
@@ -47,33 +47,33 @@ pub(crate) struct Refusal {
     pub(crate) why: String,
 }
 
-pub(crate) async fn answer(api: &Api, message: &[u8], source: SocketAddr) -> Vec<u8> {
-    let Answered { answer, revision } = agree(api, message, source.ip()).await;
+pub(crate) async fn answer(context: &Context, message: &[u8], source: SocketAddr) -> Vec<u8> {
+    let Answered { answer, revision } = agree(context, message, source.ip()).await;
     // Programs such as Terraform ask for their records at once, and forget those that are not there.
     if let Some(revision) = revision {
-        let mut served = api.parts.served.clone();
+        let mut served = context.served.clone();
         let _ = timeout(SERVED_WITHIN, served.wait_for(|served| *served >= revision)).await;
     }
     answer
 }
 
-pub(crate) async fn agree(api: &Api, message: &[u8], source: IpAddr) -> Answered {
+pub(crate) async fn agree(context: &Context, message: &[u8], source: IpAddr) -> Answered {
     let refused = |answer| Answered { answer, revision: None };
     let Ok(edns) = edns_of(message) else { return refused(unreadable(message)) };
     if Tsig::of(message).is_none() {
         let why = "an update needs the signature of a key (TSIG)";
         return refused(reply_with(message, edns, rcode::REFUSED, why));
     }
-    if api.parts.cluster.is_observer() {
-        return forward::to_member(api, message, source).await;
+    if context.cluster.is_observer() {
+        return forward::to_member(context, message, source).await;
     }
-    let asked = match Authenticated::new(api, message) {
+    let asked = match Authenticated::new(context, message) {
         Ok(asked) => asked,
         Err(answer) => return refused(answer),
     };
     let done = match edns {
         Some(edns) if edns.version > 0 => Err(Refusal::new(rcode::BADVERS, "only EDNS 0 is known")),
-        _ => carry_out(api, &asked, message, source).await,
+        _ => carry_out(context, &asked, message, source).await,
     };
     let mut answer = match &done {
         Ok(_) => reply_with(message, edns, rcode::NOERROR, ""),
@@ -88,13 +88,13 @@ pub(crate) async fn agree(api: &Api, message: &[u8], source: IpAddr) -> Answered
 
 /// Has the cluster agree on what a message asks for.
 async fn carry_out(
-    api: &Api,
+    context: &Context,
     asked: &Authenticated,
     message: &[u8],
     source: IpAddr,
 ) -> Result<Revision, Refusal> {
     let (name, may) = (&asked.name, &asked.key.may);
-    let mut update = read(message, &api.parts.cluster.state().config)?;
+    let mut update = read(message, &context.cluster.state().config)?;
     // Prerequisites alone would tell what another zone has.
     let forbidden = if may.zones.contains(&update.zone) {
         let is_allowed = |edit: &&Edit| may.has(&update.zone, edit.name(), edit.rtype());
@@ -112,7 +112,7 @@ async fn carry_out(
     let client = digest.first_chunk().map_or(0, |half| u128::from_be_bytes(*half));
     let caller = Caller { from: source.to_string(), ..Caller::default() };
     let origin = Origin { client, caller, ..Origin::new(format!("{KEY_ACTOR}{name}")) };
-    match api.parts.cluster.propose(Command::UpdateRecords(update), origin).await {
+    match context.cluster.propose(Command::UpdateRecords(update), origin).await {
         Ok(Reply::Done { revision, .. }) => Ok(revision),
         Ok(Reply::Refused { message, .. }) => Err(Refusal::new(code_of(&message), message)),
         Err(error) => Err(Refusal::new(rcode::SERVFAIL, error.to_string())),
