@@ -6,8 +6,9 @@
 //! PROBE   probe::scheduler -> check -> verdict -> reporter -> raft
 //! ```
 //!
-//! Each layer uses only those to its left:
-//! `probe, telemetry, config < query_log < anycast, control < transfers < leader < node < demo, cli`.
+//! Each feature has one directory with its state, routes, leader task, warnings and metrics, on top of `context`.
+//! Above the features are `control` (HTTP), `leader` (one loop) and `node` (start and stop). The table in
+//! `tests/tidy/layers.rs` lists the modules that each module may use.
 
 #![cfg(target_os = "linux")]
 
@@ -20,12 +21,13 @@ pub mod cli;
 mod compiling;
 pub mod config;
 mod context;
-pub mod control;
+mod control;
 pub mod demo;
 mod dns;
 mod dnssec;
 mod drills;
 mod fallback;
+mod features;
 mod geoip;
 mod health;
 pub mod hosts;

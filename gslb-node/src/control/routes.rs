@@ -1,20 +1,25 @@
 //! Which path leads to which handler.
 
-use super::api::{Api, ApiSlot, Starting};
-use super::changes::{make, plan, routes, safety_rule};
+use super::Control;
+use super::changes::{drill, make, plan, routes, safety_rule};
 use super::cluster::{access, joining, nodes};
 use super::config::{apply, history};
+use super::state::{ControlSlot, Starting};
 use super::status::{endpoints, explain, overview, ready, wait};
+use crate::capacity::Capacity;
+use crate::context::{ApiError, Context};
 use crate::control::http::authenticate::{after_dns, identify, slow_down};
 use crate::control::http::removed::mark_removed;
 use crate::control::http::repeats::tell_repeats;
-use crate::control::{ApiError, Result};
-use crate::zones::{NOTIFIED_PATH, SENT_PATH};
+use crate::health::Probes;
+use crate::hosts::HostNames;
+use crate::latency::LatencyTables;
+use crate::zones::{NOTIFIED_PATH, SENT_PATH, Zones};
 use crate::{
-    anycast, audit, backups, capacity, dnssec, drills, geoip, health, hosts, latency, query_log,
-    tsig, zones,
+    anycast, audit, backups, capacity, certificates, dnssec, drills, geoip, health, hosts, latency,
+    query_log, tsig, zones,
 };
-use axum::extract::{DefaultBodyLimit, Path, Request};
+use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -24,6 +29,7 @@ use gslb_api::released_text::NO_SUCH_PATH;
 use gslb_api::{ErrorCode, PLACE_FILES_PATH, STAYS_PATH};
 use gslb_identity::Peer;
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
+use std::sync::Arc;
 
 /// Longest body of a request that is no configuration.
 const BODY_MAX: usize = 64 << 10;
@@ -32,10 +38,10 @@ const JOIN_BODY_MAX: usize = 8 << 10;
 
 /// Every route of the operators' API. All but `/livez`, `/readyz` and `/join` need a caller that is known, by the
 /// `Peer` that [`super::serve_tls`] adds or by a token.
-pub fn operator_routes(api: Api) -> Router {
+pub(crate) fn operator_routes(control: Control) -> Router {
     let large = Router::new()
         .route("/v1/config", get(apply::export).put(apply::apply))
-        .layer(from_fn_with_state(api.clone(), tell_repeats))
+        .layer(from_fn_with_state(control.clone(), tell_repeats))
         .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX));
     let files = Router::new()
         .route(&format!("{PLACE_FILES_PATH}{{name}}"), put(geoip::routes::upload))
@@ -49,7 +55,7 @@ pub fn operator_routes(api: Api) -> Router {
         .route("/v1/history/{revision}/restore", post(history::restore))
         .route("/v1/weights", get(overview::weights))
         .route("/v1/overrides", get(endpoints::overrides))
-        .route("/v1/drills", get(drills::reports::list).post(drills::reports::start))
+        .route("/v1/drills", get(drills::reports::list).post(drill::start))
         .route("/v1/drill-schedules", get(drills::schedules::list))
         .route("/v1/rules", get(safety_rule::list))
         .route("/v1/anycast", get(anycast::status::sites))
@@ -88,12 +94,12 @@ pub fn operator_routes(api: Api) -> Router {
         .route("/metrics", get(ready::metrics))
         .route("/v1/snapshot", get(backups::archive::save))
         .merge(routes::routes())
-        .layer(from_fn_with_state(api.clone(), tell_repeats))
+        .layer(from_fn_with_state(control.clone(), tell_repeats))
         .layer(DefaultBodyLimit::max(BODY_MAX));
-    for_known_callers(large.merge(files).merge(small), &api)
-        .with_state(api.clone())
-        .merge(join_route(api.clone()))
-        .merge(liveness_routes(api))
+    for_known_callers(large.merge(files).merge(small), &control)
+        .with_state(control.clone())
+        .merge(join_route(control.clone()))
+        .merge(liveness_routes(control))
         .fallback(async || ApiError::not_found(format!("{NO_SUCH_PATH}; the API is under /v1")))
         .method_not_allowed_fallback(async || {
             let what = "this path does not support that method";
@@ -102,54 +108,66 @@ pub fn operator_routes(api: Api) -> Router {
 }
 
 /// Whether this node is the one to ask comes first: one that was removed does not know everybody. Then, who asks.
-fn for_known_callers(routes: Router<Api>, api: &Api) -> Router<Api> {
-    let routes = routes.layer(from_fn_with_state(api.clone(), after_dns));
-    let routes = routes.layer(from_fn_with_state(api.clone(), identify));
-    routes.layer(from_fn_with_state(api.clone(), mark_removed))
+fn for_known_callers(routes: Router<Control>, control: &Control) -> Router<Control> {
+    let routes = routes.layer(from_fn_with_state(control.clone(), after_dns));
+    let routes = routes.layer(from_fn_with_state(control.clone(), identify));
+    routes.layer(from_fn_with_state(control.clone(), mark_removed))
 }
 
 /// `/join`: for a node that has a token and no certificate yet. Open to all, and rate-limited.
-fn join_route(api: Api) -> Router {
+fn join_route(control: Control) -> Router {
     Router::new()
         .route("/join", post(joining::join))
         .layer(DefaultBodyLimit::max(JOIN_BODY_MAX))
-        .layer(from_fn_with_state(api.clone(), slow_down))
-        .with_state(api)
+        .layer(from_fn_with_state(control.clone(), slow_down))
+        .with_state(control)
 }
 
 /// `/livez`, `/readyz` and `/metrics` for the plain listener on loopback: what load balancers and
 /// Prometheus ask.
-pub fn probe_routes(api: Api) -> Router {
-    let metrics = Router::new().route("/metrics", get(ready::metrics)).with_state(api.clone());
-    metrics.merge(liveness_routes(api))
+pub(crate) fn probe_routes(control: Control) -> Router {
+    let metrics = Router::new().route("/metrics", get(ready::metrics)).with_state(control.clone());
+    metrics.merge(liveness_routes(control))
 }
 
 /// What everybody may ask: whether the node lives, and whether it should be sent queries.
-fn liveness_routes(api: Api) -> Router {
+fn liveness_routes(control: Control) -> Router {
     Router::new()
         .route("/livez", get(ready::live))
         .route("/readyz", get(ready::ready))
-        .with_state(api)
+        .with_state(control)
 }
 
 /// What the other nodes ask this one, beside Raft; 503 until the slot is filled.
-pub fn peer_routes(slot: ApiSlot) -> Router {
+pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
     let for_members = Router::new()
-        .route("/v1/observers", get(async |api: Api| Json(api.observer_reports())))
-        .route(capacity::demand::PEER_PATH, get(async |api: Api| api.told_demands().await))
-        .route(latency::rtt::PEER_PATH, get(async |api: Api| api.told_round_trips()))
-        .route(hosts::peers::PEER_PATH, get(async |api: Api| api.told_hosts()))
+        .route("/v1/observers", get(async |context: Arc<Context>| Json(context.observer_reports())))
+        .route(
+            capacity::demand::PEER_PATH,
+            get(async |capacity: Arc<Capacity>| capacity.told_demands().await),
+        )
+        .route(
+            latency::rtt::PEER_PATH,
+            get(async |tables: Arc<LatencyTables>| tables.told_round_trips()),
+        )
+        .route(
+            hosts::peers::PEER_PATH,
+            get(async |own: Arc<HostNames>| hosts::peers::told_hosts(&own)),
+        )
         .route(&format!("{}{{sha256}}", geoip::routes::PEER_PATH), get(geoip::routes::piece))
-        .route(NOTIFIED_PATH, post(async |api: Api, zone: String| api.note_notify(&zone)))
-        .route(SENT_PATH, get(async |api: Api| Json(api.transfers_sent())))
-        .route("/v1/probes", get(async |api: Api| Json(api.parts.local.probes())))
-        .route("/v1/pulses/{endpoint}", post(peer_heartbeat))
+        .route(
+            NOTIFIED_PATH,
+            post(async |zones: Arc<Zones>, zone: String| zones.note_notify(&zone)),
+        )
+        .route(SENT_PATH, get(async |zones: Arc<Zones>| Json(zones.transfers_sent())))
+        .route("/v1/probes", get(async |probes: Arc<Probes>| Json(probes.lines())))
+        .route("/v1/pulses/{endpoint}", post(health::routes::peer_heartbeat))
         .layer(from_fn(only_members));
     Router::new()
         .route("/v1/node", get(wait::node))
-        .route("/v1/certificate", post(joining::certificate))
+        .route("/v1/certificate", post(certificates::issuing::certificate))
         .route("/v1/audit/records", get(audit::routes::records))
-        .route(&format!("{STAYS_PATH}{{family}}"), post(peer_stays))
+        .route(&format!("{STAYS_PATH}{{family}}"), post(anycast::status::peer_stays))
         .route(zones::update::forward::PEER_PATH, post(zones::update::forward::from_observer))
         .merge(for_members)
         .layer(DefaultBodyLimit::max(BODY_MAX))
@@ -161,21 +179,4 @@ async fn only_members(Extension(peer): Extension<Peer>, request: Request, next: 
         Peer::Node(_) => next.run(request).await,
         _ => ApiError::forbidden("only members may use this path").into_response(),
     }
-}
-
-async fn peer_heartbeat(api: Api, Path(endpoint): Path<String>) -> StatusCode {
-    let heard = endpoint.parse().is_ok_and(|id| api.parts.local.heartbeat(&id));
-    if heard { StatusCode::OK } else { StatusCode::NOT_FOUND }
-}
-
-/// For how long this node stays announced, ms, so that another one may withdraw its routes; none: it may not stay.
-async fn peer_stays(
-    api: Api,
-    Extension(peer): Extension<Peer>,
-    Path(family): Path<String>,
-) -> Result<Json<Option<u64>>> {
-    if !matches!(peer, Peer::Node(_) | Peer::Observer(_)) {
-        return Err(ApiError::forbidden("only nodes may use this path"));
-    }
-    Ok(Json(family.parse().ok().and_then(|family| api.parts.local.stay_announced(family))))
 }

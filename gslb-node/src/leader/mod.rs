@@ -1,9 +1,16 @@
-//! What only the leader does beside Raft: a file for each duty, and the one place that asks whether this node leads.
+//! The loop that runs the leader's tasks. It is the only place that starts and stops them.
+//!
+//! ```text
+//! this node becomes leader -> the task of each feature runs -> leadership ends -> all tasks are dropped
+//! ```
 
-use crate::control::Api;
+use crate::context::Context;
+use crate::context::reports::Reports;
+use crate::drills::leader::Supervisor;
+use crate::features::Features;
 use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, zones};
-use gslb_consensus::raft::{Origin, Role};
-use gslb_state::{Command, Reply};
+use gslb_consensus::raft::Role;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -11,39 +18,32 @@ use tokio::time::sleep;
 const LOOK: Duration = Duration::from_millis(250);
 
 /// Does the leader's duties while this node leads, for as long as it lives. What they remember goes with the office.
-pub(crate) async fn lead(api: Api) {
+pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>) {
+    let Features {
+        context, admission, capacity, dnssec, host_names, latency, serving, zones, ..
+    } = &*features;
+    let supervisor = Supervisor { context, capacity, serving };
+    let passes_trial = move |command| async move { admission.try_scheduled_keys(&command).await };
     loop {
-        until_leading(&api, true).await;
+        until_leading(context, true).await;
         tokio::select! {
-            () = until_leading(&api, false) => {}
-            () = drills::leader::watch(&api) => return,
-            () = hosts::leader::follow(&api) => return,
-            () = latency::leader::follow(&api) => return,
-            () = capacity::leader::load_shedding::watch(&api) => return,
-            () = anycast::leader::follow(&api) => return,
-            () = geoip::leader::follow(&api) => return,
-            () = zones::secondary::leader::follow(&api) => return,
-            () = zones::primary::serials::follow(&api) => return,
-            () = capacity::leader::server_shares::follow(&api) => return,
-            () = dnssec::leader::follow(&api) => return,
+            () = until_leading(context, false) => {}
+            () = drills::leader::watch(&supervisor) => return,
+            () = hosts::leader::follow(context, host_names) => return,
+            () = latency::leader::follow(latency, &reports, admission) => return,
+            () = capacity::leader::load_shedding::watch(capacity) => return,
+            () = anycast::leader::follow(context) => return,
+            () = geoip::leader::follow(&reports) => return,
+            () = zones::secondary::leader::follow(zones) => return,
+            () = zones::primary::serials::follow(zones) => return,
+            () = capacity::leader::server_shares::follow(capacity) => return,
+            () = dnssec::leader::follow(dnssec, &reports, passes_trial) => return,
         }
     }
 }
 
-async fn until_leading(api: &Api, leads: bool) {
-    while (api.parts.cluster.status().role == Role::Leader) != leads {
+async fn until_leading(context: &Context, leads: bool) {
+    while (context.cluster.status().role == Role::Leader) != leads {
         sleep(LOOK).await;
     }
-}
-
-/// Proposes a change of the leader's own; tells whether it was made. A refusal is no fault: the last leader may have
-/// been faster.
-pub(crate) async fn propose(api: &Api, command: Command) -> bool {
-    let what = command.summary();
-    match api.parts.cluster.propose(command, Origin::new("leader")).await {
-        Ok(Reply::Done { .. }) => return true,
-        Ok(Reply::Refused { message, .. }) => tracing::debug!(what, message, "not needed"),
-        Err(error) => tracing::warn!(what, %error, "the leader's change failed"),
-    }
-    false
 }

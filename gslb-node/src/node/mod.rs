@@ -6,10 +6,9 @@
 //!                                        `----> API
 //! ```
 //!
-//! [`RunningNode`] lists every part. The parts know each other by channels only: the agreed state, the
-//! place data and the serving set are watched, never asked for, so that none can hold up another.
+//! `wiring` creates the features, and [`RunningNode`] starts and stops their tasks. The replicated state, the GeoIP
+//! data and the serving set pass through watch channels, so that no task can block another.
 
-pub(crate) mod local_status;
 mod observing;
 mod open_files;
 mod opening;
@@ -17,7 +16,8 @@ mod removal;
 mod running_node;
 mod signals;
 mod sockets;
-pub(crate) mod start_error;
+mod start_error;
+pub(crate) mod wiring;
 
 pub use crate::health::reports::sink as report_sink;
 pub use gslb_serve::keep_no_large_blocks;

@@ -1,30 +1,30 @@
 //! What an observer reports to its upstream node.
 
 use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::anycast::OwnHealth;
-use crate::control::{Api, OBSERVER_REPORTS_EVERY};
+use crate::context::reports::{EVERY, Reports};
 
-/// How often an observer tells what it is asked for.
-const DEMAND_EVERY: Duration = Duration::from_secs(10);
 /// How long what comes together is gathered.
 const GATHER: Duration = Duration::from_millis(20);
 
 /// Reports what this node serves, and what those behind it said, as soon as that changes.
-pub(super) async fn report(api: Api, mut anycast: Option<watch::Receiver<OwnHealth>>) {
-    let cluster = &api.parts.cluster;
-    let (mut served, mut behind) = (api.parts.served.clone(), cluster.observer_report_changes());
-    let mut progress = api.parts.pending.clone();
+pub(super) async fn report(reports: Arc<Reports>, mut anycast: Option<watch::Receiver<OwnHealth>>) {
+    let cluster = &reports.context.cluster;
+    let (mut served, mut behind) =
+        (reports.context.served.clone(), cluster.observer_report_changes());
+    let mut progress = reports.context.pending.clone();
     loop {
         cluster.is_fed().await;
         served.mark_unchanged();
         progress.mark_unchanged();
         anycast.iter_mut().for_each(watch::Receiver::mark_unchanged);
         behind.mark_unchanged();
-        if let Err(error) = cluster.report(api.own_report().into()).await {
+        if let Err(error) = cluster.report(reports.own_report().into()).await {
             tracing::debug!(%error, "cannot send this observer's status report");
         }
         sleep(GATHER).await;
@@ -33,7 +33,7 @@ pub(super) async fn report(api: Api, mut anycast: Option<watch::Receiver<OwnHeal
             Ok(()) = progress.changed() => {}
             changed = behind.changed() => if changed.is_err() { return },
             () = changed(&mut anycast) => {}
-            () = sleep(OBSERVER_REPORTS_EVERY) => {}
+            () = sleep(EVERY) => {}
         }
     }
 }
@@ -46,17 +46,5 @@ async fn changed(anycast: &mut Option<watch::Receiver<OwnHealth>>) {
     };
     if is_over {
         pending().await
-    }
-}
-
-/// Tells what this node is asked for, and what those behind it told.
-pub(super) async fn tell_demand(api: Api) {
-    let cluster = &api.parts.cluster;
-    loop {
-        cluster.is_fed().await;
-        if let Err(error) = cluster.tell_demand(api.own_demand().await.into()).await {
-            tracing::debug!(%error, "cannot send this observer's query statistics");
-        }
-        sleep(DEMAND_EVERY).await;
     }
 }

@@ -5,11 +5,11 @@ use super::sockets::Sockets;
 use super::start_error::StartError;
 use crate::config::{NodeConfig, writable};
 use crate::control;
+use crate::dnssec::signatures::Signatures;
 use crate::geoip::files::PlaceFiles;
 use crate::telemetry::{Metrics, start_log};
 use gslb_consensus::follow;
-use gslb_consensus::follow::SignatureStore;
-use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Gate, WallClock};
+use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Gate};
 use gslb_consensus::trail::Trail;
 use gslb_identity::Identity;
 use gslb_identity::crypto::random;
@@ -82,8 +82,9 @@ pub(super) fn place_files(
 pub(super) fn cluster_config(
     config: &NodeConfig,
     identity: &Arc<Identity>,
-    slot: &control::ApiSlot,
-    (gate, signatures, clock): (Gate, &Arc<SignatureStore>, WallClock),
+    slot: &control::ControlSlot,
+    gate: Gate,
+    signatures: &Signatures,
 ) -> ClusterConfig {
     ClusterConfig {
         data_dir: config.data.clone(),
@@ -95,12 +96,12 @@ pub(super) fn cluster_config(
         timers: config.raft.timers,
         extra: control::peer_routes(Arc::clone(slot)),
         space: config.space,
-        clock,
+        clock: signatures.keys.clock(),
         gate: Some(gate),
         feed: FeedConfig {
             from: config.observe_from.clone(),
             shelf: Arc::default(),
-            signatures: Arc::clone(signatures),
+            signatures: Arc::clone(&signatures.store),
             cookies: Arc::default(),
             probes: watch::Sender::default(),
         },

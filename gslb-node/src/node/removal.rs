@@ -4,21 +4,22 @@
 //! One that reaches no other node may not know yet: it is like any that is cut off.
 
 use std::mem::replace;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::control::Api;
+use crate::context::Context;
 
 const LOOK: Duration = Duration::from_millis(250);
 
 /// Tells whether this node was removed before it was started, as soon as that is known.
-pub(super) async fn follow(api: Api, removed: watch::Sender<bool>) {
+pub(super) async fn follow(context: Arc<Context>, removed: watch::Sender<bool>) {
     let (mut was_member, mut is_told) = (false, false);
     loop {
         // Whoever has heard of a quorum since the start has what was agreed then.
-        was_member |= api.parts.cluster.status().quorum_age_ms.is_some();
-        let is_removed = api.was_removed();
+        was_member |= context.cluster.status().quorum_age_ms.is_some();
+        let is_removed = context.was_removed();
         let is_out = is_removed && !was_member;
         removed.send_if_modified(|shown| replace(shown, is_out) != is_out);
         if is_removed && !is_told {

@@ -1,64 +1,57 @@
 //! All parts of a running node.
 
 use bytes::Bytes;
-use gslb_consensus::follow::{PlaceFileStore, PlaceStore};
+use gslb_consensus::follow::PlaceFileStore;
 use gslb_consensus::raft::Cluster;
-use gslb_consensus::trail::Trail;
 use gslb_identity::Identity;
-use gslb_model::limits::TIMEOUT_MS_MAX;
-use gslb_state::{ProbingNodes, State};
-use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
-use tokio::time::timeout;
 
-use super::local_status::LocalStatus;
 use super::opening::{cluster_config, open_all, place_files, prepare, seed};
 use super::signals::{Signals, input_ends};
 use super::start_error::StartError;
+use super::wiring::Wiring;
 use super::{observing, removal};
 use crate::anycast::{Announcer, Parts, forget_routes};
-use crate::backups::schedule::BackupReport;
-use crate::capacity::history_files::LoadHistory;
+use crate::capacity::demand::tell_demand;
 use crate::certificates::dns_over_tls::DnsCertificate;
 use crate::certificates::files::Certificates;
 use crate::compiling::Compiling;
 use crate::config::{NodeConfig, WhenStale};
-use crate::control::status::metrics::Live;
-use crate::control::{self, Api, ApiParts, DnsRequests};
-use crate::dns::sampler::Demand;
+use crate::context::Context;
+use crate::context::peers::Heartbeats;
+use crate::control::{Control, ControlSlot};
+use crate::dns::sampler::Sampler;
 use crate::dns::server::Dns;
-use crate::dnssec::keyring::Keyring;
-use crate::dnssec::parent_watch::ParentRecords;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Fallback;
+use crate::features::Features;
 use crate::geoip::files::PlaceFiles;
 use crate::geoip::rollout::PlaceRollout;
+use crate::health::metrics::forget_probes;
 use crate::health::own_probes::{Alone, OwnProbes};
 use crate::probe::{
-    Hosts, Network, Outlets, ProbeRates, Reporter, Scheduler, Target, TargetId, TlsSettings,
-    Watcher, targets,
+    Hosts, Network, Outlets, ProbeRates, Reporter, Scheduler, TlsSettings, Watcher,
 };
-use crate::serving::{Lanes, Sources};
+use crate::serving::{Lanes, Serving, Sources};
 use crate::telemetry::Metrics;
 use crate::trial::Trials;
 use crate::zones::primary::notify::notify_secondaries;
-use crate::{backups, certificates, dns, dnssec, geoip, health, hosts, leader, serving};
+use crate::{backups, certificates, control, dns, dnssec, geoip, health, hosts, leader, serving};
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
+use gslb_listener::Queues;
+use tokio::time::Instant;
 
 /// A quorum that was heard of so long ago, ms, is there.
 const SHORT_MS: u64 = 1_000;
 
 pub struct RunningNode {
     config: Arc<NodeConfig>,
-    /// Also has the agreed state, and the way to change it.
-    api: Api,
-    /// The parts that the API and the metrics read.
-    local: Arc<LocalStatus>,
+    features: Arc<Features>,
+    control: Control,
     stop: watch::Sender<bool>,
     /// Place data, rebuilding, probes, reports: they may be cut off at any time.
     tasks: JoinSet<()>,
@@ -70,33 +63,6 @@ pub struct RunningNode {
     removed: watch::Sender<bool>,
 }
 
-/// The parts of the API that only exist once the data directory is open.
-struct ApiSources {
-    cluster: Cluster,
-    identity: Arc<Identity>,
-    trail: Trail,
-    places: PlaceStore,
-}
-
-impl ApiSources {
-    fn into_api(self, config: &NodeConfig, local: &Arc<LocalStatus>, lanes: &Lanes) -> Api {
-        let Self { cluster, identity, trail, places } = self;
-        Api::new(ApiParts {
-            cluster,
-            identity,
-            served: lanes.outputs.served.subscribe(),
-            pending: lanes.outputs.pending.subscribe(),
-            local: Arc::clone(local) as _,
-            dns: config.dns.listen.clone(),
-            when_stale: config.dns.when_stale,
-            trail,
-            places,
-            loads: LoadHistory::new(&config.data.join("load")),
-            query_log: local.dns.logs.searchable.clone(),
-        })
-    }
-}
-
 impl RunningNode {
     /// Starts the log, and every part but DNS, which opens once there is something to answer by.
     ///
@@ -104,79 +70,66 @@ impl RunningNode {
     /// What keeps the node from starting, in one sentence.
     pub async fn start(config: NodeConfig) -> Result<Self, StartError> {
         let (config, identity, sockets) = prepare(config)?;
-        let of_dns = config.dns.tls.as_ref().map(DnsCertificate::load).transpose()?;
+        let of_dns = config.dns.tls.as_ref().map(DnsCertificate::load).transpose();
+        let of_dns = of_dns.map_err(StartError::DnsCertificate)?;
         let certificates = Certificates::new(Arc::clone(&identity), of_dns);
-        let (metrics, slot) = (Metrics::default(), control::ApiSlot::default());
+        let (metrics, slot) = (Metrics::default(), ControlSlot::default());
         let (places, fetched) = place_files(&config, &metrics);
         let tables = places.tables.subscribe();
-        let signatures = Signatures::load(&config.data);
-        let compiling = Compiling::new(seed()?, Keyring::new(&identity, &signatures.store));
-        let trials =
-            Trials::new(config.budget, &compiling, &places.tables, &signatures.store, &slot);
-        let gate = (trials.gate(), &signatures.store, compiling.keys.clock());
-        let cluster = cluster_config(&config, &identity, &slot, gate);
+        let signatures = Signatures::load(&config.data, &identity);
+        let compiling = Compiling::new(seed()?);
+        let Signatures { store, keys, .. } = &signatures;
+        let trials = Trials::new(config.budget, &compiling, &places.tables, store, keys);
+        let cluster = cluster_config(&config, &identity, &slot, trials.gate(), &signatures);
         let feed = cluster.feed.clone();
         let (cluster, places, trail) = open_all(cluster, sockets.raft, places).await?;
         let alone = Alone::default();
         let (own, states) = (alone.counting.subscribe(), cluster.watch());
         let signatures = signatures.fed_by(identity.observer.then_some(&cluster));
-        let (fallback, demand) = (Fallback::open(&config.data), Demand::default());
+        let (fallback, sampler) = (Fallback::open(&config.data), Sampler::default());
         let rollout = PlaceRollout::new(&places, &cluster, &compiling, &fallback, &config.data);
-        let sources = Sources { states, tables, own, fallback: fallback.clone() };
-        let lanes = Lanes::new(sources, &compiling, signatures, feed.probes, &demand, &metrics)?;
-        let (backups, parents) = (watch::Sender::default(), watch::Sender::default());
-        let requests = Arc::new(DnsRequests::new(Arc::clone(&slot)));
-        let (publication, tls) = (Arc::clone(&lanes.outputs.publication), certificates.tls());
-        let dns = Arc::new(Dns::new(&config, &identity.name, &publication, requests, tls)?);
-        let local = Arc::new(LocalStatus {
+        let sources = Sources { states, tables, own, fallback };
+        let lanes = Lanes::new(sources, &compiling, signatures, feed.probes, &sampler, &metrics)
+            .map_err(StartError::System)?;
+        let wiring = Wiring {
+            context: new_context(&config, cluster, Arc::clone(&identity), &lanes),
             metrics,
-            compiling,
+            data: &config.data,
+            lanes: &lanes,
+            rollout: &rollout,
+            sampler: sampler.clone(),
+            trail,
             trials,
-            tables: places.tables.subscribe(),
-            dns,
-            demand,
-            fallback,
-            publication,
-            laid: lanes.outputs.locations.subscribe(),
-            subtracted: lanes.outputs.subtracted.subscribe(),
-            places: rollout.reports.subscribe(),
-            builds: rollout.progress.clone(),
-            backups: backups.subscribe(),
             certificates: certificates.reports.subscribe(),
-            anycast: OnceLock::new(),
-            parents: parents.subscribe(),
-            node: identity.node_id,
-            board: Arc::default(),
-            measures: Arc::default(),
-            heartbeats: Arc::default(),
+            makes_backups: config.backup.is_some(),
+        };
+        let (publication, tls) = (&lanes.outputs.publication, certificates.tls());
+        let features = wiring.into_features(|requests| {
+            Dns::new(&config, &identity.name, publication, requests, tls)
         });
-        let sources = ApiSources { cluster, identity, trail, places: rollout.store.clone() };
-        let api = sources.into_api(&config, &local, &lanes);
-        let _ = slot.set(api.clone());
-        let mut node = Self::idle(config, api, local);
+        let features = features.map_err(|error| StartError::System(error.to_string()))?;
+        let mut node = Self::idle(config, features);
+        let _ = slot.set(node.control.clone());
         node.wait_for_state(alone.lost.clone());
         node.start_cookies(feed.cookies);
         node.follow_files(places, rollout, certificates);
-        node.start_parent_watch(parents);
-        node.start_demand();
+        node.start_parent_watch();
+        node.start_demand(sampler);
         node.start_anycast();
         node.start_feeding(feed.shelf, fetched);
         node.tasks.spawn(lanes.run(node.cluster().timers().clocks_read()));
-        node.start_backups(backups);
+        node.start_backups();
         node.start_probes(alone);
         node.start_api(sockets.api, sockets.plain)?;
         Ok(node)
     }
 
     /// The parts, before anything runs.
-    fn idle(config: Arc<NodeConfig>, api: Api, local: Arc<LocalStatus>) -> Self {
-        let makes_backups = config.backup.is_some();
-        let live = Live { api: api.clone(), local: Arc::clone(&local), makes_backups };
-        local.metrics.attach(Box::new(live));
+    fn idle(config: Arc<NodeConfig>, features: Arc<Features>) -> Self {
         Self {
             config,
-            api,
-            local,
+            control: Control::new(Arc::clone(&features)),
+            features,
             stop: watch::Sender::new(false),
             tasks: JoinSet::new(),
             listeners: JoinSet::new(),
@@ -186,11 +139,11 @@ impl RunningNode {
     }
 
     fn cluster(&self) -> Cluster {
-        self.api.parts.cluster.clone()
+        self.features.context.cluster.clone()
     }
 
     fn identity(&self) -> &Arc<Identity> {
-        &self.api.parts.identity
+        &self.features.context.identity
     }
 
     /// Runs until SIGINT, SIGTERM or, if asked for, the end of standard input; then ends every part.
@@ -220,9 +173,9 @@ impl RunningNode {
     ) {
         self.tasks.spawn(places.follow());
         self.tasks.spawn(rollout.follow());
-        let LocalStatus { builds, compiling, fallback, tables, .. } = &*self.local;
+        let Serving { compiling, fallback, tables, .. } = &*self.features.serving;
         let states = self.cluster().watch();
-        self.tasks.spawn(builds.clone().build_latency_tables(
+        self.tasks.spawn(self.features.latency.builds.clone().build_latency_tables(
             compiling.clone(),
             fallback.clone(),
             states,
@@ -240,7 +193,7 @@ impl RunningNode {
             }
             return;
         };
-        let dns = Arc::clone(&self.local.dns);
+        let dns = Arc::clone(&self.features.dns);
         let site = if self.config.site.is_empty() {
             self.identity().name.clone()
         } else {
@@ -251,15 +204,16 @@ impl RunningNode {
             node,
             site,
             cluster,
-            served: self.api.parts.served.clone(),
+            served: self.features.context.served.clone(),
             queries: Arc::new(move || dns.total(|counters| counters.anycast.get())),
         };
-        let _ = self.local.anycast.set(Announcer::start(parts, &mut self.tasks));
+        let _ = self.features.anycast.announcer.set(Announcer::start(parts, &mut self.tasks));
     }
 
-    fn start_demand(&mut self) {
-        let (demand, dns) = (self.local.demand.clone(), Arc::clone(&self.local.dns));
-        self.tasks.spawn(demand.follow(dns, self.config.dns.sample_clients));
+    fn start_demand(&mut self, sampler: Sampler) {
+        let dns = Arc::clone(&self.features.dns);
+        self.tasks.spawn(Arc::clone(&dns).sample_answer_rates());
+        self.tasks.spawn(sampler.follow(dns, self.config.dns.sample_clients));
     }
 
     async fn serve(&mut self, mut signals: Signals) -> Result<(), StartError> {
@@ -285,12 +239,12 @@ impl RunningNode {
         while removed.wait_for(|removed| !removed).await.is_ok() {
             // The first answers must not be those of a node that waited for word: it came just now.
             if self.cluster().status().quorum_age_ms.is_some_and(|age| age < SHORT_MS) {
-                self.local.publication.set_stale(Staleness::Fresh);
+                self.features.serving.publication.set_stale(Staleness::Fresh);
             }
-            let addresses = self.local.dns.open().map_err(StartError::Dns)?;
+            let addresses = self.features.dns.open().map_err(StartError::Dns)?;
             tracing::info!(?addresses, "answering DNS");
             let _ = removed.wait_for(|removed| *removed).await;
-            let dns = Arc::clone(&self.local.dns);
+            let dns = Arc::clone(&self.features.dns);
             let _ = spawn_blocking(move || dns.close()).await;
         }
         Ok(())
@@ -299,15 +253,15 @@ impl RunningNode {
     /// Has clients go elsewhere, then ends DNS, so that no query is taken that will not be answered, and the cluster
     /// last.
     async fn end(mut self) {
-        self.local.fallback.close();
-        if let Some(anycast) = self.local.anycast.get() {
+        self.features.serving.fallback.close();
+        if let Some(anycast) = self.features.anycast.announcer.get() {
             anycast.leave().await;
         }
-        let dns = Arc::clone(&self.local.dns);
+        let dns = Arc::clone(&self.features.dns);
         if spawn_blocking(move || dns.close()).await.is_err() {
             tracing::error!("the DNS threads did not stop cleanly");
         }
-        self.local.dns.logs.close().await;
+        self.features.dns.logs.close().await;
         self.stop.send_replace(true);
         self.tasks.abort_all();
         while self.tasks.join_next().await.is_some() {}
@@ -317,33 +271,41 @@ impl RunningNode {
     }
 
     fn wait_for_state(&mut self, lost: watch::Sender<bool>) {
-        let (api, local) = (self.api.clone(), Arc::clone(&self.local));
-        self.ready.spawn(async move { serving::freshness::wait_for_state(&api, &local).await });
+        let features = Arc::clone(&self.features);
+        self.ready.spawn(async move {
+            let Features { context, geoip, serving, .. } = &*features;
+            serving::freshness::wait_for_state(context, geoip, &serving.fallback).await;
+        });
         let when = (self.config.stale_after, self.config.dns.when_stale);
-        let publication = Arc::clone(&self.local.publication);
+        let publication = Arc::clone(&self.features.serving.publication);
         self.tasks.spawn(serving::freshness::mark_stale(self.cluster(), publication, when, lost));
     }
 
     fn start_cookies(&mut self, offered: Arc<watch::Sender<Bytes>>) {
         if self.config.dns.cookies {
             let identity = Arc::clone(self.identity());
-            let publication = Arc::clone(&self.local.publication);
+            let publication = Arc::clone(&self.features.serving.publication);
             let (cluster, given) = (self.cluster(), self.config.dns.cookie_secret);
             self.tasks.spawn(dns::cookies::follow(identity, cluster, publication, offered, given));
         }
     }
 
-    fn start_parent_watch(&mut self, seen: watch::Sender<ParentRecords>) {
+    fn start_parent_watch(&mut self) {
+        let seen = self.features.dnssec.parent_records.clone();
         let servers = self.config.dns.parents.clone();
         if !servers.is_empty() {
             self.tasks.spawn(dnssec::parent_watch::follow(servers, self.cluster().watch(), seen));
         }
     }
 
-    fn start_backups(&mut self, report: watch::Sender<BackupReport>) {
+    fn start_backups(&mut self) {
         if let Some(plan) = self.config.backup.clone() {
             let reserve_bytes = self.config.space.low_bytes;
-            self.tasks.spawn(backups::schedule::run(self.api.clone(), plan, reserve_bytes, report));
+            self.tasks.spawn(backups::schedule::run(
+                Arc::clone(&self.features.backups),
+                plan,
+                reserve_bytes,
+            ));
         }
     }
 
@@ -357,21 +319,22 @@ impl RunningNode {
             }
             return;
         }
-        let (metrics, board) = (self.local.metrics.clone(), Arc::clone(&self.local.board));
+        let (metrics, board) =
+            (self.features.metrics.clone(), Arc::clone(&self.features.probes.board));
         let watcher: Watcher = Arc::new(move |endpoint, observation, up| {
             metrics.probed(endpoint.as_str(), observation.ok, observation.took, up);
         });
         let outlets = Outlets {
             board: Arc::clone(&board),
-            measures: Arc::clone(&self.local.measures),
-            heartbeats: Arc::clone(&self.local.heartbeats),
+            measures: Arc::clone(&self.features.probes.measures),
+            heartbeats: Arc::clone(&self.features.probes.pushed),
             watcher,
         };
         let tls = Arc::new(TlsSettings::new(self.config.probe_certificate.clone()));
         let scheduler = Scheduler::new(node, ProbeRates::default(), outlets, Arc::clone(&tls));
         self.tasks.spawn(scheduler.run(cluster.watch()));
-        self.tasks.spawn(forget_probes(self.local.metrics.clone(), node, cluster.watch()));
-        let sink = health::reports::sink(&cluster, &self.local.metrics);
+        self.tasks.spawn(forget_probes(self.features.metrics.clone(), node, cluster.watch()));
+        let sink = health::reports::sink(&cluster, &self.features.metrics);
         let hosts = Hosts::new(self.config.references.clone());
         self.tasks.spawn(hosts.clone().learn());
         let network = (hosts.references(), health::reports::hears(&cluster));
@@ -396,17 +359,17 @@ impl RunningNode {
     /// Offers the place data to those who follow; an observer also tells the node that feeds it how
     /// it is, and may fetch that node's place data.
     fn start_feeding(&mut self, shelf: Arc<PlaceFileStore>, fetched: watch::Sender<Vec<PathBuf>>) {
-        self.tasks.spawn(geoip::feed::offer(shelf, self.local.places.clone()));
+        self.tasks.spawn(geoip::feed::offer(shelf, self.features.geoip.report.clone()));
         if !self.identity().observer {
             return;
         }
         if self.config.places_from_feed {
             self.tasks.spawn(geoip::feed::fetch(self.cluster(), fetched));
         }
-        self.tasks.spawn(self.local.fallback.clone().keep_traffic_in_file());
-        self.tasks.spawn(observing::tell_demand(self.api.clone()));
-        let anycast = self.local.anycast.get().map(Announcer::watch_own);
-        self.tasks.spawn(observing::report(self.api.clone(), anycast));
+        self.tasks.spawn(self.features.serving.fallback.clone().keep_traffic_in_file());
+        self.tasks.spawn(tell_demand(Arc::clone(&self.features.capacity)));
+        let anycast = self.features.anycast.announcer.get().map(Announcer::watch_own);
+        self.tasks.spawn(observing::report(Arc::clone(&self.control.reports), anycast));
     }
 
     fn start_api(
@@ -415,56 +378,51 @@ impl RunningNode {
         plain: Option<std::net::TcpListener>,
     ) -> Result<(), StartError> {
         let system = |error: std::io::Error| StartError::System(error.to_string());
-        let api = &self.api;
+        let Features { context, audit, capacity, host_names, zones, .. } = &*self.features;
+        let reports = &self.control.reports;
         let listener = tokio::net::TcpListener::from_std(listener).map_err(system)?;
-        let routes = control::operator_routes(api.clone());
+        let routes = control::operator_routes(self.control.clone());
         let (identity, stop) = (Arc::clone(self.identity()), self.stop.subscribe());
         self.listeners.spawn(control::serve_tls(listener, identity, routes, stop));
         if let Some(plain) = plain {
             let plain = tokio::net::TcpListener::from_std(plain).map_err(system)?;
-            let routes = control::probe_routes(api.clone());
+            let routes = control::probe_routes(self.control.clone());
             self.listeners.spawn(control::serve_plain(plain, routes, self.stop.subscribe()));
         }
         // The nodes sign certificates of nodes only: an observer's is renewed by an operator.
         if !self.identity().observer {
-            self.tasks.spawn(api.keep_trail());
-            self.tasks.spawn(api.clone().mend_trail());
-            self.tasks.spawn(api.clone().keep_load_history());
-            self.tasks.spawn(leader::lead(api.clone()));
-            self.tasks.spawn(certificates::renewal::run(api.clone()));
-            self.tasks.spawn(notify_secondaries(api.clone(), self.config.own_dns_addresses()));
+            self.tasks.spawn(audit.keep_trail());
+            self.tasks.spawn(Arc::clone(audit).mend_trail());
+            self.tasks.spawn(Arc::clone(capacity).keep_load_history(Arc::clone(reports)));
+            self.tasks.spawn(leader::lead(Arc::clone(&self.features), Arc::clone(reports)));
+            self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
+            self.tasks
+                .spawn(notify_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));
             let resolvers = self.config.dns.resolvers.clone();
-            let found = Arc::clone(&api.host_names);
-            self.tasks.spawn(hosts::follow(found, api.parts.cluster.watch(), resolvers));
+            let found = Arc::clone(host_names);
+            self.tasks.spawn(hosts::follow(found, context.cluster.watch(), resolvers));
         }
-        self.tasks.spawn(removal::follow(api.clone(), self.removed.clone()));
-        self.tasks.spawn(api.clone().send_heartbeats());
+        self.tasks.spawn(removal::follow(Arc::clone(context), self.removed.clone()));
+        self.tasks.spawn(Arc::clone(context).send_heartbeats());
         Ok(())
     }
 }
 
-/// Forgets what was counted of endpoints that are no longer probed.
-async fn forget_probes(metrics: Metrics, node: u64, mut states: watch::Receiver<Arc<State>>) {
-    let keep = |probed: &BTreeMap<TargetId, Target>| {
-        metrics.keep_probes(&probed.keys().map(|(endpoint, _)| endpoint.as_str()).collect());
-    };
-    loop {
-        let state = Arc::clone(&states.borrow_and_update());
-        let (config, probing_nodes) = (Arc::clone(&state.config), ProbingNodes::of(&state));
-        let probed =
-            targets(&state, &|endpoint, monitor| probing_nodes.probes(node, endpoint, monitor));
-        keep(&probed);
-        let same = |state: &State| {
-            Arc::ptr_eq(&state.config, &config) && ProbingNodes::of(state) == probing_nodes
-        };
-        // A probe that was under way puts its endpoint back once.
-        let ended = Duration::from_millis(2 * TIMEOUT_MS_MAX);
-        let soon = timeout(ended, states.wait_for(|state| !same(state))).await.is_ok();
-        if !soon {
-            keep(&probed);
-        }
-        if states.wait_for(|state| !same(state)).await.is_err() {
-            return;
-        }
-    }
+fn new_context(
+    config: &NodeConfig,
+    cluster: Cluster,
+    identity: Arc<Identity>,
+    lanes: &Lanes,
+) -> Arc<Context> {
+    Arc::new(Context {
+        cluster,
+        identity,
+        served: lanes.outputs.served.subscribe(),
+        pending: lanes.outputs.pending.subscribe(),
+        when_stale: config.dns.when_stale,
+        budget: config.budget,
+        heartbeats: Heartbeats::default(),
+        queues: Queues::default(),
+        started: Instant::now(),
+    })
 }

@@ -2,8 +2,9 @@
 //!
 //! Nothing is logged for it. That a name once existed is known from the audit trail, which earlier versions wrote, too.
 
+use super::Changes;
 use super::make::{notes, proposal};
-use crate::control::{Api, ApiError, Result};
+use crate::context::{ApiError, Result};
 use gslb_api::{ChangeRequest, Consistency, ErrorCode};
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
@@ -25,7 +26,7 @@ pub(crate) struct AlreadyRemoved {
 
 /// Looks whether a request was refused only because its work is done; else the refusal stands.
 pub(crate) async fn already_removed(
-    api: &Api,
+    changes: &Changes,
     ask: &ChangeRequest,
     refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
@@ -36,10 +37,12 @@ pub(crate) async fn already_removed(
         return Err(refusal);
     }
     // A node that lags behind may not know yet that the name is in use again.
-    let Ok((state, _)) = api.read(Consistency::Linearizable).await else { return Err(refusal) };
-    let found = match (ask, proposal(api, ask)) {
-        (ChangeRequest::RemoveNode(remove), Err(_)) => node(api, &state, &remove.node).await,
-        (_, Ok(proposal)) => other(api, &state, &proposal).await.map(|note| (proposal, note)),
+    let Ok((state, _)) = changes.context.read(Consistency::Linearizable).await else {
+        return Err(refusal);
+    };
+    let found = match (ask, proposal(changes, ask)) {
+        (ChangeRequest::RemoveNode(remove), Err(_)) => node(changes, &state, &remove.node).await,
+        (_, Ok(proposal)) => other(changes, &state, &proposal).await.map(|note| (proposal, note)),
         (_, Err(_)) => None,
     };
     let (proposal, note) = found.ok_or(refusal)?;
@@ -48,17 +51,17 @@ pub(crate) async fn already_removed(
 }
 
 /// A node is asked for by its name, and removed by its number.
-async fn node(api: &Api, state: &State, typed: &str) -> Option<(Proposal, String)> {
+async fn node(changes: &Changes, state: &State, typed: &str) -> Option<(Proposal, String)> {
     let number = |entry: &AuditEntry| match entry.removal()? {
         Removal::Node { id, name } if name == typed || id.to_string() == typed => Some(id),
         _ => None,
     };
-    let entry = newest(&api.parts.trail, &state.audit, |entry| number(entry).is_some()).await?;
+    let entry = newest(&changes.audit.trail, &state.audit, |entry| number(entry).is_some()).await?;
     Some((Command::RemoveNode(RemoveNode { id: number(&entry)? }).into(), by_whom(&entry)))
 }
 
 /// Why a command has nothing left to do; none: it removes nothing, or what it names is unknown.
-async fn other(api: &Api, state: &State, proposal: &Proposal) -> Option<String> {
+async fn other(changes: &Changes, state: &State, proposal: &Proposal) -> Option<String> {
     let expired = match &proposal.command {
         Command::RemoveToken(of) => Some(Removal::ExpiredToken(&of.name)),
         Command::RemoveInvite(of) => Some(Removal::ExpiredInvite(&of.name)),
@@ -74,7 +77,7 @@ async fn other(api: &Api, state: &State, proposal: &Proposal) -> Option<String> 
     let ended_it = |entry: &AuditEntry| {
         entry.describes(&summary) || (expired.is_some() && entry.removal() == expired)
     };
-    newest(&api.parts.trail, &state.audit, ended_it).await.map(|entry| by_whom(&entry))
+    newest(&changes.audit.trail, &state.audit, ended_it).await.map(|entry| by_whom(&entry))
 }
 
 /// What is set on a region, endpoint or zone has no name of its own: it is enough that these exist.

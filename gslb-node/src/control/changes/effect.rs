@@ -3,11 +3,10 @@
 //! It rests on the queries of the last minutes, as a plan does. While nobody has asked for a steered name,
 //! every country counts alike, and the sentence says so.
 
+use super::Changes;
 use super::staying::staying_after;
 use crate::capacity::loads::PATIENCE;
 use crate::capacity::projection::after;
-use crate::control::Api;
-use crate::control::config::apply::config_revision;
 use crate::control::status::clients::clients_now;
 use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
@@ -15,7 +14,7 @@ use gslb_model::{Pool, RegionId};
 use gslb_state::{Checks, Command, OverrideKind, OverrideTarget, Proposal, Revision, State};
 use jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Most regions that are named.
 const NAMED: usize = 3;
@@ -35,7 +34,7 @@ pub(crate) struct Summary {
     pub(crate) is_incomplete: bool,
 }
 
-impl Api {
+impl Changes {
     /// Summarizes the effect of a committed command on the answers, if it is about a region or the brake.
     pub(crate) async fn summary(
         &self,
@@ -63,7 +62,7 @@ impl Api {
             }
         };
         let (measured, found) =
-            tokio::join!(self.asked_lately(PATIENCE), self.summaries.compute(find_stays));
+            tokio::join!(self.capacity.asked_lately(PATIENCE), self.summaries.compute(find_stays));
         let Some(Some((stays, after))) = found else {
             return Summary { is_incomplete: found.is_none(), ..Summary::default() };
         };
@@ -71,10 +70,11 @@ impl Api {
         if matches!(command, Command::StartDrill(_)) {
             return Summary { stays, ..Summary::default() };
         }
-        let (has_some, api) = (stays.iter().any(StayingNames::are_answered), self.clone());
+        let has_some = stays.iter().any(StayingNames::are_answered);
+        let uniform = Arc::clone(&self.capacity.uniform_demand);
         let work = move || {
             let assumed = measured.is_none();
-            let asked = measured.unwrap_or_else(|| api.alike.of(&now));
+            let asked = measured.unwrap_or_else(|| uniform.of(&now));
             let shift = asked.shift(&now, &after);
             let (failing, more) = failing_after([&now, &after], &asked);
             let Some(region) = region else { return of_brake(&shift, assumed, failing) };
@@ -102,20 +102,6 @@ pub(crate) fn region_of(state: &State, command: &Command) -> Option<RegionId> {
         Command::SetOverride(set) => of_target(&set.target),
         Command::ClearOverride(clear) => of_target(&clear.target),
         _ => None,
-    }
-}
-
-/// What the queries would be if all names and countries were alike, kept for as long as the configuration stands.
-#[derive(Default)]
-pub(crate) struct Alike(Mutex<Option<(Revision, Arc<Cells>)>>);
-
-impl Alike {
-    pub(crate) fn of(&self, state: &State) -> Arc<Cells> {
-        let at = config_revision(state);
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.take_if(|(of, _)| *of != at);
-        let (_, cells) = kept.get_or_insert_with(|| (at, Arc::new(Cells::alike(state))));
-        Arc::clone(cells)
     }
 }
 
@@ -301,6 +287,7 @@ fn percent(part: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::capacity::uniform::Alike;
     use crate::control::tests::test_node::{declared, set_weight};
     use gslb_state::Generation;
     use gslb_state::command::{ClearOverride, PutConfig, SetOverride};

@@ -6,67 +6,72 @@
 //! POST /v1/plan --------------------------------+--> tried on a copy --> what it would do
 //! ```
 
+use super::Changes;
 use super::already_removed::{NO_CHANGES, already_removed};
 use super::effect::Summary;
 use super::shared_addresses::shared_notes;
 use super::summaries::OMITTED;
 use super::weights_and_overrides::{override_notes, weight_notes};
+use crate::context::{Body, Operator, Result};
 use crate::control::cluster::access::grant_notes;
-use crate::control::{Api, ApiError, Body, Operator, Result};
 use crate::dnssec::disable::disable_notes;
+use crate::dnssec::key_generation::KeyGenerator;
 use crate::geoip::routes::repaired_rollout;
 use crate::trial::admission::Purpose;
 use axum::Json;
 use gslb_api::{Applied, Asked, ChangeRequest, Consistency, StayingNames};
-use gslb_consensus::raft::Origin;
-use gslb_state::{Command, Proposal, Reply, Revision, State as Agreed};
+use gslb_state::{Command, Proposal, Revision, State as Agreed};
+use std::sync::Arc;
 
 /// `POST /v1/changes`: makes any one change; the same body as for `/v1/plan`.
 pub(crate) async fn make(
-    api: Api,
+    changes: Arc<Changes>,
     operator: Operator,
     Body(ask): Body<ChangeRequest>,
 ) -> Result<Json<Applied>> {
-    change(&api, operator, &ask).await
+    change(&changes, operator, &ask).await
 }
 
 /// Has the cluster agree on a change, and says what it did to the answers.
 pub(crate) async fn change(
-    api: &Api,
+    changes: &Changes,
     operator: Operator,
     ask: &ChangeRequest,
 ) -> Result<Json<Applied>> {
-    if let Some(repaired) = repaired_rollout(api, &operator, ask) {
+    if let Some(repaired) = repaired_rollout(&changes.geoip, &operator, ask) {
         return Ok(Json(repaired));
     }
     let who = operator.who.clone();
-    let removed = match agreed_change(api, operator, ask).await {
-        Err(refusal) => already_removed(api, ask, refusal).await?,
+    let removed = match agreed_change(changes, operator, ask).await {
+        Err(refusal) => already_removed(changes, ask, refusal).await?,
         done => return done,
     };
-    api.parts.cluster.state().may(&who.name, &who.grant, &removed.proposal)?;
+    changes.context.cluster.state().may(&who.name, &who.grant, &removed.proposal)?;
     let unchanged = Applied::new(removed.revision, NO_CHANGES.to_owned());
     Ok(Json(Applied { notes: removed.notes, ..unchanged }))
 }
 
 async fn agreed_change(
-    api: &Api,
+    changes: &Changes,
     operator: Operator,
     ask: &ChangeRequest,
 ) -> Result<Json<Applied>> {
-    if matches!(ask, ChangeRequest::SignZone(_)) && !api.parts.cluster.state().dnssec.is_empty() {
+    if matches!(ask, ChangeRequest::SignZone(_))
+        && !changes.context.cluster.state().dnssec.is_empty()
+    {
         // A stale state must not decide whether a key is discarded.
-        api.read(Consistency::Linearizable).await?;
+        changes.context.read(Consistency::Linearizable).await?;
     }
-    let before = api.parts.cluster.state();
-    let Steps { prerequisite, proposal } = steps(api, ask)?;
+    let before = changes.context.cluster.state();
+    let Steps { prerequisite, proposal } = steps(changes, ask)?;
     if let Some(command) = prerequisite {
         before.tried(&command)?.tried(&proposal)?;
-        propose(api, command, operator.for_another()).await?;
+        propose(changes, command, operator.for_another()).await?;
     }
-    let (revision, id) = propose(api, proposal.clone(), operator).await?;
+    let (revision, id) = propose(changes, proposal.clone(), operator).await?;
     let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
-    let Summary { effect, stays, is_incomplete } = api.summary(before, proposal, revision).await;
+    let Summary { effect, stays, is_incomplete } =
+        changes.summary(before, proposal, revision).await;
     notes.extend(StayingNames::in_words(&stays));
     notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
     Ok(Json(Applied { id, effect, notes, stays, ..Applied::new(revision, change) }))
@@ -79,9 +84,9 @@ pub(crate) struct Steps {
     pub(crate) proposal: Proposal,
 }
 
-pub(crate) fn steps(api: &Api, ask: &ChangeRequest) -> Result<Steps> {
-    let (state, parents) = (api.parts.cluster.state(), api.parts.local.parents());
-    let context = Asked { state: &state, parents: &parents, keys: api };
+pub(crate) fn steps(changes: &Changes, ask: &ChangeRequest) -> Result<Steps> {
+    let (state, parents) = (changes.context.cluster.state(), changes.dnssec.parents());
+    let context = Asked { state: &state, parents: &parents, keys: &KeyGenerator(&changes.context) };
     let mut proposal = ask.proposal(&context)?;
     if ask.overrides_budget() == Some(true) {
         proposal = proposal.overriding_budget()?;
@@ -89,8 +94,8 @@ pub(crate) fn steps(api: &Api, ask: &ChangeRequest) -> Result<Steps> {
     Ok(Steps { prerequisite: context.prerequisite(&proposal.command), proposal })
 }
 
-pub(crate) fn proposal(api: &Api, ask: &ChangeRequest) -> Result<Proposal> {
-    Ok(steps(api, ask)?.proposal)
+pub(crate) fn proposal(changes: &Changes, ask: &ChangeRequest) -> Result<Proposal> {
+    Ok(steps(changes, ask)?.proposal)
 }
 
 pub(crate) fn notes(state: &Agreed, command: &Command) -> Vec<String> {
@@ -101,28 +106,13 @@ pub(crate) fn notes(state: &Agreed, command: &Command) -> Vec<String> {
 /// Has the cluster agree on a command; gives where it applied and the id that it was given. Whether
 /// the caller's role is enough is looked up here too, so that what would be refused does not go through the log.
 pub(crate) async fn propose(
-    api: &Api,
+    changes: &Changes,
     proposal: impl Into<Proposal>,
     Operator { who, origin }: Operator,
 ) -> Result<(Revision, Option<u64>)> {
     let proposal = proposal.into();
-    api.parts.cluster.state().may(&who.name, &who.grant, &proposal)?;
-    api.refuse_overload(&proposal).await?;
-    api.try_command(&proposal, Purpose::Commit).await?;
-    api.agree(proposal, origin).await
-}
-
-impl Api {
-    /// The same of what needs no role.
-    pub(crate) async fn agree(
-        &self,
-        proposal: impl Into<Proposal>,
-        origin: Origin,
-    ) -> Result<(Revision, Option<u64>)> {
-        match self.parts.cluster.propose(proposal, origin).await {
-            Ok(Reply::Done { revision, id }) => Ok((revision, id)),
-            Ok(refused) => Err(refused.into()),
-            Err(error) => Err(ApiError::propose(self, error)),
-        }
-    }
+    changes.context.cluster.state().may(&who.name, &who.grant, &proposal)?;
+    changes.capacity.refuse_overload(&proposal).await?;
+    changes.admission.try_command(&proposal, Purpose::Commit).await?;
+    changes.context.agree(proposal, origin).await
 }

@@ -2,29 +2,31 @@
 
 use super::already_removed::{NO_CHANGES, already_removed};
 use super::effect::{failing_after, region_of};
-use super::make;
 use super::safety_rule::freeze_warnings;
 use super::staying::staying_after;
+use super::{Changes, make};
+use crate::anycast::arrivals::clients_of_site;
 use crate::capacity::loads::moves_clients;
 use crate::capacity::projection::after;
 use crate::context::budget::off_requests;
-use crate::control::{Api, Body, Result, Who, now_ms};
-use crate::members::quorum::is_lost;
+use crate::context::consistency::is_lost;
+use crate::context::{Body, Context, Result, Who, now_ms};
 use crate::trial::admission::Purpose;
 use axum::{Extension, Json};
 use gslb_api::{ChangeRequest, PlanReply, Settings, StayingNames};
 use gslb_data_path::demand::{self, Cells, capacities};
 use gslb_state::{Command, Proposal, State as Agreed};
+use std::sync::Arc;
 
 /// `POST /v1/plan`: previews a change by current traffic, and changes nothing.
 pub(crate) async fn plan(
-    api: Api,
+    changes: Arc<Changes>,
     Extension(who): Extension<Who>,
     Body(ask): Body<ChangeRequest>,
 ) -> Result<Json<PlanReply>> {
-    let _turn = api.queues.turn(who.key()).await;
-    let removed = match preview(&api, &who, &ask).await {
-        Err(refusal) => already_removed(&api, &ask, refusal).await?,
+    let _turn = changes.context.queues.turn(who.key()).await;
+    let removed = match preview(&changes, &who, &ask).await {
+        Err(refusal) => already_removed(&changes, &ask, refusal).await?,
         done => return done,
     };
     Ok(Json(PlanReply {
@@ -36,14 +38,14 @@ pub(crate) async fn plan(
     }))
 }
 
-async fn preview(api: &Api, who: &Who, ask: &ChangeRequest) -> Result<Json<PlanReply>> {
-    let steps = make::steps(api, ask)?;
+async fn preview(changes: &Changes, who: &Who, ask: &ChangeRequest) -> Result<Json<PlanReply>> {
+    let steps = make::steps(changes, ask)?;
     let command = &steps.proposal.command;
     if !has_forecast(command) {
-        let state = api.parts.cluster.state();
+        let state = changes.context.cluster.state();
         let clients = match command {
             Command::SetSiteRoute(set) if set.kind.is_some() => {
-                api.clients_of_site(&state, &set.site).await
+                clients_of_site(&changes.capacity, &state, &set.site).await
             }
             _ => None,
         };
@@ -51,13 +53,14 @@ async fn preview(api: &Api, who: &Who, ask: &ChangeRequest) -> Result<Json<PlanR
         notes.extend(clients);
         notes.extend(freeze_warnings(&state, now_ms(&state)));
         let plan = settings(&state.without_freezes(), &who.name, &steps)?;
-        let over_budget = api.try_command(&steps.proposal, Purpose::Preview).await.err();
+        let over_budget =
+            changes.admission.try_command(&steps.proposal, Purpose::Preview).await.err();
         let over_budget = over_budget.map(|error| error.message().to_owned());
         notes.extend(over_budget.iter().map(|reason| format!("this would be refused: {reason}")));
-        let refused = without_quorum(api).or(over_budget);
+        let refused = without_quorum(&changes.context).or(over_budget);
         return Ok(Json(PlanReply { notes, refused, ..plan }));
     }
-    forecast(api, steps.proposal).await.map(Json)
+    forecast(changes, steps.proposal).await.map(Json)
 }
 
 /// Whether clients may be led elsewhere by it at once, so that there is something to forecast.
@@ -66,11 +69,13 @@ fn has_forecast(command: &Command) -> bool {
 }
 
 /// Tries a command on a copy of this node's state, and tells where that leads what is asked for.
-pub(crate) async fn forecast(api: &Api, proposal: Proposal) -> Result<PlanReply> {
+pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<PlanReply> {
     // What a change comes to, not its first step; and a region that starts slowly will have all its answers.
-    let (now, asked) = (api.parts.cluster.state().once_started(), api.asked().await);
-    let overload = api.refuse_overload(&proposal).await.err();
-    let refused = without_quorum(api).or(overload.map(|error| error.message().to_owned()));
+    let (now, asked) =
+        (changes.context.cluster.state().once_started(), changes.capacity.asked().await);
+    let overload = changes.capacity.refuse_overload(&proposal).await.err();
+    let refused =
+        without_quorum(&changes.context).or(overload.map(|error| error.message().to_owned()));
     let mut notes = make::notes(&now, &proposal.command);
     notes.extend(freeze_warnings(&now, now_ms(&now)));
     let now = now.without_freezes();
@@ -102,8 +107,8 @@ pub(crate) async fn forecast(api: &Api, proposal: Proposal) -> Result<PlanReply>
     off_requests("cannot preview the change: see the node's log", work).await?
 }
 
-pub(crate) fn without_quorum(api: &Api) -> Option<String> {
-    let is_alone = !api.parts.cluster.is_observer() && is_lost(&api.parts.cluster.status());
+pub(crate) fn without_quorum(context: &Context) -> Option<String> {
+    let is_alone = !context.cluster.is_observer() && is_lost(&context.cluster.status());
     is_alone.then(|| "there is no quorum: see gslbctl status".to_owned())
 }
 

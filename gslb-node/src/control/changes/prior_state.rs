@@ -2,7 +2,7 @@
 //!
 //! A follower may lag, so its state at the time of a request can lack earlier changes.
 
-use crate::control::Api;
+use super::Changes;
 use gslb_state::{Proposal, Revision, State};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tokio::time::timeout;
 /// How long a reply waits for this node to apply the command.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
-impl Api {
+impl Changes {
     /// Returns a state that steers like the one just before `revision`, or `None` if this node has no such state.
     ///
     /// `seen` is the state of this node before it sent the proposal.
@@ -21,12 +21,12 @@ impl Api {
         proposal: &Proposal,
         revision: Revision,
     ) -> Option<Arc<State>> {
-        let latest = self.parts.cluster.state();
+        let latest = self.context.cluster.state();
         let prior = if latest.revision() < revision { latest } else { seen };
         if prior.index + 1 == revision.index {
             return Some(prior);
         }
-        let mut states = self.parts.cluster.watch();
+        let mut states = self.context.cluster.watch();
         let applied = async {
             let state = states.wait_for(|state| state.revision() >= revision).await.ok()?;
             Some(Arc::clone(&state))
@@ -80,15 +80,16 @@ mod tests {
         let stale = node.cluster.state();
         let pool = stale.config.pools.keys().next().unwrap().to_string();
         let (missed, own) = (set_weight(Some(&pool), 20), set_weight(None, 50));
-        node.api.agree(missed.clone(), Origin::new("ann")).await.unwrap();
+        node.control.features.context.agree(missed.clone(), Origin::new("ann")).await.unwrap();
         let current = node.cluster.state();
         // This entry separates the revisions, but changes no answer.
-        node.api.agree(missed, Origin::new("bob")).await.unwrap();
-        let (revision, _) = node.api.agree(own.clone(), Origin::new("ann")).await.unwrap();
+        node.control.features.context.agree(missed, Origin::new("bob")).await.unwrap();
+        let (revision, _) =
+            node.control.features.context.agree(own.clone(), Origin::new("ann")).await.unwrap();
 
-        let summary = node.api.summary(stale, own.clone(), revision).await;
+        let summary = node.control.changes.summary(stale, own.clone(), revision).await;
         assert!(summary.effect.is_none() && summary.is_incomplete);
-        let summary = node.api.summary(current, own, revision).await;
+        let summary = node.control.changes.summary(current, own, revision).await;
         assert!(summary.effect.is_some() && !summary.is_incomplete);
     }
 }

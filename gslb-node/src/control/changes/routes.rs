@@ -1,23 +1,26 @@
 //! The routes that changes have of their own beside `POST /v1/changes`: `gslb-api` has the table.
 
+use super::Changes;
 use super::make::change;
 use crate::context::extract::read;
-use crate::control::{Api, ApiError, Body, Operator, Params, Result};
+use crate::context::{ApiError, Body, Operator, Params, Result};
+use crate::control::Control;
 use axum::extract::{FromRequest, Path, Request};
 use axum::routing::{MethodFilter, on};
 use axum::{RequestExt, Router};
 use gslb_api::{ChangeRequest, ROUTES, Route};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-pub(crate) fn routes() -> Router<Api> {
+pub(crate) fn routes() -> Router<Control> {
     let common = ROUTES.iter().filter(|route| !route.has_own_reply);
     common.fold(Router::new(), |router, route| {
-        let make = move |api: Api,
+        let make = move |changes: Arc<Changes>,
                          operator: Operator,
                          Path(named): Path<BTreeMap<String, String>>,
                          request: Request| async move {
-            change(&api, operator, &asked(route, named, request).await?).await
+            change(&changes, operator, &asked(route, named, request).await?).await
         };
         let method = match route.method {
             "DELETE" => MethodFilter::DELETE,

@@ -1,15 +1,19 @@
 //! Safety rules.
 
-use crate::control::{Api, Params, Result};
+use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::{ReadParams, RuleLine, RulesReply};
 use gslb_model::moment::dated;
 use gslb_state::State as Agreed;
 use gslb_state::safety::Rule;
+use std::sync::Arc;
 
 /// `GET /v1/rules`: the safety rules.
-pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<RulesReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn list(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<RulesReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     let rules = state.rules.iter().map(|(name, of)| RuleLine {
         text: String::new(),
         name: name.clone(),

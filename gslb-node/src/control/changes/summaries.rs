@@ -64,7 +64,7 @@ mod tests {
     async fn changes_succeed_while_no_summary_can_be_computed() {
         let node = TestNode::start().await;
         node.done("PUT", "/v1/config", TRAFFIC).await;
-        node.api.summaries.0.close();
+        node.control.changes.summaries.0.close();
         let weight = json!({ "weight": { "region": "fra", "weight": 50 } });
         let reply = node.done("POST", "/v1/changes", &weight.to_string()).await;
         assert!(reply["effect"].is_null() && reply["notes"] == json!([OMITTED]), "{reply}");

@@ -1,11 +1,12 @@
 //! Users, tokens, and who the caller is.
 
-use crate::control::{Api, Params, Result, Who};
+use crate::context::{Context, Params, Result, Who};
 use axum::{Extension, Json};
 use gslb_api::{GrantShape, ReadParams, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
 use gslb_model::document::input::closest;
 use gslb_state::command::{PutToken, PutUser};
 use gslb_state::{Command, State, Token, User};
+use std::sync::Arc;
 
 /// `GET /v1/whoami`: who the caller is, and what it may do.
 pub(crate) async fn whoami(Extension(who): Extension<Who>) -> Json<WhoReply> {
@@ -14,8 +15,11 @@ pub(crate) async fn whoami(Extension(who): Extension<Who>) -> Json<WhoReply> {
 }
 
 /// `GET /v1/users`: the users and their roles.
-pub(crate) async fn users(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<UsersReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn users(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<UsersReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |(name, user): (&String, &User)| {
         let User { changed, by, at_ms, .. } = user.clone();
         let grant = user.grant.as_ref().map(GrantShape::from);
@@ -26,8 +30,11 @@ pub(crate) async fn users(api: Api, Params(ask): Params<ReadParams>) -> Result<J
 }
 
 /// `GET /v1/tokens`: the bearer tokens, without their hashes.
-pub(crate) async fn tokens(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<TokensReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn tokens(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<TokensReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |(name, token): (&String, &Token)| {
         let Token { grant, by, at_ms, expires_ms, .. } = token.clone();
         TokenLine { name: name.clone(), grant: (&grant).into(), by, at_ms, expires_ms }

@@ -1,28 +1,33 @@
 //! Invites, and the one route for a node that has only its token.
 
 use super::nodes::unnumbered;
-use crate::certificates::issuing::joiner;
+use crate::certificates::issuing::{issuing_key, joiner, sign_granted};
+use crate::context::caller::nobody;
+use crate::context::{ApiError, Body, Context, Operator, Params, Result};
+use crate::control::changes::Changes;
 use crate::control::changes::make::{change, propose};
-use crate::control::http::authenticate::{Line, nobody};
+use crate::control::http::authenticate::Line;
 use crate::control::http::token::find_invite;
-use crate::control::{Api, ApiError, Body, Operator, Params, Result};
 use crate::dnssec::key_generation::{may_follow, seal_for_both};
 use crate::tsig;
 use axum::{Extension, Json};
 use gslb_api::{
-    Applied, CertificateReply, CertificateRequest, ChangeRequest, ErrorCode, InviteLine,
-    InviteRequest, Invited, InvitesReply, IssuerRequest, JoinReply, JoinRequest, ReadParams,
-    duration,
+    Applied, ChangeRequest, ErrorCode, InviteLine, InviteRequest, Invited, InvitesReply,
+    IssuerRequest, JoinReply, JoinRequest, ReadParams, duration,
 };
-use gslb_identity::{ClusterKey, IssuingKey, Peer, key_of_request};
+use gslb_identity::{ClusterKey, IssuingKey, key_of_request};
 use gslb_model::digest::unhex;
 use gslb_state::command::{SealIssuer, SpendInvite};
 use gslb_state::{Command, Generation, Invite, KnownNode, NodeRecord, RefusalCode};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 /// `GET /v1/invites`: the invites that were not used yet.
-pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<InvitesReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn list(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<InvitesReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |(name, invite): (&String, &Invite)| InviteLine {
         name: name.clone(),
         raft: invite.record.raft.clone(),
@@ -42,17 +47,17 @@ pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Js
 
 /// `POST /v1/invites`: invites a new node; only the hash of its token is sent.
 pub(crate) async fn put(
-    api: Api,
+    changes: Arc<Changes>,
     operator: Operator,
     Body(ask): Body<InviteRequest>,
 ) -> Result<Json<Invited>> {
     let for_ms = duration("for", &ask.lasts)?;
     // Nobody could be let in by it otherwise; any node may be asked, so this one must be able to.
-    api.issuing_key(&api.parts.cluster.state()).map(drop)?;
+    issuing_key(&changes.context, &changes.context.cluster.state()).map(drop)?;
     let Json(Applied { revision, .. }) =
-        change(&api, operator, &ChangeRequest::Invite(ask)).await?;
-    let state = api.parts.cluster.state();
-    let identity = &api.parts.identity;
+        change(&changes, operator, &ChangeRequest::Invite(ask)).await?;
+    let state = changes.context.cluster.state();
+    let identity = &changes.context.identity;
     Ok(Json(Invited {
         revision,
         cluster: identity.cluster.clone(),
@@ -64,12 +69,12 @@ pub(crate) async fn put(
 
 /// The secrets of the agreed state for the present cluster key and for the next one, if the issuer's key is sealed under
 /// that.
-fn secrets_for_both(api: &Api, issuer: &[u8], ask: &IssuerRequest) -> Result<Vec<Command>> {
-    let state = api.parts.cluster.state();
+fn secrets_for_both(context: &Context, issuer: &[u8], ask: &IssuerRequest) -> Result<Vec<Command>> {
+    let state = context.cluster.state();
     if state.dnssec.is_empty() && state.tsig_keys.is_empty() {
         return Ok(Vec::new());
     }
-    let cluster = api.parts.identity.cluster_key().ok().flatten();
+    let cluster = context.identity.cluster_key().ok().flatten();
     let no_key = "the cluster has encrypted keys, and this node has no cluster.key: use another";
     let cluster = cluster.ok_or_else(|| ApiError::conflict(no_key))?;
     if IssuingKey::open(&cluster, issuer).is_ok() {
@@ -107,8 +112,8 @@ fn next_cluster_key(cluster: &ClusterKey, ask: &IssuerRequest) -> Option<Cluster
 }
 
 /// Refuses a key by which no node could be let in, before it takes the place of one that works.
-fn check_issuer(api: &Api, sealed: &[u8], ask: &IssuerRequest) -> Result<()> {
-    let identity = &api.parts.identity;
+fn check_issuer(context: &Context, sealed: &[u8], ask: &IssuerRequest) -> Result<()> {
+    let identity = &context.identity;
     // A node that opens nothing can judge nothing.
     let Some(cluster) = identity.cluster_key().ok().flatten() else { return Ok(()) };
     let next = next_cluster_key(&cluster, ask);
@@ -135,22 +140,22 @@ fn check_issuer(api: &Api, sealed: &[u8], ask: &IssuerRequest) -> Result<()> {
 
 /// `PUT /v1/issuer`: gives the nodes a key to sign certificates of nodes.
 pub(crate) async fn put_issuer(
-    api: Api,
+    changes: Arc<Changes>,
     operator: Operator,
     Body(ask): Body<IssuerRequest>,
 ) -> Result<Json<Applied>> {
     let sealed = unhex(&ask.sealed).ok_or_else(|| {
         ApiError::bad_request("`sealed` must be an even number of hexadecimal digits")
     })?;
-    let secrets = secrets_for_both(&api, &sealed, &ask)?;
-    check_issuer(&api, &sealed, &ask)?;
+    let secrets = secrets_for_both(&changes.context, &sealed, &ask)?;
+    check_issuer(&changes.context, &sealed, &ask)?;
     let command =
         Command::SealIssuer(SealIssuer { sealed, ends_s: ask.ends_s, reason: ask.reason });
     let change = command.summary();
     let again = operator.for_another();
-    let (mut revision, _) = propose(&api, command, operator).await?;
+    let (mut revision, _) = propose(&changes, command, operator).await?;
     for command in secrets {
-        (revision, _) = propose(&api, command, again.for_another()).await?;
+        (revision, _) = propose(&changes, command, again.for_another()).await?;
     }
     Ok(Json(Applied::new(revision, change)))
 }
@@ -160,20 +165,20 @@ pub(crate) async fn put_issuer(
 /// It stands at the API, since that is where operators' tools reach the nodes from anywhere; the port
 /// for other nodes stays closed to whoever has no certificate. Requests are rate-limited before they come here.
 pub(crate) async fn join(
-    api: Api,
+    context: Arc<Context>,
     line: Option<Extension<Line>>,
     Body(ask): Body<JoinRequest>,
 ) -> Result<Json<JoinReply>> {
     let from = line.map_or_else(String::new, |line| line.0.from);
-    let (name, sha256) = known_invite(&api, &ask.token).await?;
+    let (name, sha256) = known_invite(&context, &ask.token).await?;
     let key = key_of_request(&ask.request).map_err(ApiError::bad_request)?;
     // What this node cannot do it must not begin: the invite would be spent.
-    let (cluster_key, _) = api.issuing_key(&api.parts.cluster.state())?;
+    let (cluster_key, _) = issuing_key(&context, &context.cluster.state())?;
     let spend = SpendInvite { name: name.clone(), sha256, key };
-    let (_, id) = api.agree(Command::SpendInvite(spend), joiner(&name, from)).await?;
+    let (_, id) = context.agree(Command::SpendInvite(spend), joiner(&name, from)).await?;
     let id = id.ok_or_else(unnumbered)?;
-    let (record, certificate) = api.sign_granted(id, &ask.request).await?;
-    let identity = &api.parts.identity;
+    let (record, certificate) = sign_granted(&context, id, &ask.request).await?;
+    let identity = &context.identity;
     let authorities = identity
         .authorities_pem()
         .map_err(|error| ApiError::unavailable(ErrorCode::CannotSign, error))?;
@@ -181,7 +186,7 @@ pub(crate) async fn join(
         let (name, raft, api) = (name.clone(), raft.clone(), api.clone());
         KnownNode { id: *id, name, raft, api }
     };
-    let members = api.parts.cluster.state().nodes.iter().map(known).collect();
+    let members = context.cluster.state().nodes.iter().map(known).collect();
     tracing::info!(node = record.name, id, "a node joined with its invite");
     Ok(Json(JoinReply {
         cluster: identity.cluster.clone(),
@@ -198,11 +203,11 @@ pub(crate) async fn join(
 }
 
 /// The invite of a token: this node may not have heard of it yet, so the newest state is asked too.
-async fn known_invite(api: &Api, token: &str) -> Result<(String, [u8; 32])> {
-    if let Some(found) = find_invite(&api.parts.cluster.state().joining, token) {
+async fn known_invite(context: &Context, token: &str) -> Result<(String, [u8; 32])> {
+    if let Some(found) = find_invite(&context.cluster.state().joining, token) {
         return Ok(found);
     }
-    let newest = api.parts.cluster.linearizable().await;
+    let newest = context.cluster.linearizable().await;
     let state = newest.map_err(|error| ApiError::unavailable(ErrorCode::NoLeader, error))?;
     find_invite(&state.joining, token).ok_or_else(|| {
         nobody(
@@ -210,17 +215,4 @@ async fn known_invite(api: &Api, token: &str) -> Result<(String, [u8; 32])> {
              new one with gslbctl node invite",
         )
     })
-}
-
-/// `POST /v1/certificate` of the nodes: a new certificate for the node that asks, by its present one.
-pub(crate) async fn certificate(
-    api: Api,
-    Extension(peer): Extension<Peer>,
-    Body(ask): Body<CertificateRequest>,
-) -> Result<Json<CertificateReply>> {
-    let Peer::Node(id) = peer else {
-        return Err(ApiError::forbidden("only nodes may use this path"));
-    };
-    let certificate = api.certify(id, &ask.request).await?;
-    Ok(Json(CertificateReply { certificate }))
 }

@@ -1,4 +1,8 @@
-//! The nodes themselves: who is one, who joins, and backups of what they agree on.
+//! The routes for the membership of the cluster: nodes, invites and users.
+//!
+//! ```text
+//! joining: invite -> token -> POST /join -> certificate;  nodes: list, add, remove;  access: users, tokens
+//! ```
 
 pub(crate) mod access;
 pub(crate) mod joining;

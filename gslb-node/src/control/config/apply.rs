@@ -6,14 +6,14 @@ use super::dynamic_records::record_notes;
 use super::removal::{max_removal, refused_removal};
 use super::taken_back::taken_back;
 use crate::context::budget::off_requests;
-use crate::control::api::Turn;
+use crate::context::consistency::config_revision;
+use crate::context::{ApiError, Context, Operator, Params, Result, Text, now_ms};
 use crate::control::changes::effect::region_of;
 use crate::control::changes::make::propose;
-use crate::control::changes::plan;
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::staying::{staying_after, staying_by};
 use crate::control::changes::summaries::OMITTED;
-use crate::control::{Api, ApiError, Operator, Params, Result, Text, now_ms};
+use crate::control::changes::{Changes, Turn, plan};
 use crate::geoip::rule_check::unknown_places;
 use crate::health::secret_headers::withheld_notes;
 use crate::tsig;
@@ -43,7 +43,7 @@ const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
 /// `PUT /v1/config`: replaces the configuration; the body is a traffic file that names no other file. Every role may ask for a
 /// dry run: it changes nothing.
 pub(crate) async fn apply(
-    api: Api,
+    changes: Arc<Changes>,
     operator: Operator,
     Params(params): Params<ConfigParams>,
     Text(text): Text,
@@ -51,8 +51,8 @@ pub(crate) async fn apply(
     let no_files = |name: &str| {
         Err(format!("the node cannot read {name}: use gslbctl apply, which sends the file along"))
     };
-    let turn = api.turn(&operator.who).await;
-    let (before, places) = (api.parts.cluster.state(), api.parts.local.places());
+    let turn = changes.turn(&operator.who).await;
+    let (before, places) = (changes.context.cluster.state(), changes.geoip.table());
     // Whoever may do everything vouches for all endpoints that a file has.
     if params.one_zone && operator.who.grant.is_for_all() && !before.secrets_withheld.is_empty() {
         return Err(ApiError::conflict(
@@ -74,7 +74,7 @@ pub(crate) async fn apply(
         notes.extend(unknown_places(&config, &places));
         Ok((Arc::new(config), notes))
     };
-    let read = api.within_memory("reading this file", read).await?;
+    let read = changes.context.within_memory("reading this file", read).await?;
     let (config, notes) = read.map_err(|faults| {
         ApiError::invalid(format!("{} faults; nothing was changed", faults.0.len()), faults)
     })?;
@@ -84,7 +84,7 @@ pub(crate) async fn apply(
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
     let command =
         Command::PutConfig(PutConfig { expect, reason, overrules, ..PutConfig::new(config) });
-    replace(&api, operator, (before, command.into(), notes), &params, Some(turn)).await
+    replace(&changes, operator, (before, command.into(), notes), &params, Some(turn)).await
 }
 
 /// The parts that were sent; none: the document is whole.
@@ -104,11 +104,11 @@ fn sent_parts(params: &ConfigParams, state: &Agreed) -> Result<Option<BTreeSet<P
 }
 
 /// `GET /v1/config/sums`: hashes of the parts of the configuration, so that only what differs need be sent.
-pub(crate) async fn sums(api: Api) -> Result<Json<ConfigSums>> {
-    let state = api.parts.cluster.state();
+pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
+    let state = changes.context.cluster.state();
     let config = config_revision(&state).to_string();
     let work = move || {
-        let mut known = api.sums.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = changes.sums.lock().unwrap_or_else(PoisonError::into_inner);
         *known = known.follow(&state.config);
         known.told()
     };
@@ -119,7 +119,7 @@ pub(crate) async fn sums(api: Api) -> Result<Json<ConfigSums>> {
 /// Replaces the configuration that a state has, or tells what that would do; `notes` go before what else is
 /// to be known of it.
 pub(crate) async fn replace(
-    api: &Api,
+    changes: &Changes,
     operator: Operator,
     (before, proposal, mut notes): (Arc<Agreed>, Proposal, Vec<String>),
     params: &ConfigParams,
@@ -130,15 +130,15 @@ pub(crate) async fn replace(
     let resolved = spawn_blocking(move || state.resolved(&asked)).await;
     let resolved = resolved.ok().transpose()?.flatten().unwrap_or_else(|| proposal.clone());
     let Command::PutConfig(put) = resolved.command else {
-        return undo_change(api, operator, (before, proposal, resolved), params).await;
+        return undo_change(changes, operator, (before, proposal, resolved), params).await;
     };
     notes.extend(withheld_notes(&before, &put, &operator.who.grant));
     let is_preview = params.dry_run || params.plan;
     // Whoever was told what is lost, or overrules safety, is not held up by it.
-    let is_exempt = params.confirmed || params.override_safety || api.ends_fallback(&proposal);
+    let is_exempt = params.confirmed || params.override_safety || changes.ends_fallback(&proposal);
     let rule = max_removal(&before).filter(|_| !is_exempt);
     let is_asked = is_preview || rule.is_some();
-    let removal = if is_asked { api.removal(&before, &put.config).await } else { None };
+    let removal = if is_asked { changes.removal(&before, &put.config).await } else { None };
     let barred = rule.zip(removal.as_ref()).filter(|(_, removal)| removal.is_grave());
     if !is_preview {
         before.may(&operator.who.name, &operator.who.grant, &proposal)?;
@@ -146,7 +146,7 @@ pub(crate) async fn replace(
             return Err(refused_removal(rule, removal));
         }
         drop(turn);
-        return commit(api, operator, Put { before, proposal, put, notes }, params).await;
+        return commit(changes, operator, Put { before, proposal, put, notes }, params).await;
     }
     let mut reply = compared(&before, &put, params, notes).await?;
     let work = consequences(&before, &put, &operator.who.name, params, &reply.changes);
@@ -160,9 +160,9 @@ pub(crate) async fn replace(
         if before.config.places != put.config.places {
             reply.notes.push("the preview uses the current [[places]], not the new ones".into());
         }
-        reply.plan = Some(plan::forecast(api, proposal.clone()).await?);
+        reply.plan = Some(plan::forecast(changes, proposal.clone()).await?);
     } else if !reply.changes.is_empty() {
-        foresee_refusal(api, &before, &proposal, &mut reply).await;
+        foresee_refusal(changes, &before, &proposal, &mut reply).await;
     }
     if let Some(((name, _), removal)) = barred {
         let why = format!(
@@ -174,19 +174,19 @@ pub(crate) async fn replace(
     }
     reply.removal = removal;
     drop(turn);
-    Ok(Json(with_trial(api, &before, &proposal, reply).await))
+    Ok(Json(with_trial(changes, &before, &proposal, reply).await))
 }
 
 /// Adds the result of the trial to a preview.
 async fn with_trial(
-    api: &Api,
+    changes: &Changes,
     before: &Agreed,
     proposal: &Proposal,
     mut reply: ConfigApplied,
 ) -> ConfigApplied {
     if reply.refused.is_none()
         && !reply.changes.is_empty()
-        && let Err(error) = api.preview_config(before, proposal).await
+        && let Err(error) = changes.admission.preview_config(before, proposal).await
     {
         reply.notes.push(format!("this would be refused: {}", error.message()));
         reply.refused = Some(error.body.message);
@@ -205,13 +205,13 @@ struct Put {
 
 /// Commits a configuration, and only then describes it.
 async fn commit(
-    api: &Api,
+    changes: &Changes,
     operator: Operator,
     Put { before, proposal, put, notes }: Put,
     params: &ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
     let actor = operator.who.name.clone();
-    let committed = match propose(api, proposal, operator).await {
+    let committed = match propose(changes, proposal, operator).await {
         Err(error) if !error.is_by_rule() => return Err(error),
         committed => committed,
     };
@@ -227,7 +227,11 @@ async fn commit(
         (Err(_), Ok(reply)) if reply.changes.is_empty() => reply,
         (Err(refusal), _) => return Err(refusal),
     };
-    match api.summaries.compute(consequences(&before, &put, &actor, params, &reply.changes)).await {
+    match changes
+        .summaries
+        .compute(consequences(&before, &put, &actor, params, &reply.changes))
+        .await
+    {
         Some(consequences) => consequences.add_to(&mut reply),
         None => reply.notes.push(OMITTED.to_owned()),
     }
@@ -310,12 +314,12 @@ fn unchanged(
 
 /// Undoes a change that was no apply by the command `inverse`, or tells what that would do.
 async fn undo_change(
-    api: &Api,
+    changes: &Changes,
     operator: Operator,
     (before, proposal, inverse): (Arc<Agreed>, Proposal, Proposal),
     params: &ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
-    tsig::keys::check_opens(&api.parts.identity, &inverse.command)?;
+    tsig::keys::check_opens(&changes.context.identity, &inverse.command)?;
     before.check_something_moves(&proposal)?;
     let after = before.without_freezes().tried(&proposal)?;
     let (was, is) = inverse.command.before_and_after(&before, &after);
@@ -327,8 +331,8 @@ async fn undo_change(
     let (state, region) = (Arc::clone(&before), region_of(&before, &inverse.command));
     let find_stays = move || staying_after(&state, &after, region.as_ref());
     if !(params.dry_run || params.plan) {
-        let (revision, _) = propose(api, proposal, operator).await?;
-        let stays = api.summaries.compute(find_stays).await;
+        let (revision, _) = propose(changes, proposal, operator).await?;
+        let stays = changes.summaries.compute(find_stays).await;
         let notes = stays.is_none().then(|| OMITTED.to_owned()).into_iter().collect();
         let reply = unchanged(&before, params, (vec![change], notes, stays.unwrap_or_default()));
         return Ok(Json(ConfigApplied { revision, ..reply }));
@@ -336,21 +340,21 @@ async fn undo_change(
     let stays = off_requests("cannot preview the change", find_stays).await?;
     let mut reply = unchanged(&before, params, (vec![change], Vec::new(), stays));
     if params.plan {
-        reply.plan = Some(plan::forecast(api, inverse).await?);
+        reply.plan = Some(plan::forecast(changes, inverse).await?);
     }
-    foresee_refusal(api, &before, &proposal, &mut reply).await;
+    foresee_refusal(changes, &before, &proposal, &mut reply).await;
     Ok(Json(reply))
 }
 
 /// Adds to a preview the reasons why the change would be refused now.
 async fn foresee_refusal(
-    api: &Api,
+    changes: &Changes,
     before: &Arc<Agreed>,
     proposal: &Proposal,
     reply: &mut ConfigApplied,
 ) {
     reply.notes.extend(freeze_warnings(before, now_ms(before)));
-    reply.refused = would_be_refused(api, before, proposal).await;
+    reply.refused = would_be_refused(changes, before, proposal).await;
     reply.notes.extend(reply.refused.as_ref().map(|why| format!("this would be refused: {why}")));
 }
 
@@ -367,21 +371,28 @@ fn known_doubts(doubts: Vec<Fault>, agreed: &Config) -> Result<Vec<String>, Faul
 }
 
 /// Why a change would be refused, by the state or for what regions can take; not for a freeze, which ends.
-async fn would_be_refused(api: &Api, before: &Arc<Agreed>, proposal: &Proposal) -> Option<String> {
-    if let Some(why) = plan::without_quorum(api) {
+async fn would_be_refused(
+    changes: &Changes,
+    before: &Arc<Agreed>,
+    proposal: &Proposal,
+) -> Option<String> {
+    if let Some(why) = plan::without_quorum(&changes.context) {
         return Some(why);
     }
     let (state, tried) = (Arc::clone(before), proposal.clone());
     let tried = move || state.without_freezes().tried(&tried).map(drop);
     match tokio::task::spawn_blocking(tried).await.ok()? {
         Err(Reply::Refused { message, .. }) => Some(dated(&message)),
-        _ => Some(api.refuse_overload(proposal).await.err()?.message().to_owned()),
+        _ => Some(changes.capacity.refuse_overload(proposal).await.err()?.message().to_owned()),
     }
 }
 
 /// `GET /v1/config`: the configuration as a traffic file; weights set at run time are comments above it.
-pub(crate) async fn export(api: Api, Params(ask): Params<ReadParams>) -> Result<impl IntoResponse> {
-    let (state, _) = api.read(ask.consistency).await?;
+pub(crate) async fn export(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<impl IntoResponse> {
+    let (state, _) = context.read(ask.consistency).await?;
     let at = config_revision(&state);
     let mut text = format!("{EXPORTED}{at}\n");
     for note in
@@ -395,10 +406,6 @@ pub(crate) async fn export(api: Api, Params(ask): Params<ReadParams>) -> Result<
     let headers =
         [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
     Ok((headers, text))
-}
-
-pub(crate) fn config_revision(state: &Agreed) -> Revision {
-    Revision { history: state.history, index: state.config_index }
 }
 
 /// The log index that `expect` means: `42`, or `1.42` of the present history.

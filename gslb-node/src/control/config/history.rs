@@ -5,7 +5,8 @@ use super::apply::{expected, replace};
 use super::diff::diff;
 use crate::context::budget::off_requests;
 use crate::context::words::span_words;
-use crate::control::{Api, ApiError, Operator, Params, Result, Who, now_ms};
+use crate::context::{ApiError, Context, Operator, Params, Result, Who, now_ms};
+use crate::control::changes::Changes;
 use crate::trial::admission::rollback_warning;
 use axum::extract::Path;
 use axum::{Extension, Json};
@@ -18,8 +19,11 @@ use gslb_state::{Command, RefusalCode, Revision, State as Agreed};
 use std::sync::Arc;
 
 /// `GET /v1/history`: the changes that can be undone.
-pub(crate) async fn list(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<HistoryReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+pub(crate) async fn list(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<HistoryReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
     check_kept(&state)?;
     let applied = state.applied.iter().rev().map(|of| line(&state, of)).collect();
     Ok(Json(HistoryReply {
@@ -55,12 +59,12 @@ fn line(state: &Agreed, of: &AppliedConfig) -> AppliedLine {
 
 /// `GET /v1/history/diff`: what differs between the configurations of two revisions.
 pub(crate) async fn compare(
-    api: Api,
+    context: Arc<Context>,
     Extension(who): Extension<Who>,
     Params(ask): Params<HistoryDiffParams>,
 ) -> Result<Json<HistoryDiff>> {
-    let _turn = api.queues.turn(who.key()).await;
-    let state = api.parts.cluster.state();
+    let _turn = context.queues.turn(who.key()).await;
+    let state = context.cluster.state();
     check_kept(&state)?;
     let (from, to) = (revision(&ask.from, &state)?, revision(&ask.to, &state)?);
     let work =
@@ -71,12 +75,12 @@ pub(crate) async fn compare(
 
 /// `POST /v1/history/{revision}/undo`: undoes one change, `newest` the last apply; parameters and answer as of `PUT /v1/config`.
 pub(crate) async fn undo(
-    api: Api,
+    changes: Arc<Changes>,
     operator: Operator,
     Path(of): Path<String>,
     Params(mut params): Params<ConfigParams>,
 ) -> Result<Json<ConfigApplied>> {
-    let state = newest(&api).await?;
+    let state = newest(&changes.context).await?;
     let to = if of == "newest" {
         // What was the newest when this was asked must be so when it applies.
         params.expect.get_or_insert_with(|| state.config_index.to_string());
@@ -86,23 +90,23 @@ pub(crate) async fn undo(
     } else {
         revision(&of, &state)?
     };
-    revert(&api, operator, (state, Past::Undo(to)), params).await
+    revert(&changes, operator, (state, Past::Undo(to)), params).await
 }
 
 /// `POST /v1/history/{revision}/restore`: goes back to the whole configuration of a revision; parameters and answer as of `PUT /v1/config`.
 pub(crate) async fn restore(
-    api: Api,
+    changes: Arc<Changes>,
     operator: Operator,
     Path(at): Path<String>,
     Params(params): Params<ConfigParams>,
 ) -> Result<Json<ConfigApplied>> {
-    let state = newest(&api).await?;
+    let state = newest(&changes.context).await?;
     let to = Past::At(revision(&at, &state)?);
-    revert(&api, operator, (state, to), params).await
+    revert(&changes, operator, (state, to), params).await
 }
 
 async fn revert(
-    api: &Api,
+    changes: &Changes,
     operator: Operator,
     (state, to): (Arc<Agreed>, Past),
     params: ConfigParams,
@@ -115,9 +119,9 @@ async fn revert(
     // Undoing a drain or a weight must not wait for a large file that is being read.
     let turn = match state.undoes_one_change(&command) {
         true => None,
-        false => Some(api.turn(&operator.who).await),
+        false => Some(changes.turn(&operator.who).await),
     };
-    replace(api, operator, (state, command.into(), notes), &params, turn).await
+    replace(changes, operator, (state, command.into(), notes), &params, turn).await
 }
 
 fn notes(state: &Agreed, to: Past) -> Vec<String> {
@@ -132,8 +136,8 @@ fn notes(state: &Agreed, to: Past) -> Vec<String> {
 }
 
 /// The newest state, or without a quorum what this node has: then nothing is changed anyway.
-async fn newest(api: &Api) -> Result<Arc<Agreed>> {
-    let cluster = &api.parts.cluster;
+async fn newest(context: &Context) -> Result<Arc<Agreed>> {
+    let cluster = &context.cluster;
     let state = cluster.linearizable().await.unwrap_or_else(|_| cluster.state());
     check_kept(&state)?;
     Ok(state)

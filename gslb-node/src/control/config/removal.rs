@@ -1,6 +1,7 @@
 //! What a new configuration would take from clients: names, and how much they are asked for.
 
-use crate::control::{Api, ApiError};
+use crate::context::ApiError;
+use crate::control::changes::Changes;
 use gslb_api::{Removal, RemovedName, ServingPart};
 use gslb_data_path::compile::Steered;
 use gslb_model::zone::Records;
@@ -14,11 +15,11 @@ use tokio::task::spawn_blocking;
 /// Most zones and names that are told by name.
 const TOLD: usize = 100;
 
-impl Api {
+impl Changes {
     /// Returns whether a proposal takes back a configuration that has killed this node, which never served its names.
     pub(crate) fn ends_fallback(&self, proposal: &Proposal) -> bool {
         matches!(proposal.command, Command::Revert(_))
-            && self.parts.pending.borrow().failed.contains(&ServingPart::Configuration)
+            && self.context.pending.borrow().failed.contains(&ServingPart::Configuration)
     }
 
     /// What a configuration would remove of that of a state; none: nothing is.
@@ -33,7 +34,7 @@ impl Api {
         if gone.is_empty() {
             return None;
         }
-        let queries = self.demand().await.tally.by_name();
+        let queries = self.capacity.demand().await.tally.by_name();
         spawn_blocking(move || removal(&old, &new, &gone, &queries)).await.ok()
     }
 }

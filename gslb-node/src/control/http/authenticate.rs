@@ -6,19 +6,23 @@
 //!                                   |  401 nobody   403 no role   429 too often
 //! ```
 
-use super::limits::{Bucket, KNOWN, UNKNOWN, cost};
+use super::limits::{Bucket, KNOWN, Throttle, UNKNOWN, cost};
 use super::token;
+use crate::context::caller::nobody;
 use crate::context::error::{ApiError, Result};
-use crate::control::api::Api;
+use crate::context::{Context, Who};
+use crate::dns::server::Dns;
+use crate::telemetry::Metrics;
 use axum::extract::Request;
 use axum::http::header::AUTHORIZATION;
-use axum::http::{HeaderMap, Method, StatusCode};
+use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use gslb_api::{ErrorCode, PERSON_HEADER, REPORTS_PATH};
 use gslb_identity::Peer;
 use gslb_state::{Caller, Grant, Proof, Role};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -42,30 +46,24 @@ const OBSERVER_TELLS: [&str; 9] = [
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     /// The address at the other end, without a port.
-    pub from: String,
+    pub(crate) from: String,
     /// The first 16 hexadecimal digits of the SHA-256 of the certificate that was shown.
-    pub certificate: String,
+    pub(crate) certificate: String,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct Who {
-    /// Its name: of a certificate or of a token.
-    pub(crate) name: String,
-    pub(crate) caller: Caller,
-    pub(crate) grant: Grant,
-    /// The number, if it is a node: nodes only read here.
-    pub(crate) node: Option<u64>,
-}
-
-impl Who {
-    /// What tells callers apart where each has its own share.
-    pub(crate) fn key(&self) -> String {
-        format!("{:?} {}", self.caller.proof, self.name)
-    }
+/// The state of authentication: the rate limit of each caller, and the counter of refused sign-ins.
+pub(crate) struct Authenticator {
+    pub(crate) context: Arc<Context>,
+    pub(crate) metrics: Metrics,
+    pub(crate) throttle: Throttle,
 }
 
 /// Lets requests of known callers through, each with its [`Who`].
-pub(crate) async fn identify(api: Api, mut request: Request, next: Next) -> Result<Response> {
+pub(crate) async fn identify(
+    authenticator: Arc<Authenticator>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response> {
     let mut line = request.extensions().get::<Line>().cloned();
     // What a caller says of itself must not get it more attempts.
     let address = line.as_ref().map_or_else(String::new, |line| line.from.clone());
@@ -74,12 +72,13 @@ pub(crate) async fn identify(api: Api, mut request: Request, next: Next) -> Resu
         line.from.clone_from(&from);
     }
     let peer = request.extensions().get::<Peer>().cloned();
-    let refused = off_limits(&api, &request, peer.as_ref());
-    let found = refused.map_or_else(|| who(&api, peer, line, request.headers()), Err);
+    let refused = off_limits(&authenticator.context, &request, peer.as_ref());
+    let found =
+        refused.map_or_else(|| who(&authenticator.context, peer, line, request.headers()), Err);
     if let Err(error) = &found {
-        api.parts.local.refused(error.body.code.as_str());
+        authenticator.metrics.refused(error.body.code.as_str());
         // Counted apart: who is known is served, whoever else tries from the same address.
-        take(&api, &format!("? {address}"), UNKNOWN, 1.0)?;
+        take(&authenticator, &format!("? {address}"), UNKNOWN, 1.0)?;
         tracing::warn!(from, why = error.message(), "sign-in refused");
     }
     let who = found?;
@@ -91,7 +90,7 @@ pub(crate) async fn identify(api: Api, mut request: Request, next: Next) -> Resu
         );
         return Err(ApiError::forbidden(what));
     }
-    take(&api, &who.key(), KNOWN, cost(request.method(), request.uri().path()))?;
+    take(&authenticator, &who.key(), KNOWN, cost(request.method(), request.uri().path()))?;
     request.extensions_mut().insert(who);
     Ok(next.run(request).await)
 }
@@ -112,9 +111,9 @@ fn seen_from(address: &str, headers: &HeaderMap) -> String {
 }
 
 /// Lets changes through once this node answers DNS: who changes something wants to see what it does.
-pub(crate) async fn after_dns(api: Api, request: Request, next: Next) -> Result<Response> {
+pub(crate) async fn after_dns(dns: Arc<Dns>, request: Request, next: Next) -> Result<Response> {
     let until = Instant::now() + DNS_WITHIN;
-    while request.method() != Method::GET && !api.parts.local.answers_dns() {
+    while request.method() != Method::GET && !dns.is_open() {
         if Instant::now() >= until {
             let what = "this node does not answer DNS queries yet: see /readyz";
             return Err(ApiError::unavailable(ErrorCode::Starting, what));
@@ -125,17 +124,21 @@ pub(crate) async fn after_dns(api: Api, request: Request, next: Next) -> Result<
 }
 
 /// Lets anonymous requests through, rate-limited by address.
-pub(crate) async fn slow_down(api: Api, request: Request, next: Next) -> Result<Response> {
+pub(crate) async fn slow_down(
+    authenticator: Arc<Authenticator>,
+    request: Request,
+    next: Next,
+) -> Result<Response> {
     let line = request.extensions().get::<Line>();
     let from = line.map_or_else(String::new, |line| line.from.clone());
-    take(&api, &format!("? {from}"), UNKNOWN, 1.0)?;
+    take(&authenticator, &format!("? {from}"), UNKNOWN, 1.0)?;
     Ok(next.run(request).await)
 }
 
 /// What an observer leaves to the members: it knows no users and no tokens, and of the state only what
 /// answers follow from.
-fn off_limits(api: &Api, request: &Request, peer: Option<&Peer>) -> Option<ApiError> {
-    if !api.parts.cluster.is_observer() {
+fn off_limits(context: &Context, request: &Request, peer: Option<&Peer>) -> Option<ApiError> {
+    if !context.cluster.is_observer() {
         return None;
     }
     let is_known =
@@ -144,15 +147,20 @@ fn off_limits(api: &Api, request: &Request, peer: Option<&Peer>) -> Option<ApiEr
     if is_known && is_told {
         return None;
     }
-    let state = api.parts.cluster.state();
+    let state = context.cluster.state();
     let members: Vec<String> = state.nodes.values().map(|record| record.api.clone()).collect();
     Some(ApiError::observer(&members))
 }
 
 /// Who it is, if that is proved; a token goes before a certificate, for it was given on purpose.
-fn who(api: &Api, peer: Option<Peer>, line: Option<Line>, headers: &HeaderMap) -> Result<Who> {
+fn who(
+    context: &Context,
+    peer: Option<Peer>,
+    line: Option<Line>,
+    headers: &HeaderMap,
+) -> Result<Who> {
     let (from, certificate) = line.map_or_else(Default::default, |l| (l.from, l.certificate));
-    let state = api.parts.cluster.state();
+    let state = context.cluster.state();
     let caller = |proof, certificate| Caller { proof, certificate, from: from.clone() };
     let node = |name, id| Who {
         name,
@@ -194,14 +202,9 @@ fn who(api: &Api, peer: Option<Peer>, line: Option<Line>, headers: &HeaderMap) -
     Ok(Who { name, caller: caller(proof, certificate), grant, node: None })
 }
 
-/// 401: nobody knows who asks.
-pub(crate) fn nobody(message: &str) -> ApiError {
-    ApiError::new(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized, message)
-}
-
 /// Counts a request of a caller; 429 if there are too many.
-fn take(api: &Api, caller: &str, bucket: Bucket, cost: f64) -> Result<()> {
-    api.throttle.take(caller, bucket, cost, Instant::now()).map_err(|wait| {
+fn take(authenticator: &Authenticator, caller: &str, bucket: Bucket, cost: f64) -> Result<()> {
+    authenticator.throttle.take(caller, bucket, cost, Instant::now()).map_err(|wait| {
         let seconds = wait.as_secs_f64().ceil().max(1.0);
         let what = format!("too many requests from this caller: try again in {seconds} s");
         ApiError::too_many(ErrorCode::TooManyRequests, what, seconds)

@@ -1,4 +1,4 @@
-//! Limits for one caller: the rate of requests, and the depth of JSON.
+//! Limits the rate of requests of each caller.
 //!
 //! ```text
 //!  a request --> its caller's bucket: so many drops fit, so many come back a second
@@ -27,9 +27,6 @@ const LARGE_COST: f64 = 50.0;
 
 /// Most callers that are kept apart; beyond it those whose buckets are full are forgotten.
 const CALLERS_MAX: usize = 10_000;
-
-/// Deepest JSON that a body may hold; the API's own goes to 3.
-pub(crate) const DEPTH_MAX: usize = 16;
 
 /// What a request counts for; a preview takes a node as long as the change itself.
 pub(crate) fn cost(method: &Method, path: &str) -> f64 {
@@ -88,29 +85,10 @@ impl Throttle {
     }
 }
 
-/// How deep the lists and objects of a JSON text lie in each other, before anything else is read of it.
-pub(crate) fn depth(json: &[u8]) -> usize {
-    let (mut depth, mut deepest) = (0_usize, 0);
-    let (mut in_text, mut escaped) = (false, false);
-    for byte in json {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' if in_text => escaped = true,
-            b'"' => in_text = !in_text,
-            b'{' | b'[' if !in_text => {
-                depth += 1;
-                deepest = deepest.max(depth);
-            }
-            b'}' | b']' if !in_text => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-    }
-    deepest
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::extract::{DEPTH_MAX, depth};
 
     #[test]
     fn a_bucket_gives_its_burst_and_then_so_many_a_second() {

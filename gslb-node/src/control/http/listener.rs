@@ -16,7 +16,7 @@ use tokio_rustls::server::TlsStream;
 /// Serves `routes` until `stop` turns true; each request carries where it came from, and its
 /// [`gslb_identity::Peer`] if the caller showed a certificate of the cluster. Who may ask for what is for the
 /// routes to say.
-pub async fn serve_tls(
+pub(crate) async fn serve_tls(
     listener: TcpListener,
     identity: Arc<Identity>,
     routes: Router,
@@ -27,7 +27,11 @@ pub async fn serve_tls(
 }
 
 /// Serves `routes` without TLS until `stop` turns true: for a loopback listener that changes nothing.
-pub async fn serve_plain(listener: TcpListener, routes: Router, stop: watch::Receiver<bool>) {
+pub(crate) async fn serve_plain(
+    listener: TcpListener,
+    routes: Router,
+    stop: watch::Receiver<bool>,
+) {
     serve(listener, routes, stop, async |stream, _| Some((stream, Extensions::new()))).await;
 }
 

@@ -1,4 +1,8 @@
-//! What every request passes first: connection, authentication and limits.
+//! The steps that every request passes before its handler.
+//!
+//! ```text
+//! listener (TLS) -> removed -> authenticate: certificate or token, limits -> repeats -> handler
+//! ```
 
 pub(crate) mod authenticate;
 pub(crate) mod limits;

@@ -4,10 +4,10 @@
 //! several connections, and a script may begin its numbers again: so the number alone says nothing. Only the same
 //! request of the same caller, down to its body, is a repeat.
 
-use super::authenticate::Who;
+use crate::context::caller::ChangeId;
 use crate::context::error::{ApiError, Result};
 use crate::context::extract::body_bytes;
-use crate::control::api::Api;
+use crate::context::{Context, Who};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
@@ -16,25 +16,23 @@ use axum::middleware::Next;
 use axum::response::Response;
 use gslb_model::digest::{hex, sha256};
 use gslb_state::Generation;
+use std::sync::Arc;
 
 /// Names the sender of a change: 128 random bits in hexadecimal.
 const CLIENT: &str = "gslb-client";
 const SEQ: &str = "gslb-seq";
 
-/// What a change and its repeats have in common, as the agreed state remembers it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ChangeId {
-    pub(crate) client: u128,
-    pub(crate) seq: u64,
-}
-
 /// Gives changes whose caller numbers them their [`ChangeId`].
-pub(crate) async fn tell_repeats(api: Api, request: Request, next: Next) -> Result<Response> {
+pub(crate) async fn tell_repeats(
+    context: Arc<Context>,
+    request: Request,
+    next: Next,
+) -> Result<Response> {
     if request.method() == Method::GET {
         return Ok(next.run(request).await);
     }
     // Until all members do it, one of them would take a repeat for another change.
-    let by_content = api.parts.cluster.state().generation >= Generation::FOURTEENTH;
+    let by_content = context.cluster.state().generation >= Generation::FOURTEENTH;
     let request = match sent_id(request.headers())? {
         None => request,
         Some(sent) if by_content => with_whole_id(request, sent).await?,

@@ -7,8 +7,8 @@
 //! ```
 
 use crate::capacity::loads::PATIENCE;
-use crate::control::Api;
-use crate::members::quorum::is_lost;
+use crate::context::consistency::is_lost;
+use crate::features::Features;
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{Subtracted, without};
@@ -95,33 +95,44 @@ impl Basis {
     }
 }
 
-impl Api {
+/// Computes the answers that clients get now, and caches the last result.
+pub(crate) struct Clients {
+    features: Arc<Features>,
+    last_answers: LastAnswers,
+}
+
+impl Clients {
+    pub(crate) fn new(features: Arc<Features>) -> Self {
+        Self { features, last_answers: LastAnswers::default() }
+    }
+
     /// What clients get, as it was worked out last, for a scrape.
     pub(crate) fn last_clients(&self) -> Option<ClientsNow> {
         let last = self.last_answers.0.lock().unwrap_or_else(PoisonError::into_inner);
         last.as_ref()?.1.clients.clone()
     }
 
-    pub(crate) async fn answers_now(&self, agreed: Arc<State>) -> Arc<AnswersNow> {
-        let cells = self.asked_lately(PATIENCE).await;
-        let raft = self.parts.cluster.status();
+    pub(crate) async fn answers_now(self: &Arc<Self>, agreed: Arc<State>) -> Arc<AnswersNow> {
+        let Features { context, capacity, dnssec, probes, serving, .. } = &*self.features;
+        let cells = capacity.asked_lately(PATIENCE).await;
+        let raft = context.cluster.status();
         // What one node finds counts only while it cannot agree on it with the others.
-        let is_alone = is_lost(&raft) && !self.parts.cluster.is_observer();
-        let own = if is_alone { self.parts.local.verdicts() } else { OwnVerdicts::new() };
-        let (state, local) = (Arc::clone(&agreed), &self.parts.local);
-        let servfail = match local.answers_servfail() {
+        let is_alone = is_lost(&raft) && !context.cluster.is_observer();
+        let own = if is_alone { probes.board.verdicts() } else { OwnVerdicts::new() };
+        let state = Arc::clone(&agreed);
+        let servfail = match serving.answers_servfail() {
             true => agreed.config.zones.keys().cloned().collect(),
-            false => local.zones_without_key().into_iter().collect(),
+            false => dnssec.keys.zones_without().into_iter().collect(),
         };
-        let basis = Basis { agreed, subtracted: local.subtracted(), own, cells, servfail };
+        let basis = Basis { agreed, subtracted: serving.subtracted(), own, cells, servfail };
         if let Some(last) = self.last_answers.of(&basis) {
             return last;
         }
-        let api = self.clone();
+        let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
         // Much may be asked for, by many places: off the threads that answer requests.
         let work = move || {
-            let now = Arc::new(basis.answers(|state| api.alike.of(state)));
-            api.last_answers.keep(basis, &now);
+            let now = Arc::new(basis.answers(|state| uniform.of(state)));
+            clients.last_answers.keep(basis, &now);
             now
         };
         // Whatever cannot be worked out, the state is there.

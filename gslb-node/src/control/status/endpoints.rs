@@ -1,8 +1,9 @@
 //! Endpoints by probing node, and overrides.
 
-use super::clients::AnswersNow;
+use super::clients::{AnswersNow, Clients};
 use super::health_filter::Chosen;
-use crate::control::{Api, Params, Result, now_ms};
+use crate::context::{Context, Params, Result, now_ms};
+use crate::health::Probes;
 use crate::health::routes::{frozen, measured};
 use axum::Json;
 use gslb_api::{
@@ -15,14 +16,17 @@ use gslb_state::{
     CheckResult, EndpointState, Override, OverrideTarget, State as Agreed, Vote, Why,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// `GET /v1/health`: every endpoint with its state and the reason.
 pub(crate) async fn health(
-    api: Api,
+    context: Arc<Context>,
+    own_probes: Arc<Probes>,
+    clients: Arc<Clients>,
     Params(ask): Params<HealthParams>,
 ) -> Result<Json<HealthReply>> {
-    let (agreed, read) = api.read(ask.consistency).await?;
-    let now = api.answers_now(agreed).await;
+    let (agreed, read) = context.read(ask.consistency).await?;
+    let now = clients.answers_now(agreed).await;
     let state = &*now.state;
     let probing_node = |(node, probing_node): (&u64, &gslb_state::ProbingNode)| VantageLine {
         node: *node,
@@ -32,7 +36,7 @@ pub(crate) async fn health(
     let chosen = Chosen::new(&state.config, &ask)?;
     let frozen = frozen(state);
     let held: BTreeSet<&str> = frozen.iter().flat_map(|of| &of.held).map(String::as_str).collect();
-    let own = api.parts.local.probes();
+    let own = own_probes.lines();
     let doubts = own.iter().filter_map(|of| Some((of.endpoint.as_str(), of.warning.as_ref()?)));
     let doubts: BTreeMap<&str, &String> = doubts.collect();
     let mut endpoints = Vec::new();
@@ -50,7 +54,7 @@ pub(crate) async fn health(
             endpoints.push(line);
         }
     }
-    let mut probes = if ask.probes { measured(&api).await } else { Vec::new() };
+    let mut probes = if ask.probes { measured(&own_probes).await } else { Vec::new() };
     if ask.is_for_some() {
         let chosen: BTreeSet<&str> = endpoints.iter().map(|line| line.id.as_str()).collect();
         probes.retain(|probe| chosen.contains(probe.endpoint.as_str()));
@@ -70,10 +74,10 @@ pub(crate) async fn health(
 
 /// `GET /v1/overrides`: drains and forced states.
 pub(crate) async fn overrides(
-    api: Api,
+    context: Arc<Context>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<Vec<OverrideLine>>> {
-    let (state, _) = api.read(ask.consistency).await?;
+    let (state, _) = context.read(ask.consistency).await?;
     Ok(Json(override_lines(&state)))
 }
 

@@ -1,8 +1,10 @@
 //! Why a client gets the answer that it gets.
 
 use super::explain_reasons;
+use crate::anycast::arrivals::sites_reached;
 use crate::context::budget::off_requests;
-use crate::control::{Api, ApiError, Params, Result};
+use crate::context::{ApiError, Params, Result};
+use crate::features::Features;
 use axum::Json;
 use geo::Country;
 use gslb_api::{
@@ -26,24 +28,24 @@ const IN_FALLBACK: &str = "; this node serves the last state that worked, so oth
 
 /// `GET /v1/explain`: why a client gets the answer that it gets.
 pub(crate) async fn explain(
-    api: Api,
+    features: Arc<Features>,
     Params(params): Params<ExplainParams>,
 ) -> Result<Json<ExplainReply>> {
     let name = params.name.trim().parse::<DnsName>();
     let name =
         name.map_err(|error| ApiError::bad_request(format!("`name`: {}: {error}", params.name)))?;
-    let client = client(&api, &params.client).await?;
+    let client = client(&features, &params.client).await?;
     let resolver = params.resolver.as_deref().map(|text| address("resolver", text)).transpose()?;
     let rtype = match params.rtype {
         Some(rtype) => rtype.trim().to_ascii_uppercase(),
         None => if client.is_ipv4() { "A" } else { "AAAA" }.to_owned(),
     };
-    let without = params.without.as_deref().map(|text| region(&api, text)).transpose()?;
+    let without = params.without.as_deref().map(|text| region(&features, text)).transpose()?;
     let asks = resolver.unwrap_or(client);
-    let country = api.parts.local.places().place_of(asks).0.country;
-    let sites = api.sites_reached(&api.parts.cluster.state(), country).await;
-    let is_in_fallback = !api.parts.pending.borrow().failed.is_empty();
-    let tell = move || tell(&api, name, client, resolver, rtype, without);
+    let country = features.geoip.table().place_of(asks).0.country;
+    let sites = sites_reached(&features.capacity, &features.context.cluster.state(), country).await;
+    let is_in_fallback = !features.context.pending.borrow().failed.is_empty();
+    let tell = move || tell(&features, name, client, resolver, rtype, without);
     let mut reply = ExplainReply { sites, ..off_requests(FAILED, tell).await? };
     if is_in_fallback {
         reply.summary.push_str(IN_FALLBACK);
@@ -51,8 +53,8 @@ pub(crate) async fn explain(
     Ok(Json(reply))
 }
 
-fn served_state(api: &Api) -> Arc<Agreed> {
-    api.parts.local.without_failed_parts(&api.parts.cluster.state())
+fn served_state(features: &Features) -> Arc<Agreed> {
+    features.serving.fallback.filter(&features.context.cluster.state())
 }
 
 /// The state with a region down, whatever its probes and operators say.
@@ -70,19 +72,19 @@ fn with_down(state: &Agreed, region: &RegionId) -> Arc<Agreed> {
     Arc::new(state)
 }
 
-fn region(api: &Api, text: &str) -> Result<RegionId> {
-    let state = served_state(api);
+fn region(features: &Features, text: &str) -> Result<RegionId> {
+    let state = served_state(features);
     let found = state.config.regions.keys().find(|id| id.as_str() == text.trim());
     found.cloned().ok_or_else(|| ApiError::not_found(format!("there is no region {text}")))
 }
 
 /// The address of a client, the first one of its prefix, or one in its country.
-async fn client(api: &Api, text: &str) -> Result<IpAddr> {
+async fn client(features: &Features, text: &str) -> Result<IpAddr> {
     let text = text.trim();
     let Some(country) = Country::named(text) else {
         return address("client", text);
     };
-    let places = api.parts.local.places();
+    let places = features.geoip.table();
     off_requests(FAILED, move || client_in(&places, country)).await?.ok_or_else(|| {
         ApiError::not_found(format!("the place data has no address in {text}: give an address"))
     })
@@ -99,16 +101,16 @@ fn address(whose: &str, text: &str) -> Result<IpAddr> {
 }
 
 fn tell(
-    api: &Api,
+    features: &Features,
     mut name: DnsName,
     client: IpAddr,
     resolver: Option<IpAddr>,
     rtype: String,
     out: Option<RegionId>,
 ) -> ExplainReply {
-    let (agreed, table) = (served_state(api), api.parts.local.places());
+    let (agreed, table) = (served_state(features), features.geoip.table());
     let agreed = Arc::new(Agreed { config: agreed.served_config(), ..(*agreed).clone() });
-    let state = without(&agreed, &api.parts.local.subtracted());
+    let state = without(&agreed, &features.serving.subtracted());
     let state = out.as_ref().map_or_else(|| Arc::clone(&state), |region| with_down(&state, region));
     // An alias of a steered name is answered as that.
     let end = steered_end(&state.config, &name);
@@ -118,7 +120,7 @@ fn tell(
     let subnet = Asker::Subnet { client, resolver: resolver.unwrap_or(client) };
     let asker = resolver.map_or(subnet, Asker::Source);
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
-    let lookup = api.parts.local.lookup(&name);
+    let lookup = features.serving.publication.current().lookup(&name);
     let decision = decide(&state, &table, &name, (asker, kind), lookup);
     let is_by_place = |decision: &Explanation| {
         let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
@@ -162,11 +164,11 @@ fn tell(
         name: alias.to_string(),
         rtype,
         client: client.to_string(),
-        node: api.parts.identity.name.clone(),
+        node: features.context.identity.name.clone(),
         revision: state.revision(),
         zone: zone.map(|z| z.name.to_string()),
         kind,
-        places: api.place_edition(),
+        places: features.geoip.edition(),
         reasons: decision.as_ref().map(|d| explain_reasons::tell(&state, d)).unwrap_or_default(),
         decision,
         records,

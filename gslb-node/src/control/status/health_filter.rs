@@ -1,6 +1,6 @@
 //! Which endpoints a request is about.
 
-use crate::control::{ApiError, Result};
+use crate::context::{ApiError, Result};
 use gslb_api::{HealthParams, HealthState};
 use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
 use std::borrow::Borrow;

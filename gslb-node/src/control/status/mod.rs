@@ -13,7 +13,7 @@ mod explain_reasons;
 mod health_filter;
 pub(crate) mod metrics;
 pub(crate) mod overview;
-mod own_report;
+pub(crate) mod own_report;
 pub(crate) mod ready;
 pub(crate) mod regions;
 pub(crate) mod summary;

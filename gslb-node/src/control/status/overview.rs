@@ -1,39 +1,39 @@
 //! The whole cluster at a glance.
 
+use super::clients::Clients;
 use super::endpoints::{down_endpoints, override_lines};
+use super::own_report::feed_line;
 use super::regions::{regions, runtime};
 use super::summary::Known;
-use crate::context::peers::SILENT_AFTER;
-use crate::context::words::{heard_reports, span_words};
+use crate::context::consistency::config_revision;
+use crate::context::reports::{Reports, hear_all, known_nodes};
+use crate::context::words::span_words;
+use crate::context::{Context, Params, Result, now_ms};
 use crate::control::changes::staying::staying;
-use crate::control::cluster::nodes;
-use crate::control::config::apply::config_revision;
 use crate::control::warnings::Seen;
-use crate::control::{Api, Params, Result, now_ms};
+use crate::features::Features;
 use crate::{drills, latency};
 use axum::Json;
-use gslb_api::{
-    ClientsNow, ClientsState, NodeLine, NodeStatus, ReadParams, StatusReply, WeightLine,
-    WeightsReply,
-};
+use gslb_api::{ClientsNow, ClientsState, ReadParams, StatusReply, WeightLine, WeightsReply};
 use gslb_consensus::raft::RaftStatus;
 use gslb_model::RegionId;
-use gslb_state::{Revision, RuntimeWeight, State as Agreed};
-use std::time::Duration;
-use tokio::time::timeout;
-
-/// How long a node that is just serving a change is waited for, ms.
-const CATCH_UP_MS: u64 = 500;
+use gslb_state::RuntimeWeight;
+use std::sync::Arc;
 
 /// `GET /v1/status`: warnings, regions and nodes; asks every node first.
-pub(crate) async fn status(api: Api, Params(ask): Params<ReadParams>) -> Result<Json<StatusReply>> {
-    let at = hear_all(&api).await;
-    let (agreed, read) = api.read(ask.consistency).await?;
-    let raft = api.parts.cluster.status();
-    let (members, observers) = known_nodes(&api, &agreed, &raft).await;
+pub(crate) async fn status(
+    features: Arc<Features>,
+    reports: Arc<Reports>,
+    clients: Arc<Clients>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<StatusReply>> {
+    let at = hear_all(&features.context).await;
+    let (agreed, read) = features.context.read(ask.consistency).await?;
+    let raft = features.context.cluster.status();
+    let (members, observers) = known_nodes(&reports, &agreed, &raft).await;
     let nodes = [&*members, &*observers].concat();
-    let now = api.answers_now(agreed).await;
-    let balancers = api.balancer_loads(&now.state).await;
+    let now = clients.answers_now(agreed).await;
+    let balancers = features.capacity.balancer_loads(&now.state).await;
     let (state, regions) = (&*now.state, regions(&now, &nodes, &balancers));
     let (now_ms, stays) = (now_ms(state), staying(state));
     let seen = Seen {
@@ -46,9 +46,9 @@ pub(crate) async fn status(api: Api, Params(ask): Params<ReadParams>) -> Result<
         nodes: &nodes,
         stays: &stays,
     };
-    let (is_lost, told) = seen.warnings(&api, &raft);
+    let (is_lost, told) = seen.warnings(&features, &raft);
     let (codes, warnings): (Vec<_>, Vec<_>) = told.into_iter().unzip();
-    let down = down_endpoints(&now, &api.parts.local.probes());
+    let down = down_endpoints(&now, &features.probes.lines());
     let known = Known {
         now: &now,
         now_ms,
@@ -57,8 +57,8 @@ pub(crate) async fn status(api: Api, Params(ask): Params<ReadParams>) -> Result<
         nodes: &nodes,
         warnings: &warnings,
         codes: &codes,
-        blind: blind(&api, &raft),
-        lost: is_lost.then_some((&raft, api.parts.when_stale)),
+        blind: blind(&features, &raft),
+        lost: is_lost.then_some((&raft, features.context.when_stale)),
     };
     let unknown = |clients| ClientsNow { state: ClientsState::Unknown, ..clients };
     Ok(Json(StatusReply {
@@ -67,8 +67,8 @@ pub(crate) async fn status(api: Api, Params(ask): Params<ReadParams>) -> Result<
             Some(_) => now.clients.clone().map(unknown),
             None => now.clients.clone(),
         },
-        cluster: api.parts.identity.cluster.clone(),
-        asked: api.node_id(),
+        cluster: features.context.identity.cluster.clone(),
+        asked: features.context.node_id(),
         revision: state.revision(),
         read,
         time_ms: state.time_ms,
@@ -89,49 +89,12 @@ pub(crate) async fn status(api: Api, Params(ask): Params<ReadParams>) -> Result<
     }))
 }
 
-/// The members, this node too if it is an observer, and the other observers, as they were last heard.
-pub(crate) async fn known_nodes(
-    api: &Api,
-    state: &Agreed,
-    raft: &RaftStatus,
-) -> (Vec<NodeStatus>, Vec<NodeStatus>) {
-    let lines = nodes::lines(state, raft);
-    let mut nodes: Vec<NodeStatus> = lines.into_iter().map(|line| node(api, line)).collect();
-    let observed = api.observers(state).await;
-    let is_observer = api.parts.cluster.is_observer();
-    if is_observer {
-        mark_reported_leader(&mut nodes);
-        nodes.push(node(api, nodes::own_line(api)));
-    }
-    (nodes, observed)
-}
-
-/// Marks the leader of the latest term that the members report. An observer is not in Raft, and has no other source.
-fn mark_reported_leader(members: &mut [NodeStatus]) {
-    let latest = heard_reports(members).map(|report| (report.term, report.leader)).max();
-    let leader = latest.and_then(|(_, leader)| leader);
-    for member in members {
-        member.node.leads = leader == Some(member.node.id);
-    }
-}
-
-/// Has every node tell how it is; gives the agreed state that they were asked about.
-pub(crate) async fn hear_all(api: &Api) -> Revision {
-    // A change that is on its way is no difference between the nodes: they get a moment to serve it.
-    let at = api.parts.cluster.state().revision();
-    let mut own = api.parts.served.clone();
-    let own = timeout(Duration::from_millis(CATCH_UP_MS), own.wait_for(|served| *served >= at));
-    let path = format!("/v1/node?at_least={at}&wait_ms={CATCH_UP_MS}");
-    tokio::join!(async { drop(own.await) }, api.ask_all(&path));
-    at
-}
-
 /// `GET /v1/weights`: the weights that are set at run time.
 pub(crate) async fn weights(
-    api: Api,
+    context: Arc<Context>,
     Params(ask): Params<ReadParams>,
 ) -> Result<Json<WeightsReply>> {
-    let (state, read) = api.read(ask.consistency).await?;
+    let (state, read) = context.read(ask.consistency).await?;
     let line = |region: &RegionId, pool: Option<String>, of: &RuntimeWeight| WeightLine {
         region: region.to_string(),
         pool,
@@ -149,24 +112,9 @@ pub(crate) async fn weights(
     }))
 }
 
-fn node(api: &Api, line: NodeLine) -> NodeStatus {
-    if line.id == api.node_id() {
-        let report = Some(api.report());
-        return NodeStatus { node: line, heard: true, heard_ms_ago: Some(0), report };
-    }
-    let last = api.roll.last(line.id);
-    let ago = last.as_ref().map(|last_heard| last_heard.at.elapsed());
-    NodeStatus {
-        node: line,
-        heard: ago.is_some_and(|ago| ago < SILENT_AFTER),
-        heard_ms_ago: ago.and_then(|ago| u64::try_from(ago.as_millis()).ok()),
-        report: last.map(|last_heard| last_heard.report),
-    }
-}
-
 /// Why this node cannot know what clients get, if it cannot.
-fn blind(api: &Api, raft: &RaftStatus) -> Option<String> {
-    if api.was_removed() {
+fn blind(features: &Features, raft: &RaftStatus) -> Option<String> {
+    if features.context.was_removed() {
         let what = "This node was removed from the cluster, so this status is outdated.";
         return Some(what.to_owned());
     }
@@ -174,31 +122,12 @@ fn blind(api: &Api, raft: &RaftStatus) -> Option<String> {
         let what = "This node has not joined the cluster: it has no data to answer DNS queries.";
         return Some(what.to_owned());
     }
-    api.feed_line().filter(|feed| feed.upstream.is_none())?;
+    feed_line(features).filter(|feed| feed.upstream.is_none())?;
     let since = raft.quorum_age_ms.map(|ms| format!(" for {}", span_words(ms / 1_000)));
     Some(format!(
         "This observer has had no contact with the cluster{}: it answers from revision {}, and \
          cannot know what changed since.",
         since.unwrap_or_default(),
-        api.served()
+        features.context.served()
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use gslb_api::NodeReport;
-
-    #[test]
-    fn an_observer_takes_the_leader_from_the_latest_term() {
-        let mut members =
-            [(1, 4, Some(1)), (2, 5, Some(2)), (3, 5, None)].map(|(id, term, leader)| NodeStatus {
-                node: NodeLine { id, ..NodeLine::default() },
-                heard: true,
-                heard_ms_ago: Some(0),
-                report: Some(NodeReport { term, leader, ..NodeReport::default() }),
-            });
-        mark_reported_leader(&mut members);
-        assert_eq!(members.map(|member| member.node.leads), [false, true, false]);
-    }
 }

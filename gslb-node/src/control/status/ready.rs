@@ -1,12 +1,15 @@
 //! What load balancers and Prometheus ask.
 
-use crate::control::Api;
+use super::clients::Clients;
+use super::own_report::feed_line;
+use crate::features::Features;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use gslb_consensus::raft::Role;
 use gslb_state::Revision;
 use std::fmt::Write as _;
+use std::sync::Arc;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -24,19 +27,19 @@ pub(crate) async fn openapi() -> impl IntoResponse {
 ///
 /// `[+]` holds, `[-]` does not and makes it 503, `[!]` does not but is no reason to send queries
 /// elsewhere: a node without a leader or behind the others goes on answering.
-pub(crate) async fn ready(api: Api) -> impl IntoResponse {
-    let raft = api.parts.cluster.status();
-    let (agreed, served) = (api.parts.cluster.state().revision(), api.served());
+pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
+    let raft = features.context.cluster.status();
+    let (agreed, served) = (features.context.cluster.state().revision(), features.context.served());
     let mut lines = Lines { text: "[+]node ok\n".to_owned(), ready: true };
     match &raft.halted {
         None => lines.add("[+]", "state", "ok"),
         Some(why) => lines.add("[!]", "state", &format!("gets no updates: {why}")),
     }
     // A drained node answers what is still asked of it.
-    if api.parts.cluster.state().desired_roles.role(api.node_id()).drained {
+    if features.context.cluster.state().desired_roles.role(features.context.node_id()).drained {
         lines.add("[-]", "drained", "by an operator; to end it: gslbctl node drain NODE --clear");
     }
-    if !api.parts.local.answers_dns() {
+    if !features.dns.is_open() {
         lines.add("[-]", "dns", "not open yet");
     }
     if served > Revision::default() {
@@ -45,7 +48,8 @@ pub(crate) async fn ready(api: Api) -> impl IntoResponse {
         lines.add("[-]", "serving", "no revision yet");
     }
     match raft.leader {
-        None if raft.role == Role::Observer => match api.feed_line().and_then(|feed| feed.upstream)
+        None if raft.role == Role::Observer => match feed_line(&features)
+            .and_then(|feed| feed.upstream)
         {
             Some(at) => lines.add("[+]", "feed", &format!("ok, from {at}")),
             None => lines.add("[!]", "feed", "not connected; answering from the last known state"),
@@ -75,8 +79,8 @@ impl Lines {
 }
 
 /// `GET /metrics`: metrics in the text format of Prometheus.
-pub(crate) async fn metrics(api: Api) -> impl IntoResponse {
+pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> impl IntoResponse {
     // The scrape reads what this leaves behind.
-    api.answers_now(api.parts.cluster.state()).await;
-    ([(CONTENT_TYPE, OPEN_METRICS)], api.parts.local.metrics())
+    clients.answers_now(features.context.cluster.state()).await;
+    ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode())
 }

@@ -3,7 +3,7 @@
 use super::clients::AnswersNow;
 use super::endpoints::override_line;
 use crate::capacity::balancers::{RegionLoads, used};
-use crate::context::words::heard_reports;
+use crate::context::reports::answers;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Pool, Region, RegionId};
@@ -18,15 +18,6 @@ struct Gathered {
     pools: Vec<RegionPool>,
     /// What operators say of each of its endpoints, as far as it is the same; none: no endpoint yet.
     said: Option<Option<OverrideKind>>,
-}
-
-/// What each region answered, by the nodes that are heard.
-pub(crate) fn answers(nodes: &[NodeStatus], of: impl Fn(&Answers) -> f64) -> BTreeMap<&str, f64> {
-    let mut sums = BTreeMap::new();
-    for (region, answers) in heard_reports(nodes).flat_map(|report| &report.answers) {
-        *sums.entry(region.as_str()).or_default() += of(answers);
-    }
-    sums
 }
 
 pub(crate) fn regions(
@@ -143,34 +134,6 @@ fn health_state(pools: &[RegionPool], said: Option<OverrideKind>) -> HealthState
         _ if pools.iter().any(|of| lacks(of, of.sound - of.unknown)) => HealthState::Unknown,
         _ => HealthState::Up,
     }
-}
-
-pub(crate) fn capacity_warnings(regions: &[RegionStatus]) -> Vec<String> {
-    let mut told = Vec::new();
-    for region in regions {
-        let id = &region.id;
-        if let Some(kept) = region.kept_per_mille {
-            let kept = f64::from(kept) / 10.0;
-            told.push(format!(
-                "region {id} sheds load and keeps {kept:.1} % of its traffic, because all of it would \
-                 exceed its capacity or limits; the rest returns automatically"
-            ));
-        }
-        let out =
-            |of: &&RegionStatus| matches!(of.state, HealthState::Drained | HealthState::ForcedDown);
-        // What was taken out lately has had its clients a moment ago.
-        let used = region.used_percent.filter(|used| *used > 100.0 && !out(&region));
-        if let Some(used) = used {
-            let hint = match regions.iter().find(out) {
-                Some(RegionStatus { id, state, .. }) => {
-                    format!("{id} is {state}: gslbctl clear {id} --plan")
-                }
-                None => format!("to see where traffic could go: gslbctl set-weight {id} W --plan"),
-            };
-            told.push(format!("region {id} gets {used} % of its capacity; {hint}"));
-        }
-    }
-    told
 }
 
 /// A part in percent, to the nearest tenth.

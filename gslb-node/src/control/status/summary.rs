@@ -2,7 +2,8 @@
 
 use super::clients::AnswersNow;
 use crate::config::WhenStale;
-use crate::context::words::{heard_reports, span_words};
+use crate::context::reports::heard_reports;
+use crate::context::words::span_words;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, WarningCode};
 use gslb_consensus::raft::RaftStatus;

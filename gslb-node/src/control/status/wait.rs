@@ -1,12 +1,14 @@
 //! What this node serves, and waiting until every node serves a revision.
 
 use crate::context::peers::ASK_WITHIN;
-use crate::control::{Api, ApiError, Params, Result};
+use crate::context::reports::Reports;
+use crate::context::{ApiError, Context, Params, Result};
 use axum::Json;
 use gslb_api::{
     NodeBehind, NodeParams, NodeReport, NodeStatus, PendingChange, WaitParams, WaitReply, duration,
 };
 use gslb_state::Revision;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -20,18 +22,24 @@ const LOOK: Duration = Duration::from_millis(50);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// `GET /v1/node`: the state of this node, at once or when it serves a revision.
-pub(crate) async fn node(api: Api, Params(params): Params<NodeParams>) -> Result<Json<NodeReport>> {
+pub(crate) async fn node(
+    reports: Arc<Reports>,
+    Params(params): Params<NodeParams>,
+) -> Result<Json<NodeReport>> {
     if let Some(text) = &params.at_least {
         let revision: Revision =
             text.parse().map_err(|e| ApiError::bad_request(format!("`at_least`: {e}")))?;
         let hold = Duration::from_millis(params.wait_ms.min(HOLD_MS_MAX));
-        let _ = timeout(hold, until_served(&api, revision)).await;
+        let _ = timeout(hold, until_served(&reports.context, revision)).await;
     }
-    Ok(Json(api.report()))
+    Ok(Json(reports.report()))
 }
 
 /// `GET /v1/wait`: answers when every reachable node serves a revision, or at the timeout.
-pub(crate) async fn wait(api: Api, Params(params): Params<WaitParams>) -> Result<Json<WaitReply>> {
+pub(crate) async fn wait(
+    context: Arc<Context>,
+    Params(params): Params<WaitParams>,
+) -> Result<Json<WaitReply>> {
     let limit_ms = duration("timeout", &params.timeout)?;
     if limit_ms > WAIT_MS_MAX {
         let what = format!("`timeout` is {}; the maximum is 5m", params.timeout);
@@ -39,14 +47,14 @@ pub(crate) async fn wait(api: Api, Params(params): Params<WaitParams>) -> Result
     }
     let start = Instant::now();
     let until = start + Duration::from_millis(limit_ms);
-    let state = api.parts.cluster.state();
+    let state = context.cluster.state();
     let follow = state.nodes.iter().map(async |(id, record)| {
-        let end = follow(&api, *id, params.revision, until).await;
+        let end = follow(&context, *id, params.revision, until).await;
         (record.name.clone(), end)
     });
     let ends = futures::future::join_all(follow).await;
     let (mut serving, mut behind, mut silent) = (Vec::new(), Vec::new(), Vec::new());
-    let observed = follow_observers(&api, params.revision, until).await;
+    let observed = follow_observers(&context, params.revision, until).await;
     for (name, end) in ends.into_iter().chain(observed) {
         match end {
             End::Serves => serving.push(name),
@@ -62,11 +70,15 @@ pub(crate) async fn wait(api: Api, Params(params): Params<WaitParams>) -> Result
 }
 
 /// Waits until every observer that is heard serves the revision, or the time is up.
-async fn follow_observers(api: &Api, revision: Revision, until: Instant) -> Vec<(String, End)> {
+async fn follow_observers(
+    context: &Context,
+    revision: Revision,
+    until: Instant,
+) -> Vec<(String, End)> {
     loop {
-        let observers = api.observers(&api.parts.cluster.state()).await;
+        let observers = context.observers(&context.cluster.state()).await;
         let end = |status: &NodeStatus| match &status.report {
-            Some(report) if serves(api, report, revision) => End::Serves,
+            Some(report) if serves(context, report, revision) => End::Serves,
             Some(report) if status.heard => End::Behind(Some(report.served)),
             _ => End::Silent,
         };
@@ -82,21 +94,22 @@ async fn follow_observers(api: &Api, revision: Revision, until: Instant) -> Vec<
 /// Returns whether a node serves the change at `revision`.
 ///
 /// A drain or a weight counts as served while an earlier large change is still being built.
-fn serves(api: &Api, report: &NodeReport, revision: Revision) -> bool {
+fn serves(context: &Context, report: &NodeReport, revision: Revision) -> bool {
     report.served >= revision
-        || report.pending.as_ref().is_some_and(|pending| serves_early(api, pending, revision))
+        || report.pending.as_ref().is_some_and(|pending| serves_early(context, pending, revision))
 }
 
-fn serves_early(api: &Api, pending: &PendingChange, revision: Revision) -> bool {
-    pending.traffic_served >= revision && api.parts.cluster.state().is_traffic_change(revision)
+fn serves_early(context: &Context, pending: &PendingChange, revision: Revision) -> bool {
+    pending.traffic_served >= revision && context.cluster.state().is_traffic_change(revision)
 }
 
 /// Waits until this node [serves] the change at `revision`.
-async fn until_served(api: &Api, revision: Revision) {
-    let (mut served, mut pending) = (api.parts.served.clone(), api.parts.pending.clone());
+async fn until_served(context: &Context, revision: Revision) {
+    let (mut served, mut pending) = (context.served.clone(), context.pending.clone());
     let whole = async { served.wait_for(|served| *served >= revision).await.is_ok() };
-    let early =
-        async { pending.wait_for(|pending| serves_early(api, pending, revision)).await.is_ok() };
+    let early = async {
+        pending.wait_for(|pending| serves_early(context, pending, revision)).await.is_ok()
+    };
     tokio::select! {
         true = whole => {}
         true = early => {}
@@ -113,26 +126,26 @@ enum End {
 }
 
 /// Waits for one node until it serves the revision, is silent, or the time is up.
-async fn follow(api: &Api, id: u64, revision: Revision, until: Instant) -> End {
-    if id == api.node_id() {
-        return match timeout_at(until, until_served(api, revision)).await {
+async fn follow(context: &Context, id: u64, revision: Revision, until: Instant) -> End {
+    if id == context.node_id() {
+        return match timeout_at(until, until_served(context, revision)).await {
             Ok(()) => End::Serves,
-            Err(_) => End::Behind(Some(api.served())),
+            Err(_) => End::Behind(Some(context.served())),
         };
     }
     loop {
         let left = until.saturating_duration_since(Instant::now());
         let hold = left.min(Duration::from_millis(HOLD_MS_MAX));
         let path = format!("/v1/node?at_least={revision}&wait_ms={}", hold.as_millis());
-        let report = api.ask(id, &path, hold + ASK_WITHIN).await;
-        if report.as_ref().is_some_and(|report| serves(api, report, revision)) {
+        let report = context.ask(id, &path, hold + ASK_WITHIN).await;
+        if report.as_ref().is_some_and(|report| serves(context, report, revision)) {
             return End::Serves;
         }
-        if report.is_none() && api.roll.is_silent(id) {
+        if report.is_none() && context.heartbeats.is_silent(id) {
             return End::Silent;
         }
         if Instant::now() + PAUSE >= until {
-            return End::Behind(api.roll.last(id).map(|s| s.report.served));
+            return End::Behind(context.heartbeats.last(id).map(|s| s.report.served));
         }
         if report.is_none() {
             sleep(PAUSE).await;

@@ -13,7 +13,6 @@ use gslb_identity::Peer;
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, NodeRecord, Reply};
 use serde_json::{Value, json};
-use std::sync::atomic::Ordering;
 use test_node::{TRAFFIC, TestNode, declared, text};
 
 /// The keys of an object, in order.
@@ -406,7 +405,7 @@ async fn what_load_balancers_and_prometheus_ask_needs_no_certificate() {
     let ask = async |path: &'static str| lab.ask_as(None, &[], "GET", path, "").await;
     assert_eq!(ask("/livez").await, (200.try_into().unwrap(), json!("ok\n")));
     assert_eq!(ask("/metrics").await.0, 401, "only the plain listener on loopback gives them away");
-    assert_eq!(lab.ask("GET", "/metrics", "").await.1, json!("# EOF\n"));
+    assert!(text(&lab.ask("GET", "/metrics", "").await.1).ends_with("# EOF\n"));
     let (status, ready) = ask("/readyz").await;
     assert_eq!(status, 200);
     let marks: Vec<&str> = text(&ready).lines().filter_map(|line| line.split(' ').next()).collect();
@@ -416,12 +415,12 @@ async fn what_load_balancers_and_prometheus_ask_needs_no_certificate() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn changes_wait_until_the_node_answers_dns_and_load_balancers_are_told() {
     let lab = TestNode::start().await;
-    lab.dns.store(false, Ordering::Relaxed);
+    lab.control.features.dns.close();
     let opens = async {
         let (status, ready) = lab.ask("GET", "/readyz", "").await;
         assert_eq!((status, text(&ready).contains("[-]dns not open yet")), (503, true));
         assert!(lab.cluster.state().config.zones.is_empty(), "the change waits");
-        lab.dns.store(true, Ordering::Relaxed);
+        lab.control.features.dns.open().unwrap();
     };
     tokio::join!(lab.apply(), opens);
     assert_eq!(lab.ask("GET", "/readyz", "").await.0, 200);

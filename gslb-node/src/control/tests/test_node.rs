@@ -1,34 +1,41 @@
-//! One real node of a cluster for tests: Raft on loopback, the API's routes, no DNS.
+//! One real node of a cluster for tests: Raft on loopback, the API's routes, and a DNS listener without zones.
 
 use super::documented;
-use crate::capacity::history_files::LoadHistory;
-use crate::config::{Family, WhenStale};
-use crate::control::api::{Api, ApiParts, ApiSlot, LocalStatus};
+use crate::compiling::Compiling;
+use crate::config::{BudgetConfig, WhenStale};
+use crate::context::Context;
+use crate::context::peers::Heartbeats;
 use crate::control::routes::{operator_routes, peer_routes};
+use crate::control::{Control, ControlSlot};
+use crate::dns::sampler::Sampler;
+use crate::dns::server::Dns;
+use crate::dnssec::signatures::Signatures;
+use crate::fallback::Fallback;
+use crate::features::Features;
+use crate::geoip::files::PlaceFiles;
+use crate::geoip::rollout::PlaceRollout;
+use crate::node::wiring::Wiring;
+use crate::query_log::QueryLogs;
+use crate::serving::{Lanes, Sources};
+use crate::telemetry::Metrics;
+use crate::trial::Trials;
 use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
-use geo::PlaceTable;
-use gslb_api::{
-    AnycastReport, CertificateReport, CutNetworkLine, ParentLine, ProbeLine, SigningReport,
-};
-use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Role, Timers, WallClock};
 use gslb_consensus::trail::Trail;
-use gslb_data_path::compile::explain::Lookup;
-use gslb_data_path::compile::subtract::Subtracted;
-use gslb_data_path::compile::{Compiler, Published, ZoneKeys};
-use gslb_data_path::compile::{OwnVerdicts, Steered};
+use gslb_data_path::compile::Steered;
 use gslb_data_path::demand::{ClientPrefix, Sample, SampledQuery};
 use gslb_identity::{Authority, Identity, Peer};
-use gslb_model::{DnsName, EndpointId, document};
+use gslb_listener::Queues;
+use gslb_model::document;
+use gslb_serve::ServeConfig;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Generation, Revision, State as Agreed};
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::net::TcpListener;
+use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -73,154 +80,11 @@ pub(crate) struct TestNode {
     pub(crate) dir: TempDir,
     pub(crate) identity: Arc<Identity>,
     pub(crate) cluster: Cluster,
-    pub(crate) api: Api,
+    pub(crate) control: Control,
     pub(crate) routes: Router,
-    pub(crate) dns: Arc<AtomicBool>,
+
     /// The bound socket of the API.
     pub(crate) listener: Option<TcpListener>,
-}
-
-struct Fixed {
-    answers_dns: Arc<AtomicBool>,
-}
-
-impl LocalStatus for Fixed {
-    fn metrics(&self) -> String {
-        "# EOF\n".to_owned()
-    }
-
-    fn refused(&self, _: &str) {}
-
-    fn answers(&self) -> BTreeMap<String, u64> {
-        BTreeMap::from([("fra".to_owned(), 3), ("iad".to_owned(), 1)])
-    }
-
-    fn shares(&self) -> (Revision, BTreeMap<String, u16>) {
-        (Revision::default(), BTreeMap::from([("fra".to_owned(), 1_000)]))
-    }
-
-    fn lookup(&self, _: &gslb_model::DnsName) -> Lookup {
-        Lookup::OwnTable
-    }
-
-    fn subtracted(&self) -> Arc<Subtracted> {
-        Arc::default()
-    }
-
-    fn verdicts(&self) -> OwnVerdicts {
-        OwnVerdicts::new()
-    }
-
-    /// Three queries for the steered name, each for ten.
-    fn demand(&self) -> Sample {
-        let name = Steered::key_of(b"\x03www\x01g\x07example\x00");
-        let seen = |client: &str| {
-            let client = ClientPrefix::of(client.parse().unwrap());
-            SampledQuery { name, client, qtype: 1 }
-        };
-        let mut sample = Sample::default();
-        sample.add(1, 30, &[seen("10.1.0.1"), seen("10.1.2.3"), seen("10.9.9.9")]);
-        sample
-    }
-
-    fn static_demand(&self) -> Sample {
-        Sample::default()
-    }
-
-    fn cut_networks(&self) -> Vec<CutNetworkLine> {
-        Vec::new()
-    }
-
-    fn places(&self) -> Arc<PlaceTable> {
-        Arc::new(PlaceTable::empty())
-    }
-
-    fn compile_aside(
-        &self,
-        state: &gslb_state::State,
-    ) -> Result<(Published, Arc<ZoneKeys>), String> {
-        let published = Compiler::new(0).compile(state, &self.places());
-        Ok((published.map_err(|fault| fault.to_string())?, Arc::default()))
-    }
-
-    fn budget(&self) -> gslb_api::Budget {
-        gslb_api::Budget { memory_bytes: u64::MAX, cpu_ms: 60_000 }
-    }
-
-    fn try_change(
-        &self,
-        _: &crate::trial::admission::LargeChange,
-    ) -> Result<(), gslb_state::Reply> {
-        Ok(())
-    }
-
-    fn place_files(&self) -> String {
-        self.places().edition().id.to_string()
-    }
-
-    fn next_places(&self) -> Option<u64> {
-        None
-    }
-
-    fn pending_builds(&self, _: &Agreed) -> gslb_api::PendingBuilds {
-        gslb_api::PendingBuilds::default()
-    }
-
-    fn places_are_coarse(&self) -> bool {
-        true
-    }
-
-    fn answers_dns(&self) -> bool {
-        self.answers_dns.load(Ordering::Relaxed)
-    }
-
-    fn signing(&self) -> Option<SigningReport> {
-        None
-    }
-
-    fn answers_servfail(&self) -> bool {
-        false
-    }
-
-    fn zones_without_key(&self) -> Vec<DnsName> {
-        Vec::new()
-    }
-
-    fn parents(&self) -> Arc<BTreeMap<DnsName, ParentLine>> {
-        Arc::default()
-    }
-
-    fn anycast(&self) -> Option<AnycastReport> {
-        None
-    }
-
-    fn stay_announced(&self, _: Family) -> Option<u64> {
-        None
-    }
-
-    fn places_refused(&self) -> Option<String> {
-        None
-    }
-
-    fn lacks_rollout(&self, _: &Agreed) -> bool {
-        false
-    }
-
-    fn backup_failed(&self) -> Option<String> {
-        None
-    }
-
-    fn certificate(&self) -> CertificateReport {
-        CertificateReport::default()
-    }
-
-    fn probes(&self) -> Vec<ProbeLine> {
-        Vec::new()
-    }
-
-    fn heartbeat(&self, _: &EndpointId) -> bool {
-        false
-    }
 }
 
 impl TestNode {
@@ -236,7 +100,7 @@ impl TestNode {
         let host = ["127.0.0.1".to_owned()];
         authority.issue_node(1, "n1", true, &host).unwrap().save(&own).unwrap();
         let identity = Arc::new(Identity::load(&own).unwrap());
-        let slot = ApiSlot::default();
+        let slot = ControlSlot::default();
         let config = ClusterConfig {
             data_dir: dir.path().join("data"),
             identity: Arc::clone(&identity),
@@ -262,29 +126,13 @@ impl TestNode {
         };
         let recorded = state.wait_for(is_settled);
         timeout(SOON, recorded).await.unwrap().unwrap();
-        let dns = Arc::new(AtomicBool::new(true));
-        let trail = Trail::open(&dir.path().join("audit")).unwrap();
-        let api = Api::since(
-            ApiParts {
-                query_log: None,
-                cluster: cluster.clone(),
-                identity: Arc::clone(&identity),
-                served: served(&cluster),
-                pending: watch::Sender::default().subscribe(),
-                local: Arc::new(Fixed { answers_dns: Arc::clone(&dns) }),
-                dns: Vec::new(),
-                when_stale: WhenStale::Serve,
-                trail,
-                places: PlaceStore::new(dir.path()),
-                loads: LoadHistory::new(&dir.path().join("load")),
-            },
-            // A node that was never heard is silent at once, as on a node that has run for a while.
-            Instant::now() - Duration::from_secs(60),
-        );
-        tokio::spawn(api.keep_trail());
-        assert!(slot.set(api.clone()).is_ok());
-        let routes = operator_routes(api.clone());
-        Self { dir, identity, cluster, api, routes, dns, listener: Some(listener) }
+        let features = features(dir.path(), &cluster, &identity);
+        features.dns.open().unwrap();
+        tokio::spawn(features.audit.keep_trail());
+        let control = Control::new(features);
+        assert!(slot.set(control.clone()).is_ok());
+        let routes = operator_routes(control.clone());
+        Self { dir, identity, cluster, control, routes, listener: Some(listener) }
     }
 
     pub(crate) async fn ask(&self, method: &str, path: &str, body: &str) -> (u16, Value) {
@@ -376,4 +224,57 @@ fn served(cluster: &Cluster) -> watch::Receiver<Revision> {
         }
     });
     served
+}
+
+/// Creates the features of a node that has run for a minute. None of their tasks is started.
+fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Features> {
+    let budget = BudgetConfig { memory_bytes: Some(u64::MAX), cpu: Duration::from_secs(60) };
+    let (metrics, sampler) = (Metrics::default(), Sampler::with_sample(demand()));
+    let (compiling, fallback) = (Compiling::new(0), Fallback::open(data));
+    let (files, signatures) = (PlaceFiles::new(&[], &metrics), Signatures::load(data, identity));
+    let trials =
+        Trials::new(budget, &compiling, &files.tables, &signatures.store, &signatures.keys);
+    let rollout = PlaceRollout::new(&files, cluster, &compiling, &fallback, data);
+    let (states, tables, own) =
+        (cluster.watch(), files.tables.subscribe(), watch::Sender::default());
+    let sources = Sources { states, tables, own: own.subscribe(), fallback };
+    let lanes = Lanes::new(sources, &compiling, signatures, own, &sampler, &metrics).unwrap();
+    let context = Arc::new(Context {
+        cluster: cluster.clone(),
+        identity: Arc::clone(identity),
+        served: served(cluster),
+        pending: watch::Sender::default().subscribe(),
+        when_stale: WhenStale::Serve,
+        budget,
+        heartbeats: Heartbeats::default(),
+        queues: Queues::default(),
+        started: Instant::now() - Duration::from_secs(60),
+    });
+    let wiring = Wiring {
+        context,
+        metrics,
+        data,
+        lanes: &lanes,
+        rollout: &rollout,
+        sampler,
+        trail: Trail::open(&data.join("audit")).unwrap(),
+        trials,
+        certificates: watch::Sender::default().subscribe(),
+        makes_backups: false,
+    };
+    let config = ServeConfig::new(vec!["127.0.0.1:0".parse().unwrap()]);
+    let dns = Dns::with_config(config, QueryLogs::default(), &lanes.outputs.publication);
+    wiring.into_features(|_| Ok(dns)).unwrap()
+}
+
+/// Three queries for the steered name, each for ten.
+fn demand() -> Sample {
+    let name = Steered::key_of(b"\x03www\x01g\x07example\x00");
+    let seen = |client: &str| {
+        let client = ClientPrefix::of(client.parse().unwrap());
+        SampledQuery { name, client, qtype: 1 }
+    };
+    let mut sample = Sample::default();
+    sample.add(1, 30, &[seen("10.1.0.1"), seen("10.1.2.3"), seen("10.9.9.9")]);
+    sample
 }

@@ -1,15 +1,21 @@
-//! What `status` warns of, a file each; [`Seen::warnings`] lists them all.
+//! The warnings of `status`. Each feature formats its own, and [`Seen::warnings`] puts them in order.
+//!
+//! ```text
+//! state, node reports -> warnings of each feature, pools, overrides -> one list with codes, gravest first
+//! ```
 
 mod overrides;
 mod pools;
 
 use super::changes::safety_rule;
+use super::status::own_report::feed_line;
 use super::status::regions;
-use crate::context::words::Members;
-use crate::control::Api;
+use crate::context::consistency::is_lost;
+use crate::features::Features;
+use crate::members::Members;
 use crate::{
-    anycast, certificates, context, dns, dnssec, drills, geoip, health, hosts, members, serving,
-    zones,
+    anycast, capacity, certificates, dns, dnssec, drills, geoip, health, hosts, members, serving,
+    trial, zones,
 };
 use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
@@ -32,11 +38,11 @@ impl Seen<'_> {
     /// Whether the cluster is lost, and all warnings with their codes: the gravest first.
     pub(crate) fn warnings(
         &self,
-        api: &Api,
+        features: &Features,
         raft: &RaftStatus,
     ) -> (bool, Vec<(WarningCode, String)>) {
         let &Self { state, at, now_ms, regions, nodes, .. } = self;
-        let (alarms, is_lost) = self.member_alarms(api, raft);
+        let (alarms, is_lost) = self.member_alarms(features, raft);
         // Of a state that is old all else is only what was. Else what clients feel comes first.
         let (first, later) = if is_lost { (alarms, Vec::new()) } else { (Vec::new(), alarms) };
         let told = [
@@ -44,10 +50,10 @@ impl Seen<'_> {
             (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
             (WarningCode::SecondaryZone, zones::warnings::zone_warnings(state, now_ms)),
-            (WarningCode::HostNames, hosts::warnings::lookup_warnings(api, state)),
+            (WarningCode::HostNames, hosts::warnings::lookup_warnings(&features.host_names, state)),
             (
                 WarningCode::ParentDs,
-                dnssec::warnings::parent_warnings(state, &api.parts.local.parents()),
+                dnssec::warnings::parent_warnings(state, &features.dnssec.parents()),
             ),
             (WarningCode::VerdictsFrozen, health::warnings::frozen_alarms(state)),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
@@ -55,7 +61,7 @@ impl Seen<'_> {
             (WarningCode::FamilyOut, pools::family_warnings(state)),
             (WarningCode::RegionLeft, pools::left_warnings(state, now_ms)),
             (WarningCode::TierShort, pools::tier_warnings(state)),
-            (WarningCode::Capacity, regions::capacity_warnings(regions)),
+            (WarningCode::Capacity, capacity::warnings::capacity_warnings(regions)),
             (WarningCode::RateLimited, dns::warnings::rate_limit_warnings(nodes)),
             (WarningCode::ForcedUp, overrides::forced_warnings(state)),
             (WarningCode::Node, later),
@@ -73,10 +79,10 @@ impl Seen<'_> {
             (WarningCode::PlacesRefused, geoip::warnings::refused_warnings(nodes)),
             (WarningCode::PlacesDiffer, geoip::warnings::differing_warnings(nodes)),
             (WarningCode::LateBuild, serving::warnings::late_warnings(state, self.members, now_ms)),
-            (WarningCode::OverBudget, crate::trial::admission::refusal_warnings(nodes)),
-            (WarningCode::Observer, context::reports::warnings(self.observers, at)),
-            (WarningCode::Secondary, zones::warnings::secondary_warnings(api, state)),
-            (WarningCode::ZoneKeys, dnssec::steps::key_warnings(api, state, nodes)),
+            (WarningCode::OverBudget, trial::admission::refusal_warnings(nodes)),
+            (WarningCode::Observer, members::observers::warnings(self.observers, at)),
+            (WarningCode::Secondary, zones::warnings::secondary_warnings(&features.zones, state)),
+            (WarningCode::ZoneKeys, dnssec::steps::key_warnings(&features.dnssec, state, nodes)),
             (
                 WarningCode::Certificate,
                 certificates::warnings::certificate_warnings(nodes, state, now_ms),
@@ -89,26 +95,26 @@ impl Seen<'_> {
     }
 
     /// What is wrong with the members, and whether all else is only what was.
-    fn member_alarms(&self, api: &Api, raft: &RaftStatus) -> (Vec<String>, bool) {
-        if api.parts.cluster.is_observer() {
-            return (cut_off(api).into_iter().collect(), false);
+    fn member_alarms(&self, features: &Features, raft: &RaftStatus) -> (Vec<String>, bool) {
+        if features.context.cluster.is_observer() {
+            return (cut_off(features).into_iter().collect(), false);
         }
-        if api.was_removed() {
+        if features.context.was_removed() {
             return (vec![members::quorum::REMOVED.to_owned()], true);
         }
-        let (timers, when_stale) = (api.parts.cluster.timers(), api.parts.when_stale);
+        let (timers, when_stale) = (features.context.cluster.timers(), features.context.when_stale);
         let members = Members { nodes: self.members, raft, timers, when_stale };
-        (members.alarms(self.at, self.state.generation), members::quorum::is_lost(raft))
+        (members.alarms(self.at, self.state.generation), is_lost(raft))
     }
 }
 
 /// That this node is an observer which nobody feeds.
-fn cut_off(api: &Api) -> Option<String> {
-    let feed = api.feed_line().filter(|feed| feed.upstream.is_none())?;
+fn cut_off(features: &Features) -> Option<String> {
+    let feed = feed_line(features).filter(|feed| feed.upstream.is_none())?;
     let why = feed.failed.map_or_else(String::new, |why| format!(" Last attempt: {why}."));
     Some(format!(
         "this observer is not connected to any node and answers from revision {}.{why} Check that a \
          node in its [observe] from is running and reachable",
-        api.served()
+        features.context.served()
     ))
 }

@@ -1,0 +1,50 @@
+//! Starts a drill, and projects its effect for the reply.
+
+use super::Changes;
+use super::make::{proposal, propose};
+use super::staying::staying_after;
+use crate::capacity::loads::{PATIENCE, is_representative, shares_per_mille};
+use crate::capacity::projection::{Projection, check_abort_shares, without};
+use crate::context::{Body, Operator, Result};
+use axum::Json;
+use gslb_api::{ChangeRequest, DrillRequest, DrillStarted};
+use gslb_state::State as Agreed;
+use std::sync::Arc;
+
+/// `POST /v1/drills`: starts a drill.
+pub(crate) async fn start(
+    changes: Arc<Changes>,
+    operator: Operator,
+    Body(ask): Body<DrillRequest>,
+) -> Result<Json<DrillStarted>> {
+    let start = ask.start()?;
+    let checked = check_abort_shares(&changes.capacity, &start).await?;
+    let proposal = proposal(&changes, &ChangeRequest::Drill(ask))?;
+    let change = proposal.summary();
+    let before = changes.context.cluster.state();
+    let (revision, id) = propose(&changes, proposal, operator).await?;
+    let (id, after) = (id.unwrap_or(0), without(&before, 0, &start.region, start.pool.as_ref()));
+    let find_stays = {
+        let after = after.clone();
+        move || staying_after(&before, &after, Some(&start.region))
+    };
+    let projection =
+        async { if checked.is_some() { checked } else { project(&changes, after).await } };
+    let (stays, projection) = tokio::join!(changes.summaries.compute(find_stays), projection);
+    let Projection { shares: projected, is_measured: measured } = projection.unwrap_or_default();
+    let stays = stays.unwrap_or_default();
+    Ok(Json(DrillStarted { id, revision, change, projected, measured, stays }))
+}
+
+/// Estimates the shares of the regions in a state. Returns `None` if they are not ready in time.
+async fn project(changes: &Changes, state: Agreed) -> Option<Projection> {
+    let measured =
+        changes.capacity.asked_lately(PATIENCE).await.filter(|cells| is_representative(cells));
+    let uniform = Arc::clone(&changes.capacity.uniform_demand);
+    let work = move || {
+        let is_measured = measured.is_some();
+        let cells = measured.unwrap_or_else(|| uniform.of(&state));
+        Projection { shares: shares_per_mille(&cells, &state), is_measured }
+    };
+    changes.summaries.compute(work).await
+}

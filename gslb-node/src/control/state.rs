@@ -1,0 +1,121 @@
+//! The state of the routers, and the extractors that give each handler the parts that it names.
+//!
+//! A handler declares a parameter such as `capacity: Arc<Capacity>`, so it depends on that feature alone.
+
+use super::changes::Changes;
+use super::http::authenticate::Authenticator;
+use super::http::limits::Throttle;
+use super::status::clients::Clients;
+use super::status::metrics::Live;
+use super::status::own_report::own_report;
+use crate::anycast::Anycast;
+use crate::audit::AuditTrail;
+use crate::backups::Backups;
+use crate::capacity::Capacity;
+use crate::context::Context;
+use crate::context::error::{ApiError, Result};
+use crate::context::reports::Reports;
+use crate::dns::server::Dns;
+use crate::dnssec::Dnssec;
+use crate::features::Features;
+use crate::geoip::Geoip;
+use crate::health::Probes;
+use crate::hosts::HostNames;
+use crate::latency::LatencyTables;
+use crate::query_log::QueryLogs;
+use crate::zones::Zones;
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use gslb_api::ErrorCode;
+use std::convert::Infallible;
+use std::sync::{Arc, OnceLock};
+
+#[derive(Clone)]
+pub(crate) struct Control {
+    pub(crate) features: Arc<Features>,
+    pub(crate) reports: Arc<Reports>,
+    authenticator: Arc<Authenticator>,
+    pub(super) changes: Arc<Changes>,
+    clients: Arc<Clients>,
+}
+
+impl Control {
+    /// Creates the state of the routers, and registers the features as the source of metrics.
+    pub(crate) fn new(features: Arc<Features>) -> Self {
+        let (context, metrics) = (Arc::clone(&features.context), features.metrics.clone());
+        let reporting = Arc::clone(&features);
+        let reports = Reports::new(Arc::clone(&context), move || own_report(&reporting));
+        let clients = Arc::new(Clients::new(Arc::clone(&features)));
+        metrics.attach(Box::new(Live {
+            features: Arc::clone(&features),
+            clients: Arc::clone(&clients),
+        }));
+        Self {
+            reports: Arc::new(reports),
+            authenticator: Arc::new(Authenticator {
+                context,
+                metrics,
+                throttle: Throttle::default(),
+            }),
+            changes: Arc::new(Changes::new(&features)),
+            clients,
+            features,
+        }
+    }
+}
+
+/// Holds the [`Control`] once the node has started. The routes for peers must exist before the cluster does.
+pub(crate) type ControlSlot = Arc<OnceLock<Control>>;
+
+/// The state of routes that are there before the node has started.
+#[derive(Clone)]
+pub(super) struct Starting(pub(super) ControlSlot);
+
+impl Starting {
+    fn control(&self) -> Result<&Control> {
+        let starting = || ApiError::unavailable(ErrorCode::Starting, "this node is still starting");
+        self.0.get().ok_or_else(starting)
+    }
+}
+
+/// Makes `Arc<Part>` an extractor, given the path of its field in [`Control`].
+macro_rules! extractors {
+    ($($part:ty => $($field:ident).+,)*) => {$(
+        impl FromRequestParts<Control> for Arc<$part> {
+            type Rejection = Infallible;
+
+            async fn from_request_parts(_: &mut Parts, control: &Control) -> Result<Self, Infallible> {
+                Ok(Arc::clone(&control.$($field).+))
+            }
+        }
+
+        impl FromRequestParts<Starting> for Arc<$part> {
+            type Rejection = ApiError;
+
+            async fn from_request_parts(_: &mut Parts, starting: &Starting) -> Result<Self> {
+                Ok(Arc::clone(&starting.control()?.$($field).+))
+            }
+        }
+    )*};
+}
+
+extractors! {
+    Anycast => features.anycast,
+    AuditTrail => features.audit,
+    Authenticator => authenticator,
+    Backups => features.backups,
+    Capacity => features.capacity,
+    Changes => changes,
+    Clients => clients,
+    Context => features.context,
+    Dns => features.dns,
+    Dnssec => features.dnssec,
+    Features => features,
+    Geoip => features.geoip,
+    HostNames => features.host_names,
+    LatencyTables => features.latency,
+    Probes => features.probes,
+    QueryLogs => features.dns.logs,
+    Reports => reports,
+    Zones => features.zones,
+}

@@ -1,0 +1,41 @@
+//! The features of a running node, for the code that spans all of them: `status`, the metrics and the leader's loop.
+//!
+//! No feature can see this list. Each holds references to the few features below it that it uses.
+
+use crate::anycast::Anycast;
+use crate::audit::AuditTrail;
+use crate::backups::Backups;
+use crate::capacity::Capacity;
+use crate::context::Context;
+use crate::dns::server::Dns;
+use crate::dnssec::Dnssec;
+use crate::geoip::Geoip;
+use crate::health::Probes;
+use crate::hosts::HostNames;
+use crate::latency::LatencyTables;
+use crate::serving::Serving;
+use crate::telemetry::Metrics;
+use crate::trial::admission::Admission;
+use crate::zones::Zones;
+use gslb_api::CertificateReport;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+pub(crate) struct Features {
+    pub(crate) context: Arc<Context>,
+    pub(crate) metrics: Metrics,
+    pub(crate) admission: Arc<Admission>,
+    pub(crate) anycast: Arc<Anycast>,
+    pub(crate) audit: Arc<AuditTrail>,
+    pub(crate) backups: Arc<Backups>,
+    pub(crate) capacity: Arc<Capacity>,
+    pub(crate) certificates: watch::Receiver<CertificateReport>,
+    pub(crate) dns: Arc<Dns>,
+    pub(crate) dnssec: Arc<Dnssec>,
+    pub(crate) geoip: Arc<Geoip>,
+    pub(crate) host_names: Arc<HostNames>,
+    pub(crate) latency: Arc<LatencyTables>,
+    pub(crate) probes: Arc<Probes>,
+    pub(crate) serving: Arc<Serving>,
+    pub(crate) zones: Arc<Zones>,
+}
