@@ -12,6 +12,13 @@ use std::thread;
 use gslb_data_path::compile::subtract::{subtracted, without};
 use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
 
+/// The inputs from this node with which a state is compiled.
+#[derive(Clone, Copy)]
+pub(crate) struct LocalInputs<'a> {
+    pub(crate) own: &'a OwnVerdicts,
+    pub(crate) table: &'a Arc<PlaceTable>,
+}
+
 /// The compiler of a node; copies are the same one.
 #[derive(Clone)]
 pub(crate) struct Compiling {
@@ -91,7 +98,7 @@ impl Compiling {
         &self,
         keys: Arc<ZoneKeys>,
         state: &Arc<State>,
-        (own, table): (&OwnVerdicts, &Arc<PlaceTable>),
+        LocalInputs { own, table }: LocalInputs<'_>,
     ) {
         let mut copy = self.copy();
         copy.set_keys(keys);

@@ -45,7 +45,7 @@ async fn probe(lab: &Arc<Lab>, node: &Node, cluster: &Cluster) {
     let references: References = Arc::new(|| Box::pin(async { Some(true) }));
     let hears: Hears = Arc::new(|_| Box::pin(async { false }));
     let states = cluster.watch();
-    let reporter = Reporter::new(node.id, node.wall_ms(), board, states, sink, (references, hears));
+    let reporter = Reporter::new(node.id, node.wall_ms(), board, states, sink, references, hears);
     tokio::join!(scheduler.run(cluster.watch()), reporter.run());
 }
 

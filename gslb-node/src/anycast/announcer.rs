@@ -1,7 +1,7 @@
 //! Brings the checks, the cluster and the routers together.
 
 use super::bgp::{Level, Session, SessionState};
-use super::drain::{Drain, ROUND};
+use super::drain::{Drain, QueryRates, ROUND};
 use super::health::{Health, OwnHealth};
 use super::levels::{ByFamily, Levels};
 use super::other_sites::{self, Promises, STAYS};
@@ -188,7 +188,7 @@ impl Announcer {
     /// A drain that begins now, from so many queries a second.
     pub(super) fn drain(&self, rate: f64) -> Drain {
         let config = &self.0.parts.config;
-        let rates = (rate, config.own_queries());
+        let rates = QueryRates { before: rate, own: config.own_queries() };
         Drain::new(clock::now(), self.queries(), rates, config.drain_max)
     }
 

@@ -20,12 +20,20 @@ pub(super) struct Drain {
     rounds: u32,
 }
 
+/// The query rates at the start of a drain, in queries per second.
+pub(super) struct QueryRates {
+    /// The rate of all queries so far.
+    pub(super) before: f64,
+    /// The rate of this node's own checks.
+    pub(super) own: f64,
+}
+
 impl Drain {
     /// One that begins: `before` and `own` are the queries a second until now, and those of the node's own checks.
     pub(super) fn new(
         now: Instant,
         queries: u64,
-        (before, own): (f64, f64),
+        QueryRates { before, own }: QueryRates,
         longest: Duration,
     ) -> Self {
         let quiet = own + (before / LEFT).max(1.0);
@@ -52,14 +60,14 @@ mod tests {
     fn a_drain_ends_once_the_queries_have_moved_or_by_time() {
         let (start, longest) = (Instant::now(), Duration::from_secs(60));
         let after = |seconds| start + Duration::from_secs(seconds);
-        let mut drain = Drain::new(start, 5_000, (1_000.0, 4.0), longest);
+        let mut drain = Drain::new(start, 5_000, QueryRates { before: 1_000.0, own: 4.0 }, longest);
         assert!(!drain.is_over(after(0), 5_100));
         assert!(!drain.is_over(after(1), 5_800));
         assert!(!drain.is_over(after(2), 5_810));
         assert!(!drain.is_over(after(3), 5_900), "some came back");
         assert!(!drain.is_over(after(4), 5_910));
         assert!(drain.is_over(after(5), 5_915));
-        let mut stuck = Drain::new(start, 0, (1_000.0, 4.0), longest);
+        let mut stuck = Drain::new(start, 0, QueryRates { before: 1_000.0, own: 4.0 }, longest);
         assert!(!stuck.is_over(after(59), 59_000) && stuck.is_over(after(60), 60_000));
     }
 }

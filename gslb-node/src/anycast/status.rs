@@ -57,7 +57,7 @@ pub(crate) fn site_lines(state: &Agreed, nodes: &[NodeStatus]) -> Vec<SiteLine> 
             site: name.clone(),
             route: if is_draining { RouteState::Draining } else { site.route.into() },
             since_ms: site.since_ms,
-            why: why(state, name, (site.route, &nodes)),
+            why: why(state, name, site.route, &nodes),
             ends_ms: anycast.overrides.get(name).and_then(|of| of.expires_ms),
             nodes,
         }
@@ -66,7 +66,7 @@ pub(crate) fn site_lines(state: &Agreed, nodes: &[NodeStatus]) -> Vec<SiteLine> 
 }
 
 /// Why a site is not announced, or would not be.
-fn why(state: &Agreed, site: &str, (route, nodes): (Route, &[SiteNode])) -> String {
+fn why(state: &Agreed, site: &str, route: Route, nodes: &[SiteNode]) -> String {
     if route == Route::Announced {
         return String::new();
     }

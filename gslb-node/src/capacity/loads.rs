@@ -90,7 +90,10 @@ impl Capacity {
             let then = aimed_at(&now, &proposal)?;
             let is_other = then.config_index != now.config_index;
             let after = if is_other { &Cells::new(&tally, &then) } else { &*cells };
-            overload((&cells, &now), (after, &then))
+            overload(
+                Scenario { demand: &cells, state: &now },
+                Scenario { demand: after, state: &then },
+            )
         };
         // Much may be asked for, and declared: off the threads that answer requests.
         let overload = spawn_blocking(work).await.unwrap_or_default();
@@ -138,9 +141,15 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
     )
 }
 
+/// A state, and the demand that it steers.
+pub(crate) struct Scenario<'a> {
+    pub(crate) demand: &'a Cells,
+    pub(crate) state: &'a State,
+}
+
 /// That a change has regions asked for more than they can take, a line each.
-pub(crate) fn overload(now: (&Cells, &State), then: (&Cells, &State)) -> Option<String> {
-    let over = overloaded(now, then);
+pub(crate) fn overload(now: Scenario<'_>, then: Scenario<'_>) -> Option<String> {
+    let over = overloaded((now.demand, now.state), (then.demand, then.state));
     let line = |(region, [now, then, most]): (_, [f64; 3])| {
         let percent = 100.0 * then / most;
         format!(

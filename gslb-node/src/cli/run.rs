@@ -32,7 +32,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     }
     let cli = Cli::parse_from(args);
     if let (Some(address), Some(token)) = (&cli.join, &cli.token_file) {
-        return match join(address, token, (cli.config, cli.dir)) {
+        return match join(address, token, cli.config, cli.dir) {
             Ok(file) if cli.no_start => {
                 let file = file.display();
                 print(format!("joined; to start the node: gslb-node --config {file}\n"), 0)
@@ -76,9 +76,10 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
 fn join(
     address: &str,
     token: &Path,
-    place: (Option<PathBuf>, Option<PathBuf>),
+    config: Option<PathBuf>,
+    dir: Option<PathBuf>,
 ) -> Result<PathBuf, ExitCode> {
-    let place = match place {
+    let place = match (config, dir) {
         (Some(file), _) => Place::File(file),
         (None, Some(folder)) => Place::Folder(folder),
         (None, None) => {

@@ -3,6 +3,7 @@
 use super::cluster_key::cannot_open_keys;
 use crate::context::Context;
 use crate::tsig;
+use crate::tsig::keys::KeyRotation;
 use gslb_api::{ErrorCode, ImportedKey, Keys, RequestError};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_identity::{ClusterKey, Identity, IdentityError, ZoneKey};
@@ -109,7 +110,7 @@ fn tags_of(public: &[u8]) -> BTreeSet<u16> {
 /// The keys of all signed zones, for nodes that have this cluster key, and for those that have the next one already.
 pub(crate) fn seal_for_both(
     state: &Agreed,
-    (cluster, next): (&ClusterKey, &ClusterKey),
+    KeyRotation { cluster, next }: KeyRotation<'_>,
     reason: String,
 ) -> Result<SealZoneKeys, IdentityError> {
     seal_all(state, cluster, reason, |key| key.seal_for_both(cluster, next))

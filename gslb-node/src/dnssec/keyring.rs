@@ -124,7 +124,7 @@ impl Keyring {
         let key = |(zone, signed): (&DnsName, &SignedZone)| {
             let (inception, expiration) = time.validity(zone);
             let other = |public: &[u8], sealed: &[u8], dnskey: Vec<u8>| {
-                let signer = self.open((public, sealed))?;
+                let signer = self.open(public, sealed)?;
                 Some(signing::OtherKey { dnskey: dnskey.into(), signer })
             };
             let second = signed.rollover.as_ref().map(|of| {
@@ -139,7 +139,7 @@ impl Keyring {
                 .and_then(|of| of.current.as_ref())
                 .map(|of| other(&of.public, &of.sealed, of.dnskey()));
             // Without a key that signs, the zone cannot be answered.
-            let signer = self.open((&signed.public, &signed.sealed));
+            let signer = self.open(&signed.public, &signed.sealed);
             let signer = signer
                 .filter(|_| !(matches!(second, Some(None)) || matches!(for_records, Some(None))));
             let published = signing.and_then(|of| of.published());
@@ -174,7 +174,7 @@ impl Keyring {
         SigningTime { now_s: seconds(self.0.clock.voters_ms()), confirmed_s }
     }
 
-    fn open(&self, (public, sealed): (&[u8], &[u8])) -> Option<Arc<dyn Sign>> {
+    fn open(&self, public: &[u8], sealed: &[u8]) -> Option<Arc<dyn Sign>> {
         let mut open = lock(&self.0.open);
         if let Some(known) = open.get(public) {
             return Some(Arc::clone(known));

@@ -276,9 +276,15 @@ impl RunningNode {
             let Features { context, geoip, serving, .. } = &*features;
             serving::freshness::wait_for_state(context, geoip, &serving.fallback).await;
         });
-        let when = (self.config.stale_after, self.config.dns.when_stale);
+        let (after, when) = (self.config.stale_after, self.config.dns.when_stale);
         let publication = Arc::clone(&self.features.serving.publication);
-        self.tasks.spawn(serving::freshness::mark_stale(self.cluster(), publication, when, lost));
+        self.tasks.spawn(serving::freshness::mark_stale(
+            self.cluster(),
+            publication,
+            after,
+            when,
+            lost,
+        ));
     }
 
     fn start_cookies(&mut self, offered: Arc<watch::Sender<Bytes>>) {
@@ -337,10 +343,17 @@ impl RunningNode {
         let sink = health::reports::sink(&cluster, &self.features.metrics);
         let hosts = Hosts::new(self.config.references.clone());
         self.tasks.spawn(hosts.clone().learn());
-        let network = (hosts.references(), health::reports::hears(&cluster));
+        let (references, hears) = (hosts.references(), health::reports::hears(&cluster));
         let states = cluster.watch();
-        let reporter =
-            Reporter::new(node, clock::unix_ms(), Arc::clone(&board), states, sink, network);
+        let reporter = Reporter::new(
+            node,
+            clock::unix_ms(),
+            Arc::clone(&board),
+            states,
+            sink,
+            references,
+            hears,
+        );
         self.tasks.spawn(reporter.run());
         if matches!(when, WhenStale::Failover | WhenStale::Subtract) {
             let own = OwnProbes {

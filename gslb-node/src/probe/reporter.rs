@@ -60,7 +60,8 @@ impl Reporter {
         board: Arc<Board>,
         states: watch::Receiver<Arc<State>>,
         sink: Sink,
-        (references, hears): (References, Hears),
+        references: References,
+        hears: Hears,
     ) -> Self {
         Self { node, incarnation, seq: 0, board, states, sink, references, hears }
     }

@@ -131,8 +131,7 @@ fn start_hearing(agreed: &Arc<Agreed>, references: References, hears: bool) -> A
     board.follow(rules(&agreed.state.borrow().config, &|_, _| true));
     let states = agreed.state.subscribe();
     let sink = agreed.sink();
-    let network = (references, hears);
-    tokio::spawn(Reporter::new(1, 77, Arc::clone(&board), states, sink, network).run());
+    tokio::spawn(Reporter::new(1, 77, Arc::clone(&board), states, sink, references, hears).run());
     board
 }
 

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
-use crate::compiling::{Compiling, aside};
+use crate::compiling::{Compiling, LocalInputs, aside};
 use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Attempt;
@@ -197,13 +197,14 @@ impl Builder {
         let (states, fallback) = (&self.sources.states, &self.sources.fallback);
         let newest = || fallback.filter(&Arc::clone(&states.borrow()));
         let Inputs { state, own, table, .. } = inputs;
-        let keys = feed.prepare(&self.compiling, state, &newest, (own, table), served).await;
+        let keys =
+            feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served).await;
         let lacks_keys = !own.is_empty() && keys.values().any(Option::is_none);
         // No node signs the answers that remain after the probes of a node that is cut off. The committed answers are
         // better than none.
         let retry = lacks_keys.then(|| {
             own.clear();
-            feed.prepare(&self.compiling, state, &newest, (own, table), served)
+            feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served)
         });
         Some(OptionFuture::from(retry).await.unwrap_or(keys))
     }

@@ -71,7 +71,8 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
 pub(crate) async fn mark_stale(
     cluster: Cluster,
     publication: Arc<Publication>,
-    (after, then): (Duration, WhenStale),
+    after: Duration,
+    then: WhenStale,
     lost: watch::Sender<bool>,
 ) {
     let started = Instant::now();

@@ -74,10 +74,18 @@ pub(crate) fn check_opens(identity: &Identity, command: &Command) -> Result<(), 
     Err(ApiError::conflict(why))
 }
 
+/// The two cluster keys during a rotation.
+#[derive(Clone, Copy)]
+pub(crate) struct KeyRotation<'a> {
+    /// The cluster key in use.
+    pub(crate) cluster: &'a ClusterKey,
+    pub(crate) next: &'a ClusterKey,
+}
+
 /// All of them, for nodes that have this cluster key, and for those that have the next one already.
 pub(crate) fn seal_for_both(
     state: &Agreed,
-    (cluster, next): (&ClusterKey, &ClusterKey),
+    KeyRotation { cluster, next }: KeyRotation<'_>,
     reason: String,
 ) -> Result<SealTsigKeys, IdentityError> {
     seal_all(state, cluster, reason, |secret| cluster.seal_for_both(next, PURPOSE, secret))

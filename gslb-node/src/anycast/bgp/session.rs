@@ -202,7 +202,7 @@ impl Session {
                 line.end(&message::notification(SHUTDOWN, &why)).await;
                 return Ok(());
             }
-            let updates = self.updates(&levels, &mut told, (peer, with));
+            let updates = self.updates(&levels, &mut told, peer, with);
             if !updates.is_empty() {
                 line.send(updates).await?;
             }
@@ -237,7 +237,8 @@ impl Session {
         &self,
         levels: &Levels,
         told: &mut [Level],
-        (peer, with): (&PeerOpen, &Attributes),
+        peer: &PeerOpen,
+        with: &Attributes,
     ) -> Vec<u8> {
         let mut updates = Vec::new();
         for (prefix, told) in self.config.prefixes.iter().zip(told) {

@@ -2,7 +2,7 @@
 
 use super::load_limits::LoadLimiter;
 use crate::capacity::Capacity;
-use crate::capacity::loads::{Demand, overload};
+use crate::capacity::loads::{Demand, Scenario, overload};
 use crate::capacity::projection::without;
 use gslb_data_path::demand::{Cells, Kept, capacities, spread};
 use gslb_state::drill::{AbortDrill, Drill, Phase};
@@ -32,8 +32,8 @@ pub(crate) async fn watch(capacity: &Capacity) {
         if !(is_idle && by_limits.is_empty()) {
             let demand = capacity.demand().await;
             let overloads = give_up_drills(capacity, &demand.cells, &state).await;
-            let limited = (by_limits, limiter.why.clone());
-            if !overloads && shed_load(capacity, (demand, limited), state, last).await {
+            let limited = Limited { by_limits, exceeded: limiter.why.clone() };
+            if !overloads && shed_load(capacity, demand, limited, state, last).await {
                 last = Some(Instant::now());
                 limiter.why = None;
             }
@@ -54,7 +54,8 @@ async fn give_up_drills(capacity: &Capacity, cells: &Cells, state: &State) -> bo
         let mut before = state.once_started();
         Arc::make_mut(&mut before.drills).running.remove(&drill.id);
         let out = without(&before, drill.id, &drill.region, drill.pool.as_ref());
-        let Some(why) = overload((cells, &before), (cells, &out)) else { continue };
+        let scenario = |state| Scenario { demand: cells, state };
+        let Some(why) = overload(scenario(&before), scenario(&out)) else { continue };
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
         capacity
             .context
@@ -65,10 +66,19 @@ async fn give_up_drills(capacity: &Capacity, cells: &Cells, state: &State) -> bo
     found
 }
 
+/// The decision of the [`LoadLimiter`].
+struct Limited {
+    /// The share of its traffic that each limited region keeps.
+    by_limits: Kept,
+    /// The limits that are exceeded, for the audit trail.
+    exceeded: Option<String>,
+}
+
 /// Proposes what regions keep if it is another; tells whether it did.
 async fn shed_load(
     capacity: &Capacity,
-    (demand, (by_limits, exceeded)): (Demand, (Kept, Option<String>)),
+    demand: Demand,
+    Limited { by_limits, exceeded }: Limited,
     state: Arc<State>,
     last: Option<Instant>,
 ) -> bool {

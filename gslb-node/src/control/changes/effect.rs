@@ -121,7 +121,7 @@ fn effect(
         shift.regions.iter().map(|(id, load)| (id.clone(), share(load))).collect();
     let moved = shift.moved / all;
     let mut summary = if moved < NONE {
-        format!("no traffic moves: {}", why_nothing(before, after, (region, command), &shares))
+        format!("no traffic moves: {}", why_nothing(before, after, region, command, &shares))
     } else {
         let own = shares.get(region).copied().unwrap_or_default();
         let until = until(after, command).unwrap_or_default();
@@ -228,7 +228,8 @@ fn left(shares: &BTreeMap<RegionId, RegionShare>) -> String {
 fn why_nothing(
     before: &State,
     after: &State,
-    (region, command): (&RegionId, &Command),
+    region: &RegionId,
+    command: &Command,
     shares: &BTreeMap<RegionId, RegionShare>,
 ) -> String {
     let pools = || before.config.pools.values().filter(|pool| pool.regions().contains(region));

@@ -10,6 +10,7 @@ use crate::control::http::authenticate::Line;
 use crate::control::http::token::find_invite;
 use crate::dnssec::key_generation::{may_follow, seal_for_both};
 use crate::tsig;
+use crate::tsig::keys::KeyRotation;
 use axum::{Extension, Json};
 use gslb_api::{
     Applied, ChangeRequest, ErrorCode, InviteLine, InviteRequest, Invited, InvitesReply,
@@ -95,7 +96,7 @@ fn secrets_for_both(context: &Context, issuer: &[u8], ask: &IssuerRequest) -> Re
             "some nodes do not have the last new cluster.key yet: copy it to them first (gslbctl status names them)",
         ));
     }
-    let (keys, mut commands) = ((&cluster, &next), Vec::new());
+    let (keys, mut commands) = (KeyRotation { cluster: &cluster, next: &next }, Vec::new());
     if !state.dnssec.is_empty() {
         let both = seal_for_both(&state, keys, ask.reason.clone());
         commands.push(Command::SealZoneKeys(both.map_err(ApiError::conflict)?));

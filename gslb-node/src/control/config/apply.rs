@@ -84,7 +84,8 @@ pub(crate) async fn apply(
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
     let command =
         Command::PutConfig(PutConfig { expect, reason, overrules, ..PutConfig::new(config) });
-    replace(&changes, operator, (before, command.into(), notes), &params, Some(turn)).await
+    let replacement = Replacement { before, proposal: command.into(), notes };
+    replace(&changes, operator, replacement, &params, Some(turn)).await
 }
 
 /// The parts that were sent; none: the document is whole.
@@ -116,12 +117,21 @@ pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     Ok(Json(ConfigSums { config, sums }))
 }
 
+/// A proposal to replace the configuration, or to undo a change.
+pub(super) struct Replacement {
+    /// The state that the proposal is based on.
+    pub(super) before: Arc<Agreed>,
+    pub(super) proposal: Proposal,
+    /// The notes for the caller so far.
+    pub(super) notes: Vec<String>,
+}
+
 /// Replaces the configuration that a state has, or tells what that would do; `notes` go before what else is
 /// to be known of it.
-pub(crate) async fn replace(
+pub(super) async fn replace(
     changes: &Changes,
     operator: Operator,
-    (before, proposal, mut notes): (Arc<Agreed>, Proposal, Vec<String>),
+    Replacement { before, proposal, mut notes }: Replacement,
     params: &ConfigParams,
     turn: Option<Turn>,
 ) -> Result<Json<ConfigApplied>> {
@@ -130,7 +140,8 @@ pub(crate) async fn replace(
     let resolved = spawn_blocking(move || state.resolved(&asked)).await;
     let resolved = resolved.ok().transpose()?.flatten().unwrap_or_else(|| proposal.clone());
     let Command::PutConfig(put) = resolved.command else {
-        return undo_change(changes, operator, (before, proposal, resolved), params).await;
+        let undo = Undo { before, proposal, inverse: resolved };
+        return undo_change(changes, operator, undo, params).await;
     };
     notes.extend(withheld_notes(&before, &put, &operator.who.grant));
     let is_preview = params.dry_run || params.plan;
@@ -142,8 +153,8 @@ pub(crate) async fn replace(
     let barred = rule.zip(removal.as_ref()).filter(|(_, removal)| removal.is_grave());
     if !is_preview {
         before.may(&operator.who.name, &operator.who.grant, &proposal)?;
-        if let Some((rule, removal)) = barred {
-            return Err(refused_removal(rule, removal));
+        if let Some(((name, rule), removal)) = barred {
+            return Err(refused_removal(name, rule, removal));
         }
         drop(turn);
         return commit(changes, operator, Put { before, proposal, put, notes }, params).await;
@@ -220,7 +231,8 @@ async fn commit(
     let mut reply = match (committed, compared) {
         (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
         (Ok((revision, _)), Err(_)) => {
-            let reply = unchanged(&before, params, (Vec::new(), vec![OMITTED.into()], Vec::new()));
+            let omitted = Description { notes: vec![OMITTED.into()], ..Description::default() };
+            let reply = unchanged(&before, params, omitted);
             return Ok(Json(ConfigApplied { revision, ..reply }));
         }
         // A safety rule does not refuse a configuration that changes nothing.
@@ -287,15 +299,23 @@ async fn compared(
     let failed = "cannot compare the configurations";
     let (changes, of_both) = off_requests(failed, work).await?;
     notes.extend(of_both);
-    let reply = unchanged(before, params, (changes, notes, Vec::new()));
+    let reply = unchanged(before, params, Description { changes, notes, stays: Vec::new() });
     Ok(ConfigApplied { compared: Some(config_revision(before).to_string()), ..reply })
+}
+
+/// The parts of a reply that describe a change.
+#[derive(Default)]
+struct Description {
+    changes: Vec<ObjectChange>,
+    notes: Vec<String>,
+    stays: Vec<StayingNames>,
 }
 
 /// The reply to a change before it is made.
 fn unchanged(
     before: &Agreed,
     params: &ConfigParams,
-    (changes, mut notes, stays): (Vec<ObjectChange>, Vec<String>, Vec<StayingNames>),
+    Description { changes, mut notes, stays }: Description,
 ) -> ConfigApplied {
     notes.extend(StayingNames::in_words(&stays));
     ConfigApplied {
@@ -312,11 +332,19 @@ fn unchanged(
     }
 }
 
+/// A proposal to undo one change.
+struct Undo {
+    before: Arc<Agreed>,
+    proposal: Proposal,
+    /// The command to which `proposal` resolves.
+    inverse: Proposal,
+}
+
 /// Undoes a change that was no apply by the command `inverse`, or tells what that would do.
 async fn undo_change(
     changes: &Changes,
     operator: Operator,
-    (before, proposal, inverse): (Arc<Agreed>, Proposal, Proposal),
+    Undo { before, proposal, inverse }: Undo,
     params: &ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
     tsig::keys::check_opens(&changes.context.identity, &inverse.command)?;
@@ -334,11 +362,14 @@ async fn undo_change(
         let (revision, _) = propose(changes, proposal, operator).await?;
         let stays = changes.summaries.compute(find_stays).await;
         let notes = stays.is_none().then(|| OMITTED.to_owned()).into_iter().collect();
-        let reply = unchanged(&before, params, (vec![change], notes, stays.unwrap_or_default()));
+        let description =
+            Description { changes: vec![change], notes, stays: stays.unwrap_or_default() };
+        let reply = unchanged(&before, params, description);
         return Ok(Json(ConfigApplied { revision, ..reply }));
     }
     let stays = off_requests("cannot preview the change", find_stays).await?;
-    let mut reply = unchanged(&before, params, (vec![change], Vec::new(), stays));
+    let description = Description { changes: vec![change], notes: Vec::new(), stays };
+    let mut reply = unchanged(&before, params, description);
     if params.plan {
         reply.plan = Some(plan::forecast(changes, inverse).await?);
     }

@@ -1,7 +1,7 @@
 //! The recently applied configurations, and undoing them.
 
 use super::apply;
-use super::apply::{expected, replace};
+use super::apply::{Replacement, expected, replace};
 use super::diff::diff;
 use crate::context::budget::off_requests;
 use crate::context::words::span_words;
@@ -90,7 +90,7 @@ pub(crate) async fn undo(
     } else {
         revision(&of, &state)?
     };
-    revert(&changes, operator, (state, Past::Undo(to)), params).await
+    revert(&changes, operator, state, Past::Undo(to), params).await
 }
 
 /// `POST /v1/history/{revision}/restore`: goes back to the whole configuration of a revision; parameters and answer as of `PUT /v1/config`.
@@ -102,13 +102,14 @@ pub(crate) async fn restore(
 ) -> Result<Json<ConfigApplied>> {
     let state = newest(&changes.context).await?;
     let to = Past::At(revision(&at, &state)?);
-    revert(&changes, operator, (state, to), params).await
+    revert(&changes, operator, state, to, params).await
 }
 
 async fn revert(
     changes: &Changes,
     operator: Operator,
-    (state, to): (Arc<Agreed>, Past),
+    state: Arc<Agreed>,
+    to: Past,
     params: ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
     let expect = expected(params.expect.as_deref(), &state)?;
@@ -121,7 +122,8 @@ async fn revert(
         true => None,
         false => Some(changes.turn(&operator.who).await),
     };
-    replace(changes, operator, (state, command.into(), notes), &params, turn).await
+    let replacement = Replacement { before: state, proposal: command.into(), notes };
+    replace(changes, operator, replacement, &params, turn).await
 }
 
 fn notes(state: &Agreed, to: Past) -> Vec<String> {

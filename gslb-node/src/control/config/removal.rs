@@ -46,7 +46,7 @@ pub(crate) fn max_removal(state: &State) -> Option<(&String, &SafetyRule)> {
 
 /// The refusal by that rule. Only the nodes know what is asked for, so that the one that takes a request
 /// judges it, and no state does.
-pub(crate) fn refused_removal((name, of): (&String, &SafetyRule), removal: &Removal) -> ApiError {
+pub(crate) fn refused_removal(name: &str, of: &SafetyRule, removal: &Removal) -> ApiError {
     let what = format!(
         "safety rule {name} (by {}: {}): {removal}\nIf this is intended, add --confirm-removal {}, \
          or run gslbctl on a terminal and confirm",

@@ -17,7 +17,7 @@ pub(crate) fn tell(state: &State, decision: &Explanation) -> Vec<StepReasons> {
             let region = state.config.regions.get(of.id.as_str())?;
             let kept = step.tiers.first().is_some_and(|tier| tier.contains(&of.id));
             let by_filter = filters.get(n).and_then(|of| Some((of, of.reason(region, client)?)));
-            let why = why(state, &decision.pool, by_filter, (of, region));
+            let why = why(state, &decision.pool, by_filter, of, region);
             Some(RegionReason { region: of.id.clone(), kept, why })
         });
         StepReasons { filter: step.filter.clone(), regions: regions.collect() }
@@ -29,7 +29,8 @@ fn why(
     state: &State,
     pool: &str,
     by_filter: Option<(&Filter, String)>,
-    (of, region): (&ExplainedRegion, &Region),
+    of: &ExplainedRegion,
+    region: &Region,
 ) -> String {
     match by_filter {
         Some((Filter::Failover(failover), reason)) => reason + left_reason(failover, of.left),

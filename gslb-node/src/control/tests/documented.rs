@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 static DOCUMENT: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(OPENAPI).unwrap());
 
 /// Panics if a path answers what the document does not say.
-pub(crate) fn hold((method, path): (&str, &str), status: StatusCode, reply: &Value) {
+pub(crate) fn hold(method: &str, path: &str, status: StatusCode, reply: &Value) {
     let path = path.split('?').next().unwrap_or_default();
     let is_same = |template: &str| {
         let (mut one, mut other) = (template.split('/'), path.split('/'));
@@ -85,5 +85,5 @@ fn fits(value: &Value, schema: &Value) -> Result<(), String> {
 #[should_panic(expected = "the field color is not documented")]
 fn a_field_that_nobody_documented_is_found() {
     let reply = serde_json::json!({"code": "x", "message": "y", "color": 1});
-    hold(("GET", "/v1/status"), StatusCode::BAD_REQUEST, &reply);
+    hold("GET", "/v1/status", StatusCode::BAD_REQUEST, &reply);
 }

@@ -181,7 +181,7 @@ impl TestNode {
         let bytes = axum::body::to_bytes(answer.into_body(), 64 << 20).await.unwrap();
         let text = String::from_utf8(bytes.to_vec()).unwrap();
         let reply = serde_json::from_str(&text).unwrap_or(Value::String(text));
-        documented::hold((method, path), status, &reply);
+        documented::hold(method, path, status, &reply);
         (status.as_u16(), reply)
     }
 

@@ -6,11 +6,10 @@
 //! ```
 
 use bytes::Bytes;
-use geo::PlaceTable;
 use gslb_clock as clock;
 use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore, Signed};
 use gslb_consensus::raft::Cluster;
-use gslb_data_path::compile::{OwnVerdicts, Sign, ZoneKeys, signing};
+use gslb_data_path::compile::{Sign, ZoneKeys, signing};
 use gslb_model::DnsName;
 use gslb_state::State;
 use serde::{Deserialize, Serialize};
@@ -23,7 +22,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::validity::GOOD_FOR_S;
-use crate::compiling::{Compiling, aside};
+use crate::compiling::{Compiling, LocalInputs, aside};
 use crate::dnssec;
 
 /// How often an observer asks which zones are signed.
@@ -32,9 +31,6 @@ const LOOK: Duration = Duration::from_secs(5);
 const AGAIN: (Duration, usize) = (Duration::from_millis(100), 30);
 /// More signatures than this in one fetch show that the followed node is signing a large change, not DNS updates.
 const ARRIVING: u64 = 200;
-
-/// What a state is compiled with: own verdicts and place data.
-type Parts<'a> = (&'a OwnVerdicts, &'a Arc<PlaceTable>);
 
 /// A signed zone as observers are told of it; without a key there are no answers.
 type FedZone = (DnsName, Option<FedKey>);
@@ -202,12 +198,12 @@ impl SignatureFeed {
         compiling: &Compiling,
         state: &mut Arc<State>,
         newest: &(impl Fn() -> Arc<State> + Sync),
-        parts: Parts<'_>,
+        parts: LocalInputs<'_>,
         served: &ZoneKeys,
     ) -> ZoneKeys {
         let is_new = |zone: &DnsName| !matches!(served.get(zone), Some(None));
         // A node that is cut off has nobody to wait for.
-        let tries = if parts.0.is_empty() { AGAIN.1 } else { 1 };
+        let tries = if parts.own.is_empty() { AGAIN.1 } else { 1 };
         let (mut missing, mut tries_left) = (BTreeMap::new(), tries);
         while tries_left > 0 {
             let newest = newest();
@@ -245,7 +241,7 @@ impl SignatureFeed {
         &self,
         compiling: &Compiling,
         state: &Arc<State>,
-        (own, table): Parts<'_>,
+        LocalInputs { own, table }: LocalInputs<'_>,
     ) -> BTreeMap<DnsName, String> {
         let mut known = fed(&self.store);
         if state.dnssec.keys().any(|zone| !known.contains_key(zone)) {
@@ -266,7 +262,7 @@ impl SignatureFeed {
         let (compiling, state) = (compiling.clone(), Arc::clone(state));
         let (own, table) = (own.clone(), Arc::clone(table));
         let tried = aside(move || {
-            compiling.try_keys(Arc::new(keys), &state, (&own, &table));
+            compiling.try_keys(Arc::new(keys), &state, LocalInputs { own: &own, table: &table });
         });
         let tried = tried.await;
         let needed: BTreeMap<_, _> =
