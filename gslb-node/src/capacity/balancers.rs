@@ -2,7 +2,7 @@
 
 use super::Capacity;
 use gslb_api::{BalancerLoad, ProbeLine, ProbePhase};
-use gslb_model::{Check, LoadLimits, MonitorId, RegionId};
+use gslb_model::{Check, EndpointId, LoadLimits, MonitorId, RegionId};
 use gslb_state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,19 +15,58 @@ const FRESH: Duration = Duration::from_secs(2);
 
 pub(crate) type RegionLoads = BTreeMap<RegionId, BalancerLoad>;
 
+/// The parts of one node's probe result that describe a load balancer.
+pub(crate) struct ProbeResult {
+    pub(crate) endpoint: EndpointId,
+    pub(crate) monitor: MonitorId,
+    pub(crate) is_down: bool,
+    /// The percentage of the servers behind the endpoint that are up, if the endpoint reports it.
+    pub(crate) servers_up: Option<u8>,
+    pub(crate) load: Option<BalancerLoad>,
+}
+
+impl ProbeResult {
+    /// Converts a result that another node has sent. Returns `None` if an ID is invalid.
+    pub(super) fn from_peer(line: ProbeLine) -> Option<Self> {
+        Some(Self {
+            endpoint: line.endpoint.parse().ok()?,
+            monitor: line.monitor.parse().ok()?,
+            is_down: line.phase == ProbePhase::Down,
+            servers_up: line.servers_up,
+            load: line.load,
+        })
+    }
+}
+
 /// The last probes of all nodes.
 #[derive(Default)]
-pub(crate) struct LastProbes(Mutex<Option<(Instant, Arc<Vec<ProbeLine>>)>>);
+pub(crate) struct LastProbes(Mutex<Option<(Instant, Arc<Vec<ProbeResult>>)>>);
 
 impl Capacity {
+    /// Returns the results of this node's own probes.
+    pub(super) fn own_probes(&self) -> Vec<ProbeResult> {
+        let results =
+            self.probes.measures.all().into_iter().map(|((endpoint, monitor), measured)| {
+                ProbeResult {
+                    endpoint,
+                    monitor,
+                    is_down: ProbePhase::from(measured.phase) == ProbePhase::Down,
+                    servers_up: measured.level,
+                    load: measured.load,
+                }
+            });
+        results.collect()
+    }
+
     /// What the probes of all nodes measured; at most 2 s old.
-    pub(crate) async fn probes_of_all(&self) -> Arc<Vec<ProbeLine>> {
+    pub(crate) async fn probes_of_all(&self) -> Arc<Vec<ProbeResult>> {
         let mut last = self.cached_probes.0.lock().await;
         if let Some((_, probes)) = last.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
             return Arc::clone(probes);
         }
-        let mut probes = self.probes.lines();
-        probes.extend(self.context.listed_by_others::<ProbeLine>("/v1/probes").await);
+        let mut probes = self.own_probes();
+        let lines = self.context.listed_by_others("/v1/probes").await;
+        probes.extend(lines.into_iter().filter_map(ProbeResult::from_peer));
         let probes = Arc::new(probes);
         *last = Some((Instant::now(), Arc::clone(&probes)));
         probes
@@ -48,20 +87,20 @@ fn asks_balancers(state: &State) -> bool {
 }
 
 /// The same by some probes.
-pub(crate) fn by_region(state: &State, probes: &[ProbeLine]) -> RegionLoads {
+pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
     if !asks_balancers(state) {
         return RegionLoads::new();
     }
     let config = &state.config;
-    let asks = |monitor: &str| {
-        let monitor = monitor.parse::<MonitorId>().ok().and_then(|id| config.monitors.get(&id));
+    let asks = |monitor: &MonitorId| {
+        let monitor = config.monitors.get(monitor);
         monitor.is_some_and(|monitor| matches!(monitor.check, Check::Balancer(_)))
     };
     // One that several pools name is counted once.
-    let mut balancers: BTreeMap<(&RegionId, &str, String), Vec<&ProbeLine>> = BTreeMap::new();
+    let mut balancers: BTreeMap<(&RegionId, &MonitorId, String), Vec<&ProbeResult>> =
+        BTreeMap::new();
     for probe in probes.iter().filter(|probe| asks(&probe.monitor)) {
-        let endpoint = probe.endpoint.parse().ok().and_then(|id| config.endpoint(&id));
-        if let Some((_, endpoint)) = endpoint {
+        if let Some((_, endpoint)) = config.endpoint(&probe.endpoint) {
             let at = format!("{:?} {:?}", endpoint.probed_at(), endpoint.probe);
             balancers.entry((&endpoint.region, &probe.monitor, at)).or_default().push(probe);
         }
@@ -69,7 +108,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeLine]) -> RegionLoads {
     let mut regions: BTreeMap<&RegionId, Option<Sum>> = BTreeMap::new();
     for ((region, ..), lines) in balancers {
         let mut loads: Vec<BalancerLoad> = lines.iter().filter_map(|line| line.load).collect();
-        if loads.is_empty() && lines.iter().all(|line| line.phase == ProbePhase::Down) {
+        if loads.is_empty() && lines.iter().all(|line| line.is_down) {
             // It has no clients.
             continue;
         }
@@ -174,32 +213,33 @@ monitor = "lb"
 endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
 "#;
 
-    fn line(endpoint: &str, phase: &str, figures: Option<(u64, u64, u16)>) -> ProbeLine {
+    fn line(endpoint: &str, phase: &str, figures: Option<(u64, u64, u16)>) -> ProbeResult {
         let load = |(connections, requests, errors)| BalancerLoad {
             connections: Some(connections),
             requests_per_second: Some(requests),
             errors_permille: Some(errors),
             ..BalancerLoad::default()
         };
-        ProbeLine {
+        let line = ProbeLine {
             endpoint: endpoint.to_owned(),
             monitor: "lb".to_owned(),
             phase: phase.into(),
             load: figures.map(load),
             ..ProbeLine::default()
-        }
+        };
+        ProbeResult::from_peer(line).unwrap()
     }
 
     #[test]
     fn a_region_has_the_load_of_all_its_balancers_and_each_counts_once() {
         let config = gslb_model::document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap();
         let state = State { config: Arc::new(config), ..State::default() };
-        let told = |probes: &[ProbeLine]| -> Vec<(String, Option<u64>, Option<u16>)> {
+        let told = |probes: &[ProbeResult]| -> Vec<(String, Option<u64>, Option<u16>)> {
             let loads = by_region(&state, probes).into_iter();
             loads.map(|(id, of)| (id.to_string(), of.connections, of.errors_permille)).collect()
         };
         let first = [("f1", 100), ("f1", 110), ("f1", 900), ("f3", 110)];
-        let mut probes: Vec<ProbeLine> =
+        let mut probes: Vec<ProbeResult> =
             first.iter().map(|(id, count)| line(id, "up", Some((*count, 30, 10)))).collect();
         probes.push(line("f2", "up", Some((50, 10, 50))));
         let fra = |connections, errors| ("fra".to_owned(), Some(connections), Some(errors));

@@ -4,11 +4,10 @@ use super::Capacity;
 use super::history_files::LoadMinute;
 use crate::context::reports::{Reports, answers, known_nodes};
 use crate::context::{ApiError, Params, Result};
+use crate::probe::Measures;
 use axum::Json;
 use axum::http::StatusCode;
-use gslb_api::{
-    BalancerLoad, ErrorCode, LoadParams, LoadReply, PoolHistory, ProbeLine, RegionHistory,
-};
+use gslb_api::{BalancerLoad, ErrorCode, LoadParams, LoadReply, PoolHistory, RegionHistory};
 use gslb_clock as clock;
 use gslb_data_path::demand::Loads;
 use gslb_model::{PoolId, RegionId};
@@ -45,7 +44,7 @@ impl Capacity {
             let answers = answers(&nodes, |of| of.last_minute as f64).into_iter();
             let answers = answers.map(|(region, count)| (region.to_owned(), count as u64));
             let answers = answers.filter(|(_, count)| *count > 0).collect();
-            let rtt_us = response_times(&state, &self.probes.lines());
+            let rtt_us = response_times(&state, &self.probes.measures);
             let (at, pools) = (ended.saturating_sub(1) * 60, self.pools_last_minute(&state).await);
             let balancers = self.balancer_loads(&state).await.into_iter();
             let balancers = balancers.map(|(region, load)| (region.to_string(), load)).collect();
@@ -80,11 +79,10 @@ impl Capacity {
 }
 
 /// How fast the endpoints of each region answer, the median, us.
-fn response_times(state: &Agreed, probes: &[ProbeLine]) -> BTreeMap<String, u64> {
+fn response_times(state: &Agreed, measures: &Measures) -> BTreeMap<String, u64> {
     let mut times = BTreeMap::<&RegionId, Vec<u32>>::new();
-    for probe in probes.iter().filter(|probe| probe.rtt_us_ewma > 0) {
-        let endpoint = probe.endpoint.parse().ok();
-        if let Some((_, endpoint)) = endpoint.and_then(|id| state.config.endpoint(&id)) {
+    for ((id, _), probe) in measures.all().into_iter().filter(|(_, probe)| probe.rtt_us_ewma > 0) {
+        if let Some((_, endpoint)) = state.config.endpoint(&id) {
             times.entry(&endpoint.region).or_default().push(probe.rtt_us_ewma);
         }
     }

@@ -24,7 +24,7 @@ pub(crate) fn write_balancers(
     state: &State,
     out: &mut Exposition<'_>,
 ) -> fmt::Result {
-    let loads = by_region(state, &capacity.probes.lines());
+    let loads = by_region(state, &capacity.own_probes());
     type Pick = fn(&BalancerLoad) -> Option<f64>;
     let figures: [(&str, &str, Pick); 6] = [
         ("servers", "Servers behind the load balancers of a region", |of| {

@@ -2,7 +2,7 @@
 //! `partial_weight`.
 
 use crate::capacity::Capacity;
-use gslb_api::ProbeLine;
+use crate::capacity::balancers::ProbeResult;
 use gslb_model::{Check, EndpointId};
 use gslb_state::health::PutServerShares;
 use gslb_state::{Command, State};
@@ -44,12 +44,12 @@ fn is_told(state: &State) -> bool {
 /// What differs from the agreed shares, by the median of what nodes hear; none: all servers are up.
 fn changed(
     agreed: &BTreeMap<EndpointId, u8>,
-    probes: &[ProbeLine],
+    probes: &[ProbeResult],
 ) -> BTreeMap<EndpointId, Option<u8>> {
     let mut heard: BTreeMap<EndpointId, Vec<u8>> = BTreeMap::new();
     for probe in probes {
-        if let (Some(share), Ok(endpoint)) = (probe.servers_up, probe.endpoint.parse()) {
-            heard.entry(endpoint).or_default().push(share);
+        if let Some(share) = probe.servers_up {
+            heard.entry(probe.endpoint.clone()).or_default().push(share);
         }
     }
     let mut changed: BTreeMap<EndpointId, Option<u8>> = agreed
@@ -75,12 +75,14 @@ mod tests {
     #[test]
     fn shares_change_in_steps_and_by_what_most_nodes_hear() {
         let agreed = BTreeMap::from([("a".parse().unwrap(), 50), ("gone".parse().unwrap(), 30)]);
-        let line = |endpoint: &str, share| ProbeLine {
-            endpoint: endpoint.to_owned(),
+        let line = |endpoint: &str, share| ProbeResult {
+            endpoint: endpoint.parse().unwrap(),
+            monitor: "lb".parse().unwrap(),
+            is_down: false,
             servers_up: Some(share),
-            ..ProbeLine::default()
+            load: None,
         };
-        let told = |probes: &[ProbeLine]| -> Vec<(String, Option<u8>)> {
+        let told = |probes: &[ProbeResult]| -> Vec<(String, Option<u8>)> {
             changed(&agreed, probes).into_iter().map(|(id, of)| (id.to_string(), of)).collect()
         };
         let gone = ("gone".to_owned(), None);
