@@ -121,7 +121,6 @@ impl Context {
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tick.tick().await;
-
             // An observer asks the members only when it is asked itself: there may be hundreds.
             if !self.cluster.is_observer() {
                 self.ask_each(HEARTBEAT_PATH, |_| ASK_WITHIN).await;

@@ -5,7 +5,7 @@ use gslb_consensus::raft::Origin;
 use gslb_state::{Command, Proposal, Reply, Revision};
 
 impl Context {
-    /// The same of what needs no role.
+    /// Proposes a change without checking a role. Returns its revision, and the ID that it assigned, if any.
     pub(crate) async fn agree(
         &self,
         proposal: impl Into<Proposal>,

@@ -85,7 +85,7 @@ macro_rules! extractors {
             type Rejection = Infallible;
 
             async fn from_request_parts(_: &mut Parts, control: &Control) -> Result<Self, Infallible> {
-                Ok(Arc::clone(&control.$($field).+))
+                Ok(Self::clone(&control.$($field).+))
             }
         }
 
@@ -93,7 +93,7 @@ macro_rules! extractors {
             type Rejection = ApiError;
 
             async fn from_request_parts(_: &mut Parts, starting: &Starting) -> Result<Self> {
-                Ok(Arc::clone(&starting.control()?.$($field).+))
+                Ok(Self::clone(&starting.control()?.$($field).+))
             }
         }
     )*};

@@ -127,6 +127,7 @@ impl Dns {
         self.running().as_ref().map_or(0, Running::receive_drops)
     }
 
+    /// Returns the networks whose answers the rate limit has cut recently.
     pub(crate) fn cut_networks(&self) -> Vec<CutNetworkLine> {
         let line = |cut: CutNetwork| {
             let length = if cut.network.is_ipv4() { 24 } else { 56 };

@@ -1,4 +1,4 @@
-//! The signed zones with their keys. Members open the keys; observers have none, see [`super::fed_signatures`].
+//! The signed zones with their keys. Members open the keys; observers have none, see [`super::signatures::feed`].
 
 use bytes::Bytes;
 use gslb_api::SigningReport;

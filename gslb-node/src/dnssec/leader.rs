@@ -51,6 +51,9 @@ fn confirmed(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<Comman
     state.dnssec.iter().filter_map(confirm).collect()
 }
 
+/// Takes each step of the signed zones once it is due.
+///
+/// `passes_trial` returns whether a scheduled change of keys fits into the budget.
 pub(crate) async fn follow<F: Future<Output = bool>>(
     dnssec: &Dnssec,
     reports: &Reports,

@@ -1,4 +1,4 @@
-//! Large changes that need a trial, the budget of the cluster, and the refusals that `status` reports.
+//! Large changes that need a trial, and the refusals that `status` reports.
 //!
 //! The leader tries configurations and zone transfers when they reach its log. Other changes, and all previews, are
 //! tried here by the node that proposes them: it has the GeoIP files, and no forwarded command has to wait for a trial.

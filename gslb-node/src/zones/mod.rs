@@ -27,7 +27,6 @@ use crate::geoip::Geoip;
 use crate::serving::Serving;
 use crate::telemetry::{Exposition, by};
 use crate::trial::admission::Admission;
-use crate::zones;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
@@ -39,8 +38,8 @@ pub(crate) struct Zones {
     geoip: Arc<Geoip>,
     admission: Arc<Admission>,
     prepared: Mutex<Option<Arc<Prepared>>>,
-    sent: Mutex<zones::primary::sent::Sent>,
-    pub(crate) notified: zones::secondary::notify::Notified,
+    sent: Mutex<primary::sent::Sent>,
+    pub(crate) notified: secondary::notify::Notified,
     /// Secondaries, with their addresses, that answer no NOTIFY of this node.
     silent: Mutex<BTreeSet<(String, SocketAddr)>>,
 }

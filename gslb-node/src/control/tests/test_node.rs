@@ -248,6 +248,7 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
         budget,
         heartbeats: Heartbeats::default(),
         queues: Queues::default(),
+        // A node that was never heard is silent at once, as on a node that has run for a while.
         started: Instant::now() - Duration::from_secs(60),
     });
     let wiring = Wiring {

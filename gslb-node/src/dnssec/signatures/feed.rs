@@ -23,7 +23,7 @@ use tokio::time::sleep;
 
 use super::validity::GOOD_FOR_S;
 use crate::compiling::{Compiling, LocalInputs, aside};
-use crate::dnssec;
+use crate::dnssec::keyring;
 
 /// How often an observer asks which zones are signed.
 const LOOK: Duration = Duration::from_secs(5);
@@ -258,7 +258,7 @@ impl SignatureFeed {
             Arc::clone(signers.get(zone).unwrap_or(&none)) as Arc<dyn Sign>
         });
         // A store that is still sized for the previous state would evict the new signatures as they arrive.
-        self.store.need(dnssec::keyring::needed(state, &keys));
+        self.store.need(keyring::needed(state, &keys));
         let (compiling, state) = (compiling.clone(), Arc::clone(state));
         let (own, table) = (own.clone(), Arc::clone(table));
         let tried = aside(move || {
