@@ -13,8 +13,8 @@ use std::process::Command;
 use syn::parse::ParseStream;
 use syn::{Attribute, Fields, Ident, Item, ItemEnum, LitStr, Token, Type, Variant};
 
-/// Where the routes and their handlers lie.
-const CONTROL: &str = "gslb-node/src/control";
+/// The sources of the daemon, which contain the route table and its handlers.
+const DAEMON: &str = "gslb-node/src";
 
 /// Set while the pages are to be written, not checked.
 const WRITE: &str = "GSLB_WRITE_REFERENCE";
@@ -100,9 +100,10 @@ fn documentation(source: &str, function: &str) -> Option<String> {
     Some(above.split(|line| line.is_empty()).next().unwrap_or_default().join(" "))
 }
 
-/// The routes for operators: path, method and handler, as `config::apply`.
+/// The routes for operators: path, method and handler, as `apply::export`.
 pub(crate) fn routes() -> Vec<(String, String, String)> {
-    let source = std::fs::read_to_string(tree::root().join(CONTROL).join("routes.rs")).unwrap();
+    let source =
+        std::fs::read_to_string(tree::root().join(DAEMON).join("control/routes.rs")).unwrap();
     let source = source.split("/// `/livez`, `/readyz` and `/metrics` for").next().unwrap();
     let mut found = Vec::new();
     for call in source.split(".route(").skip(1) {
@@ -195,10 +196,14 @@ pub(crate) fn source_of(handler: &str) -> (String, String) {
     if let Some(variant) = handler.strip_prefix(CHANGE) {
         return (change_source(variant), variant.to_owned());
     }
-    let (module, function) = handler.split_once("::").unwrap();
-    let files = tree::files(CONTROL, ".rs");
-    let file = files.iter().find(|file| file.ends_with(format!("{module}.rs"))).unwrap();
-    (std::fs::read_to_string(file).unwrap(), function.to_owned())
+    let (module, function) = handler.rsplit_once("::").unwrap();
+    let (suffix, signature) =
+        (format!("{}.rs", module.replace("::", "/")), format!(" fn {function}("));
+    let files = tree::files(DAEMON, ".rs").into_iter().filter(|file| file.ends_with(&suffix));
+    let sources = files.map(|file| std::fs::read_to_string(file).unwrap());
+    let mut sources: Vec<String> = sources.filter(|source| source.contains(&signature)).collect();
+    assert_eq!(sources.len(), 1, "{handler} must name exactly one function");
+    (sources.remove(0), function.to_owned())
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Transfers of differences (IXFR). How they are read is tested in `gslb-node/src/transfers/received.rs`.
+//! Transfers of differences (IXFR). How they are read is tested in `gslb-node/src/zones/secondary/received.rs`.
 
 use crate::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use crate::traffic;
