@@ -6,21 +6,41 @@
 //! PROBE   probe::scheduler -> check -> verdict -> reporter -> raft
 //! ```
 //!
-//! Each layer uses only those to its left:
-//! `probe, telemetry, config < query_log < anycast, control < transfers < leader < node < demo, cli`.
+//! Each feature has one directory with its state, routes, leader task, warnings and metrics, on top of `context`.
+//! Above the features are `control` (HTTP), `leader` (one loop) and `node` (start and stop). The table in
+//! `tests/tidy/layers.rs` lists the modules that each module may use.
 
 #![cfg(target_os = "linux")]
 
 pub mod anycast;
+mod audit;
+mod backups;
+mod capacity;
+mod certificates;
 pub mod cli;
+mod compiling;
 pub mod config;
-pub mod control;
+mod context;
+mod control;
 pub mod demo;
+mod dns;
+mod dnssec;
+mod drills;
+mod fallback;
+mod features;
+mod geoip;
+mod health;
 pub mod hosts;
 pub mod join;
+mod latency;
 mod leader;
+mod members;
 pub mod node;
 pub mod probe;
 pub mod query_log;
+mod serving;
 pub mod telemetry;
-mod transfers;
+mod trial;
+mod tsig;
+mod watched_files;
+mod zones;

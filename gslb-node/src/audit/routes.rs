@@ -1,0 +1,149 @@
+//! Who changed what.
+
+use super::AuditTrail;
+use crate::context::{ApiError, Context, Params, Result, now_ms};
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use gslb_api::{
+    AuditLine, AuditParams, AuditReply, AuditRetentionReply, AuditVerdict, Broken, ErrorCode,
+    ReadParams, RecordsParams, duration,
+};
+use gslb_identity::Peer;
+use gslb_model::digest::{hex, unhex_hash};
+use gslb_state::audit_retention::Limits;
+use gslb_state::{Audit, AuditEntry, Drill, State as Agreed};
+use std::sync::Arc;
+
+const LIMIT_MAX: usize = 10_000;
+
+/// `GET /v1/audit`: the audit trail, newest records last; old ones from the files of this node.
+pub(crate) async fn audit(
+    audit: Arc<AuditTrail>,
+    Params(params): Params<AuditParams>,
+) -> Result<Json<AuditReply>> {
+    let (state, label) = audit.context.read(params.consistency).await?;
+    let now_ms = now_ms(&state);
+    let since_ms = match &params.since {
+        None => 0,
+        Some(text) => now_ms.saturating_sub(duration("since", text)?),
+    };
+    let limit = params.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX);
+    let newest = |entries: &mut dyn DoubleEndedIterator<Item = AuditLine>| {
+        let wanted = entries.rev().take_while(|line| line.at_ms >= since_ms).take(limit);
+        let mut lines: Vec<AuditLine> = wanted.collect();
+        lines.reverse();
+        lines
+    };
+    let entries = if goes_back(&state.audit, since_ms, limit) {
+        newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
+    } else {
+        let read = audit.trail.newest(since_ms, limit).await.map_err(unreadable)?;
+        // The files may lag behind the state by a moment.
+        let last = read.last().map_or((0, 0, 0), AuditEntry::place);
+        let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.place() > last);
+        let mut lines: Vec<AuditLine> =
+            read.iter().map(line).chain(rest.map(|e| line(e))).collect();
+        lines.sort_by_key(|line| (line.revision, line.number));
+        newest(&mut lines.into_iter())
+    };
+    Ok(Json(AuditReply { revision: state.revision(), read: label, now_ms, entries }))
+}
+
+/// Whether the state alone has all that is asked for.
+fn goes_back(audit: &Audit, since_ms: u64, limit: usize) -> bool {
+    let oldest = audit.entries.front();
+    audit.entries.len() >= limit
+        || oldest.is_none_or(|entry| entry.number <= 1 || entry.at_ms < since_ms)
+}
+
+fn line(entry: &AuditEntry) -> AuditLine {
+    AuditLine {
+        number: entry.number,
+        revision: entry.revision(),
+        at_ms: entry.at_ms,
+        actor: entry.actor.clone(),
+        role: entry.role.clone(),
+        proof: entry.caller.to_string(),
+        from: entry.caller.from.clone(),
+        change: entry.change.clone(),
+        reason: entry.reason.clone(),
+        before: entry.before.clone(),
+        after: entry.after.clone(),
+        hash: if entry.number == 0 { String::new() } else { hex(&entry.hash) },
+    }
+}
+
+/// `GET /v1/audit/verify`: checks the audit trail in this node's files against the agreed state.
+pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>> {
+    let state = audit.context.cluster.state();
+    let trail = &audit.trail;
+    let verdict = trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await;
+    let mut verdict = verdict.map_err(unreadable)?;
+    if verdict.broken.is_none() {
+        verdict.broken = forged_report(&audit, &state).await?;
+    }
+    let node = audit.context.identity.name.clone();
+    let mut missing = audit.repair.open().map(|open| open.says);
+    let absent = verdict.first.saturating_sub(1);
+    if missing.is_none() && absent > verdict.expired {
+        // The files were shortened while the node was running.
+        trail.report_gap();
+        missing =
+            Some(format!("records up to {absent} are missing, and not all of them have expired"));
+    }
+    Ok(Json(AuditVerdict { node, revision: state.revision(), verdict, missing }))
+}
+
+/// `GET /v1/audit/retention`: how long the nodes keep audit records.
+pub(crate) async fn retention(
+    context: Arc<Context>,
+    Params(params): Params<ReadParams>,
+) -> Result<Json<AuditRetentionReply>> {
+    let (state, read) = context.read(params.consistency).await?;
+    let Limits { max_records, max_age_ms } = state.audit_retention.limits;
+    Ok(Json(AuditRetentionReply { revision: state.revision(), read, max_records, max_age_ms }))
+}
+
+/// `GET /v1/audit/records` of the nodes: a page of the records that another node lacks, as lines.
+pub(crate) async fn records(
+    audit: Arc<AuditTrail>,
+    Extension(peer): Extension<Peer>,
+    Params(ask): Params<RecordsParams>,
+) -> Result<Vec<u8>> {
+    let Peer::Node(_) = peer else {
+        return Err(ApiError::forbidden("only nodes may use this path"));
+    };
+    let hash = unhex_hash(&ask.hash).ok_or_else(|| {
+        ApiError::bad_request("`hash` must be a SHA-256 of 64 hexadecimal digits")
+    })?;
+    audit.trail.page(ask.first..=ask.last, hash).await.map_err(unreadable)
+}
+
+/// The first report of a drill that is not as the audit trail holds it. One whose record is neither in
+/// the state nor in this node's files, which begin later, cannot be told.
+async fn forged_report(audit: &AuditTrail, state: &Agreed) -> Result<Option<Broken>> {
+    let in_state = |number: u64| state.audit.entries.iter().find(|entry| entry.number == number);
+    let files = match state.drills.ended.iter().all(|drill| in_state(drill.record).is_some()) {
+        true => Vec::new(),
+        false => {
+            let numbers = state.drills.ended.iter().map(|drill| drill.record).collect();
+            audit.trail.numbered(numbers).await.map_err(unreadable)?
+        }
+    };
+    let is_forged = |drill: &Drill| {
+        let in_files = || files.iter().rfind(|entry| entry.number == drill.record);
+        let record = in_state(drill.record).map(|entry| &**entry).or_else(in_files);
+        record.is_some_and(|record| record.after != drill.seal())
+    };
+    let forged = state.drills.ended.iter().find(|drill| is_forged(drill));
+    Ok(forged.map(|drill| Broken {
+        number: drill.record,
+        place: format!("the report of drill {}", drill.id),
+        why: "it was altered after the record was written".to_owned(),
+    }))
+}
+
+fn unreadable(error: std::io::Error) -> ApiError {
+    let what = format!("cannot read the files of the audit trail: {error}");
+    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, what)
+}

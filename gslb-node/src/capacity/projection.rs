@@ -1,0 +1,98 @@
+//! What would be answered if a region was out, decided by the code that will decide.
+
+use super::Capacity;
+use crate::context::{ApiError, Result};
+use gslb_data_path::compile::Compiler;
+use gslb_model::{PoolId, RegionId};
+use gslb_state::drill::{Condition, Drill, StartDrill, Test};
+use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A state in which a drill of that number has its region out.
+pub(crate) fn without(now: &State, id: u64, region: &RegionId, pool: Option<&PoolId>) -> State {
+    let mut state = now.clone();
+    let drill = Drill::seen(id, region.clone(), pool.cloned(), 0);
+    Arc::make_mut(&mut state.drills).running.insert(id, drill);
+    state
+}
+
+/// The state that a change comes to in the end: that of a drill has its region out.
+pub(crate) fn after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
+    let tried = now.tried(proposal)?;
+    Ok(match &proposal.command {
+        Command::StartDrill(start) => without(now, 0, &start.region, start.pool.as_ref()),
+        _ => tried.once_started(),
+    })
+}
+
+/// The shares of the regions while the region of a drill is out.
+#[derive(Default)]
+pub(crate) struct Projection {
+    /// Per mille.
+    pub(crate) shares: BTreeMap<String, u16>,
+    /// Whether the shares are based on recent queries.
+    pub(crate) is_measured: bool,
+}
+
+/// Refuses a drill whose own condition on a share would abort it. Returns `None` if it has no such condition.
+pub(crate) async fn check_abort_shares(
+    capacity: &Capacity,
+    start: &StartDrill,
+) -> Result<Option<Projection>> {
+    let conditions = start.abort_if.as_ref().map_or(&[][..], Condition::tests);
+    if !conditions.iter().any(|test| matches!(test, Test::Share(..))) {
+        return Ok(None);
+    }
+    let now = capacity.context.cluster.state();
+    let state = without(&now, now.drills.last_id + 1, &start.region, start.pool.as_ref());
+    let (shares, is_measured) = match capacity.asked_shares(&state).await {
+        Some(shares) => (shares, true),
+        None => (decided_shares(capacity, state).await?, false),
+    };
+    let Some(why) = exceeded(conditions, &shares) else {
+        return Ok(Some(Projection { shares, is_measured }));
+    };
+    let by = match is_measured {
+        true => "",
+        false => " (too few queries to measure: assumes equal traffic from everywhere)",
+    };
+    let what = format!("the drill would abort as soon as the region is out: {why}{by}");
+    Err(ApiError::refused(RefusalCode::Drill, what))
+}
+
+/// The shares by what would be decided, every class of a name alike.
+async fn decided_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
+    let places = capacity.geoip.table();
+    let compile = move || Compiler::new(0).compile(&state, &places);
+    let compiled =
+        capacity.context.within_memory("computing the effect of the drill", compile).await?;
+    let failed =
+        |why: String| ApiError::internal(format!("cannot compute the effect of the drill: {why}"));
+    Ok(compiled.map_err(|fault| failed(fault.to_string()))?.shares())
+}
+
+/// The first condition on a share that does not hold by these shares, and what it is.
+pub(crate) fn exceeded(tests: &[Test], shares: &BTreeMap<String, u16>) -> Option<String> {
+    tests.iter().find_map(|test| {
+        let Test::Share(region, over) = test else { return None };
+        let share = shares.get(region.as_str()).copied().unwrap_or(0);
+        let is_over = share > u16::from(*over) * 10;
+        is_over.then(|| format!("{test}: it is {}.{}%", share / 10, share % 10))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_share_over_its_bound_is_told_with_what_it_is() {
+        let condition: Condition = "healthy(fra)<50% or share(iad)>60%".parse().unwrap();
+        let shares = |iad: u16| BTreeMap::from([("iad".to_owned(), iad)]);
+        assert_eq!(exceeded(condition.tests(), &shares(600)), None);
+        let told = exceeded(condition.tests(), &shares(601));
+        assert_eq!(told.as_deref(), Some("share(iad)>60%: it is 60.1%"));
+        assert_eq!(exceeded(condition.tests(), &BTreeMap::new()), None);
+    }
+}

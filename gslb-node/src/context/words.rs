@@ -1,0 +1,32 @@
+//! Formats names, lists and durations for messages.
+
+use gslb_state::State;
+use std::fmt::Display;
+
+/// The name of a member; the number of one that was removed.
+pub(crate) fn node_name(state: &State, id: u64) -> String {
+    state.nodes.get(&id).map_or_else(|| id.to_string(), |record| record.name.clone())
+}
+
+/// Returns " (by OWNER: REASON)", or an empty string on an observer, which receives neither.
+pub(crate) fn attribution(owner: &str, reason: &str) -> String {
+    if owner.is_empty() { String::new() } else { format!(" (by {owner}: {reason})") }
+}
+
+pub(crate) fn first_and_more(things: &[impl Display]) -> String {
+    match things {
+        [] => String::new(),
+        [only] => only.to_string(),
+        [first, others @ ..] => format!("{first} and {} more", others.len()),
+    }
+}
+
+/// A span in its largest unit.
+pub(crate) fn span_words(seconds: u64) -> String {
+    match seconds {
+        172_800.. => format!("{} days", seconds / 86_400),
+        7_200.. => format!("{} hours", seconds / 3_600),
+        120.. => format!("{} minutes", seconds / 60),
+        _ => format!("{seconds} s"),
+    }
+}

@@ -1,0 +1,113 @@
+//! Why each filter put each region where it is, in words.
+
+use gslb_api::{ExplainedRegion, ExplainedStep, Explanation, RegionReason, StepReasons};
+use gslb_model::{Failover, Filter, Region};
+use gslb_state::{Dial, State};
+
+/// For each step of a decision, a line for each region.
+pub(crate) fn tell(state: &State, decision: &Explanation) -> Vec<StepReasons> {
+    let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
+    let filters = policy.map_or(&[][..], |policy| &policy.filters);
+    let place = &decision.place;
+    let measured = &state.latency.measured;
+    let client =
+        policy.map_or(place.into(), |policy| policy.client(place, decision.client, measured));
+    let step = |(n, step): (usize, &ExplainedStep)| {
+        let regions = decision.regions.iter().filter_map(|of| {
+            let region = state.config.regions.get(of.id.as_str())?;
+            let kept = step.tiers.first().is_some_and(|tier| tier.contains(&of.id));
+            let by_filter = filters.get(n).and_then(|of| Some((of, of.reason(region, client)?)));
+            let why = why(state, &decision.pool, by_filter, of, region);
+            Some(RegionReason { region: of.id.clone(), kept, why })
+        });
+        StepReasons { filter: step.filter.clone(), regions: regions.collect() }
+    };
+    decision.steps.iter().enumerate().map(step).collect()
+}
+
+fn why(
+    state: &State,
+    pool: &str,
+    by_filter: Option<(&Filter, String)>,
+    of: &ExplainedRegion,
+    region: &Region,
+) -> String {
+    match by_filter {
+        Some((Filter::Failover(failover), reason)) => reason + left_reason(failover, of.left),
+        Some((_, reason)) => reason,
+        None => {
+            let weight = weight_reason(state, pool, of.weight, region);
+            let pool = state.config.pools.get(pool);
+            let here = pool.map(|pool| state.region_in(pool, &region.id));
+            let dial = here.map_or_else(String::new, |here| dial_reason(here.dial));
+            weight + &dial + &drill_reason(of.drill, of.kept_per_mille)
+        }
+    }
+}
+
+fn left_reason(failover: &Failover, is_left: bool) -> &'static str {
+    if failover.is_manual() && is_left {
+        "; it failed over and awaits failback (gslbctl failback)"
+    } else {
+        ""
+    }
+}
+
+fn drill_reason(drill: Option<u64>, kept: u16) -> String {
+    drill.map_or_else(String::new, |id| {
+        format!("; drill {id}: keeps {:.1} % of its traffic", f64::from(kept) / 10.0)
+    })
+}
+
+fn dial_reason(dial: Dial) -> String {
+    match dial.millionths() {
+        0 | 1_000_000.. => String::new(),
+        part => format!("; keeps {:.1} % of its traffic", f64::from(part) / 10_000.0),
+    }
+}
+
+fn weight_reason(state: &State, pool: &str, weight: u16, region: &Region) -> String {
+    let own = state.config.pools.get(pool).and_then(|pool| pool.weights.get(&region.id));
+    let mut of_pools = state.weights.pools.iter();
+    let of_pool = of_pools.find(|((p, r), _)| p.as_str() == pool && *r == region.id);
+    let runtime = of_pool
+        .map(|(_, set)| (set.weight, " for this pool"))
+        .or_else(|| Some((state.weights.regions.get(&region.id)?.weight, "")));
+    let origin = runtime.map_or_else(String::new, |(runtime, place)| {
+        // Without weights of the pool it is the weight itself.
+        let value = own.map_or_else(String::new, |_| format!(" {runtime}"));
+        format!(", runtime weight{value}{place} (declared: {})", region.weight)
+    });
+    match own.copied().filter(|_| weight > 0).unwrap_or(weight) {
+        0 => format!("weight 0{origin}: used only if nothing else is up"),
+        weight => format!("weight {weight}{origin}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+    use gslb_state::{RuntimeWeight, Weights};
+    use std::sync::Arc;
+
+    #[test]
+    fn a_runtime_weight_is_named_beside_the_weight_of_the_pool() {
+        let text = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"own\"\nweights = { fra = 3 }\n\
+                    endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
+                    [[pools]]\nid = \"web\"\nendpoints = [{ id = \"f2\", region = \"fra\", address = \"192.0.2.2\" }]\n";
+        let mut state = declared(text);
+        let said = |state: &State, pool: &str| {
+            let region = &state.config.regions["fra"];
+            let weight = state.share(&state.config.pools[pool], &region.id);
+            weight_reason(state, pool, weight, region)
+        };
+        assert_eq!(["own", "web"].map(|pool| said(&state, pool)), ["weight 3", "weight 100"]);
+        let (declared, actor, changed) = (100, "ann".to_owned(), state.revision());
+        let set = RuntimeWeight { weight: 50, declared, actor, at_ms: 1, changed };
+        let regions = [("fra".parse().unwrap(), set)].into();
+        state.weights = Arc::new(Weights { regions, ..Weights::default() });
+        assert_eq!(said(&state, "own"), "weight 3, runtime weight 50 (declared: 100)");
+        assert_eq!(said(&state, "web"), "weight 50, runtime weight (declared: 100)");
+    }
+}

@@ -1,0 +1,86 @@
+//! Collects the metrics of all features at each scrape, in a fixed order.
+
+use gslb_state::OverrideKind;
+use std::fmt;
+use std::sync::Arc;
+
+use super::clients::Clients;
+use super::traffic_metrics;
+use crate::features::Features;
+use crate::telemetry::{Exposition, Source, by};
+use crate::{capacity, certificates, dns, drills, health, members};
+use gslb_clock as clock;
+use gslb_data_path::answer::Staleness;
+
+pub(crate) struct Live {
+    pub(crate) features: Arc<Features>,
+    pub(crate) clients: Arc<Clients>,
+}
+
+impl Source for Live {
+    fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
+        let features = &self.features;
+        self.clients(out)?;
+        dns::metrics::write(&features.dns, out)?;
+        self.state(out)?;
+        health::metrics::write_probes(&features.probes, out)?;
+        members::metrics::write_raft(&features.context.cluster, out)?;
+        members::metrics::write_generation(&features.context.cluster, out)?;
+        features.geoip.write_metrics(out)?;
+        features.backups.write_metrics(out)?;
+        features.anycast.write_metrics(out)?;
+        features.dnssec.write_metrics(out)?;
+        features.zones.write_metrics(out)?;
+        let report = features.certificates.borrow().clone();
+        certificates::write_metrics(report, out)
+    }
+}
+
+impl Live {
+    fn clients(&self, out: &mut Exposition<'_>) -> fmt::Result {
+        let clients = self.clients.last_clients();
+        let parts = clients.iter().flat_map(|of| {
+            [
+                ("healthy", of.healthy / 100.0),
+                ("failing", of.failing / 100.0),
+                ("unchecked", of.unchecked / 100.0),
+                ("fallback", of.fallback / 100.0),
+                ("nothing", of.unanswered / 100.0),
+            ]
+        });
+        let help = "Parts of the clients by what they get: endpoints that pass their health checks, fail them or \
+                    have none, the fallback, or no address";
+        out.gauges("clients_ratio", help, by("get", parts))?;
+        let away = clients.map(|of| of.away / 100.0);
+        out.gauge("clients_away_ratio", "Part of the clients away from their usual region", away)
+    }
+
+    fn state(&self, out: &mut Exposition<'_>) -> fmt::Result {
+        let state = self.features.context.cluster.state();
+        let served = self.features.context.served();
+        let help = "Log index of the agreed state of this node";
+        out.gauge("revision_applied", help, state.index as f64)?;
+        out.gauge("revision_served", "Log index of the state that is served", served.index as f64)?;
+        let help = "Number of restores of the cluster";
+        out.gauge("revision_history", help, f64::from(state.history))?;
+        let help =
+            "1 while this node has been cut off so long that its answers are marked as stale";
+        let is_stale = self.features.serving.publication.staleness() != Staleness::Fresh;
+        out.gauge("stale", help, f64::from(is_stale))?;
+        let help = "Endpoints that this node, without a quorum, removed from its answers by its own probes or those of the node it follows";
+        out.gauge("endpoints_subtracted", help, self.features.serving.subtracted().len() as f64)?;
+        traffic_metrics::write(&state, out)?;
+        let kinds = [OverrideKind::ForceUp, OverrideKind::ForceDown, OverrideKind::Drain];
+        let of_kind = |kind| state.overrides.values().filter(|of| of.kind == kind).count();
+        let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), of_kind(kind) as f64));
+        out.gauges("overrides", "Active overrides, by kind", by("kind", kinds))?;
+        drills::write_metrics(&state, out)?;
+        let now_ms = clock::unix_ms().max(state.time_ms);
+        let forgotten = state.overrides.values().filter(|of| of.is_forgotten(now_ms)).count();
+        let help = "Overrides without an end that are older than 72 h";
+        out.gauge("overrides_forgotten", help, forgotten as f64)?;
+        capacity::metrics::write_capacities(&state, out)?;
+        capacity::metrics::write_balancers(&self.features.capacity, &state, out)?;
+        health::metrics::write_health(&state, out)
+    }
+}

@@ -1,0 +1,97 @@
+//! The report of this node.
+
+use crate::context::Context;
+use crate::context::budget::own_budget;
+use crate::context::reports::EVERY;
+use crate::dnssec::cluster_key::sealed;
+use crate::features::Features;
+use gslb_api::{FeedLine, NodeReport, NodeRole, PendingBuilds, PendingChange};
+use gslb_consensus::raft::Role;
+use gslb_state::Generation;
+
+pub(crate) fn own_report(features: &Features) -> NodeReport {
+    let raft = features.context.cluster.status();
+    let state = features.context.cluster.state();
+
+    NodeReport {
+        id: features.context.node_id(),
+        name: features.context.identity.name.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        role: node_role(raft.role),
+        leader: raft.leader,
+        term: raft.term,
+        quorum_age_ms: raft.quorum_age_ms,
+        halted: raft.halted.clone(),
+        is_stranger: raft.has_wrong_data_folder,
+        stray: raft.stray,
+        lost_entries: raft.lost_entries.clone(),
+        space: raft.space,
+        disk: raft.disk,
+        ways: features.context.heartbeats.ways(state.nodes.keys().copied()),
+        subtracted: features.serving.subtracted().keys().map(ToString::to_string).collect(),
+        backup_failed: features.backups.failure(),
+        audit_missing: features
+            .audit
+            .repair
+            .open()
+            .filter(|open| open.matters)
+            .map(|open| open.says),
+        sealed: sealed(&features.context, &state),
+        certificate: features.certificates.borrow().clone(),
+        clocks_apart_s: raft.clocks_apart_s.clone(),
+        reads_generation: Generation::NEWEST,
+        revision: state.revision(),
+        served: features.context.served(),
+        pending: pending_change(&features.context),
+        places: features.geoip.edition(),
+        building: Some(PendingBuilds {
+            latency_ms: features.latency.builds.building_ms(&state),
+            geoip_ms: features.geoip.building_ms(),
+        }),
+        uptime_ms: u64::try_from(features.context.started.elapsed().as_millis())
+            .unwrap_or(u64::MAX),
+        answers: features.dns.answer_rates(),
+        cut_networks: features.dns.cut_networks(),
+        dns: features.dns.addresses().to_vec(),
+        every_ms: features.context.cluster.is_observer().then_some(EVERY.as_millis() as u64),
+        feed: feed_line(features),
+        anycast: features.anycast.report(),
+        signing: features.dnssec.keys.report(),
+        zones_without_key: features.dnssec.zones_without_key(&state),
+        budget: Some(own_budget(&features.context.budget)),
+        refused_changes: features.admission.refused_changes(),
+    }
+}
+
+fn pending_change(context: &Context) -> Option<PendingChange> {
+    let pending = context.pending.borrow().clone();
+    (pending.traffic_served > context.served() || !pending.failed.is_empty()).then_some(pending)
+}
+
+pub(crate) fn feed_line(features: &Features) -> Option<FeedLine> {
+    let cluster = &features.context.cluster;
+    let status = cluster.feed_status()?;
+    let places = cluster.fed_places().map(|places| places.borrow().edition.clone());
+    // What operators declare lies over the files here as there: only these are compared.
+    let own = features.geoip.report.borrow().edition.clone();
+    let places = places.filter(|offered| !offered.is_empty() && *offered != own);
+    Some(FeedLine {
+        upstream: status.upstream,
+        path: status.path.into_iter().map(|station| station.name).collect(),
+        failed: status.failed,
+        resyncs: status.resyncs,
+        resynced_ms_ago: status.resynced.and_then(|ago| u64::try_from(ago.as_millis()).ok()),
+        places,
+    })
+}
+
+fn node_role(role: Role) -> NodeRole {
+    match role {
+        Role::Leader => NodeRole::Leader,
+        Role::Candidate => NodeRole::Candidate,
+        Role::Follower => NodeRole::Follower,
+        Role::Learner => NodeRole::Learner,
+        Role::Observer => NodeRole::Observer,
+        Role::Stopped => NodeRole::Stopped,
+    }
+}

@@ -1,0 +1,125 @@
+//! Warnings about pools that lack an address family, a region or a failover tier, or that await a failback.
+
+use crate::context::words::span_words;
+use crate::control::status::summary::name_words;
+use gslb_data_path::compile::shortage::{ShortTier, all_down_names, short_tiers};
+use gslb_data_path::steer::blend::WHOLE;
+use gslb_model::{Endpoint, Pool, RegionId, Target};
+use gslb_state::{EndpointState, State, State as Agreed};
+
+/// Regions that are up in a pool while all of their IPv4 or all of their IPv6 endpoints are not: who asks for that
+/// family is led to others.
+pub(crate) fn family_warnings(state: &State) -> Vec<String> {
+    let pools = state.config.pools.values();
+    pools.flat_map(|pool| of_pool(state, pool)).collect()
+}
+
+fn of_pool(state: &State, pool: &Pool) -> Vec<String> {
+    let is_up = |endpoint: &Endpoint| state.endpoint_state(pool, endpoint).0 == EndpointState::Up;
+    let up: Vec<&RegionId> = state
+        .regions_in(pool)
+        .into_iter()
+        .filter(|(_, region)| region.is_up())
+        .map(|(id, _)| id)
+        .collect();
+    let mut told = Vec::new();
+    for (family, rtype, is_v4) in [("IPv4", "A", true), ("IPv6", "AAAA", false)] {
+        let (served, lacking): (Vec<&RegionId>, Vec<&RegionId>) =
+            up.iter().copied().partition(|region| endpoints(pool, region, is_v4).any(is_up));
+        let instead = match served.is_empty() {
+            true => "still contain these endpoints, because no other region has one that is up",
+            false => "use other regions",
+        };
+        // One that declares none is not expected to serve it.
+        for region in lacking {
+            if endpoints(pool, region, is_v4).next().is_none() {
+                continue;
+            }
+            told.push(format!(
+                "region {region} of pool {} has no {family} endpoint that is up: {rtype} answers {instead}",
+                pool.id
+            ));
+        }
+    }
+    told
+}
+
+fn endpoints<'p>(
+    pool: &'p Pool,
+    region: &'p RegionId,
+    is_v4: bool,
+) -> impl Iterator<Item = &'p Endpoint> {
+    let is_of_it = move |endpoint: &&Endpoint| match endpoint.target {
+        Target::Address(address) => address.is_ipv4() == is_v4 && endpoint.region == *region,
+        Target::Alias(_) => false,
+    };
+    pool.endpoints.iter().filter(is_of_it)
+}
+
+pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {
+    let told = all_down_names(state).into_iter().map(|down| {
+        let by = down.policy.map_or_else(
+            || "no policy: all_down = \"all\"".to_owned(),
+            |policy| format!("policy {}: all_down = {:?}", policy.id, policy.all_down.word()),
+        );
+        let names = name_words(&down.names.iter().map(|name| &name.name).collect::<Vec<_>>());
+        let (pool, gets) = (down.pool, down.all_down_answer.told());
+        format!("no region of pool {pool} is up; for {names} {gets} ({by})")
+    });
+    told.collect()
+}
+
+/// Tells of tiers that hand over a part or all of what comes to them, though some of them is up.
+pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
+    let told = short_tiers(state).into_iter().map(|tier| {
+        let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
+        let gives = f64::from(WHOLE - tier.kept) / 10.0;
+        let ShortTier { policy, pool, up, needs, .. } = tier;
+        format!(
+            "failover tier {ids} of policy {policy} has {up} endpoints up in pool {pool} and needs {needs}: \
+             {gives:.1} % of its traffic goes to the next tier"
+        )
+    });
+    told.collect()
+}
+
+pub(crate) fn left_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
+    let told = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
+        let is_up = state.region_in(state.config.pools.get(pool)?, region).is_up();
+        let since = span_words(now_ms.saturating_sub(*since_ms) / 1_000);
+        let left = format!("region {region} of pool {pool} failed over {since} ago");
+        Some(match is_up {
+            true => format!(
+                "{left} and has recovered; to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""
+            ),
+            false => format!("{left} and is still down; after it recovers, fail back with gslbctl failback"),
+        })
+    });
+    told.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+    use gslb_state::Health;
+    use std::sync::Arc;
+
+    #[test]
+    fn a_family_that_is_down_in_a_region_that_is_up_is_told() {
+        let text = "[[regions]]\nid = \"fra\"\n[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[pools]]\nid = \"web\"\n\
+                    monitor = \"m\"\nendpoints = [\n{ id = \"a\", region = \"fra\", address = \"192.0.2.1\" },\n\
+                    { id = \"b\", region = \"fra\", address = \"2001:db8::1\" },\n]\n";
+        let mut state = declared(text);
+        assert_eq!(family_warnings(&state), Vec::<String>::new());
+        let fall = |state: &mut State, id: &str| {
+            let down = Health { up: false, since_ms: 1 };
+            Arc::make_mut(&mut state.health).agreed.insert(id.parse().unwrap(), down);
+        };
+        fall(&mut state, "b");
+        let told = family_warnings(&state);
+        assert!(told.len() == 1 && told[0].contains("no IPv6 endpoint that is up"), "{told:?}");
+        fall(&mut state, "a");
+        assert_eq!(family_warnings(&state), Vec::<String>::new(), "the region is down");
+    }
+}

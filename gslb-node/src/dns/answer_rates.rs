@@ -1,0 +1,98 @@
+//! Answers by region over the last minute and the last seconds.
+
+use super::server::Dns;
+use gslb_api::Answers;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+
+pub(crate) const MINUTE: Duration = Duration::from_secs(60);
+/// What counts as now.
+pub(crate) const NOW: Duration = Duration::from_secs(5);
+
+/// Samples of rising counters, one a second, for as long as the window.
+#[derive(Default)]
+pub(crate) struct Rates {
+    samples: Mutex<VecDeque<(Instant, BTreeMap<String, u64>)>>,
+}
+
+impl Rates {
+    pub(crate) fn sample(&self, now: Instant, counters: BTreeMap<String, u64>) {
+        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        samples.push_back((now, counters));
+        // One sample older than the window stays: it is what the newest is compared with.
+        while samples.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= MINUTE) {
+            samples.pop_front();
+        }
+    }
+
+    /// By how much each counter rose within the last `window` up to `counters`, if it rose evenly since the sample before.
+    pub(crate) fn within(
+        &self,
+        window: Duration,
+        now: Instant,
+        counters: &BTreeMap<String, u64>,
+    ) -> BTreeMap<String, u64> {
+        let samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_old = |at: &Instant| now.saturating_duration_since(*at) >= window;
+        let before = samples.iter().rev().find(|(at, _)| is_old(at)).or(samples.front());
+        let since = before.map_or(window, |(at, _)| now.saturating_duration_since(*at));
+        let part = (window.as_secs_f64() / since.as_secs_f64().max(f64::MIN_POSITIVE)).min(1.0);
+        let before = |region: &str| before.and_then(|(_, of)| of.get(region)).copied().unwrap_or(0);
+        let rose = |(region, n): (&String, &u64)| {
+            let rose = n.saturating_sub(before(region)) as f64 * part;
+            (region.clone(), rose.round() as u64)
+        };
+        counters.iter().map(rose).collect()
+    }
+}
+
+impl Dns {
+    /// Samples the answer counters each second, until the node stops.
+    pub(crate) async fn sample_answer_rates(self: Arc<Self>) {
+        let mut tick = interval(Duration::from_secs(1));
+        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tick.tick().await;
+            self.rates.sample(Instant::now(), self.answers());
+        }
+    }
+
+    /// Returns the steered answers of each region: in total, in the last minute and in the last 5 seconds.
+    pub(crate) fn answer_rates(&self) -> BTreeMap<String, Answers> {
+        let answers = self.answers();
+        let within = |window| self.rates.within(window, Instant::now(), &answers);
+        let (last_minute, last_5_s) = (within(MINUTE), within(NOW));
+        let of_region = |(region, total): (&String, &u64)| {
+            let last_minute = last_minute.get(region).copied().unwrap_or(0);
+            let last_5_s = last_5_s.get(region).copied();
+            (region.clone(), Answers { total: *total, last_minute, last_5_s })
+        };
+        answers.iter().map(of_region).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn counters(n: u64) -> BTreeMap<String, u64> {
+        BTreeMap::from([("fra".to_owned(), n)])
+    }
+
+    #[test]
+    fn a_window_forgets_what_is_older() {
+        let (rates, start) = (Rates::default(), Instant::now());
+        assert_eq!(rates.within(MINUTE, start, &counters(7)), counters(7));
+        for second in 0..=90 {
+            rates.sample(start + Duration::from_secs(second), counters(second * 10));
+        }
+        let end = start + Duration::from_secs(90);
+        assert_eq!(rates.within(MINUTE, end, &counters(900)), counters(600));
+        assert_eq!(rates.within(NOW, end, &counters(900)), counters(50));
+        // Between two samples it is no more.
+        let later = end + Duration::from_millis(900);
+        assert_eq!(rates.within(NOW, later, &counters(909)), counters(50));
+    }
+}

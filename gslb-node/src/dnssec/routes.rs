@@ -1,0 +1,88 @@
+//! Signed zones.
+
+use super::Dnssec;
+use crate::context::{Params, Result, now_ms};
+use axum::Json;
+use gslb_api::{
+    DisablingLine, DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneLine,
+    ZoneKeyLine, ZoneSigningLine,
+};
+use gslb_data_path::compile::built_names::ds_rdata;
+use gslb_data_path::compile::signing::key_tag;
+use gslb_model::signing::KEY_TTL;
+use gslb_model::zone::write::presentation;
+use gslb_model::{DnsName, RecordRef};
+use gslb_state::dnssec::{RecordKey, SignedZone, Stage, ZoneSigning};
+use std::sync::Arc;
+
+const DS: u16 = 43;
+const DNSKEY: u16 = 48;
+
+/// `GET /v1/dnssec`: which zones are signed, with which keys.
+pub(crate) async fn signed_zones(
+    dnssec: Arc<Dnssec>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<DnssecReply>> {
+    let (state, read) = dnssec.context.read(ask.consistency).await?;
+    let mut zones: Vec<&DnsName> = state.config.zones.keys().chain(state.dnssec.keys()).collect();
+    zones.sort_unstable();
+    zones.dedup();
+    let parents = dnssec.parents();
+    let line = |zone: &DnsName| SignedZoneLine {
+        parent: parents.get(zone).cloned(),
+        zone: zone.to_string(),
+        is_served: state.config.zones.contains_key(zone),
+        key: state.dnssec.get(zone).map(|signed| key_line(zone, signed)),
+    };
+    Ok(Json(DnssecReply {
+        revision: state.revision(),
+        read,
+        now_ms: now_ms(&state),
+        zones: zones.into_iter().map(line).collect(),
+    }))
+}
+
+fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
+    let dnskey = signed.dnskey();
+    let record = |rtype: u16, rdata: &[u8]| {
+        let owner = zone.wire();
+        let (rtype, data) = presentation(RecordRef { owner, rtype, ttl: KEY_TTL, rdata });
+        format!("{zone} {KEY_TTL} IN {rtype} {data}")
+    };
+    ZoneKeyLine {
+        tag: key_tag(&dnskey),
+        algorithm: signed.algorithm.to_string(),
+        since_ms: signed.since_ms,
+        ds_from_ms: signed.forgotten_ms,
+        ds_allowed: signed.ds_allowed,
+        ds: record(DS, &ds_rdata(zone.wire(), &dnskey)),
+        dnskey: record(DNSKEY, &dnskey),
+        names_hidden: signed.hides_names,
+        disabling: signed
+            .disabling
+            .map(|of| DisablingLine { since_ms: of.since_ms, until_ms: of.until_ms }),
+        zone_key: signed.zone_signing.as_ref().map(zone_signing_line),
+        every_ms: signed.key_plan.map(|plan| plan.every_ms),
+        next_rollover_ms: signed.key_plan.map(|plan| plan.due_ms()),
+        rollover: signed.rollover.as_ref().map(|of| RolloverLine {
+            tag: key_tag(&of.dnskey()),
+            stage: match of.stage {
+                Stage::Next => RolloverStage::Next,
+                Stage::Previous => RolloverStage::Previous,
+                Stage::Retired => RolloverStage::Retired,
+                Stage::Signing => RolloverStage::Signing,
+                Stage::Leaving => RolloverStage::Leaving,
+            },
+            since_ms: of.since_ms,
+            until_ms: (of.stage != Stage::Previous).then_some(of.until_ms),
+        }),
+    }
+}
+
+fn zone_signing_line(of: &ZoneSigning) -> ZoneSigningLine {
+    let tag = |key: &Option<RecordKey>| key.as_ref().map(|key| key_tag(&key.dnskey()));
+    let (next, previous) = (tag(&of.next), tag(&of.previous));
+    let until_ms = of.is_changing().then_some(of.until_ms);
+    let (every_ms, next_ms) = (of.every_ms, of.due_ms());
+    ZoneSigningLine { tag: tag(&of.current), next, previous, until_ms, every_ms, next_ms }
+}

@@ -1,0 +1,33 @@
+//! The latency table, which is made from the RTTs that load balancers report.
+//!
+//! ```text
+//! routes -> rtt: samples on each node -> leader: estimates a table, runs a trial -> Raft
+//!        -> builds: each node builds the pending table -> node report -> leader: activates it
+//! ```
+
+mod builds;
+pub(crate) mod leader;
+pub(crate) mod routes;
+pub(crate) mod rtt;
+
+use crate::context::Context;
+use crate::geoip::Geoip;
+use std::sync::Arc;
+
+pub(crate) struct LatencyTables {
+    context: Arc<Context>,
+    geoip: Arc<Geoip>,
+    samples: rtt::RoundTrips,
+    pub(crate) builds: builds::BuildProgress,
+}
+
+impl LatencyTables {
+    pub(crate) fn new(context: Arc<Context>, geoip: Arc<Geoip>) -> Self {
+        Self {
+            context,
+            geoip,
+            samples: rtt::RoundTrips::default(),
+            builds: builds::BuildProgress::default(),
+        }
+    }
+}

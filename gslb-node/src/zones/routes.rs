@@ -1,0 +1,107 @@
+//! The routes that list zones, dynamic records and secondary servers.
+
+use super::{SENT_PATH, Zones};
+use crate::context::{Context, Params, Result};
+use axum::Json;
+use gslb_api::{
+    PrimaryLine, ReadParams, RecordLine, RecordsReply, SecondariesReply, SecondaryLine,
+    TransferLine, ZoneLine, ZonesReply,
+};
+use gslb_model::DnsName;
+use gslb_model::zone::write::presentation;
+use gslb_state::State as Agreed;
+use gslb_state::records::SingleRecord;
+use gslb_state::secondaries::{Client, Secondary};
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+/// `GET /v1/zones`: every zone with its serial, and where secondary zones come from.
+pub(crate) async fn zones(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<ZonesReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
+    let line = |apex: &DnsName| {
+        let zone = state.zone(apex);
+        let servers = zone.map(|zone| zone.name_servers()).unwrap_or_default().into_iter();
+        ZoneLine {
+            zone: apex.to_string(),
+            serial: zone.and(state.serials.get(apex).copied()),
+            is_signed: state.dnssec.contains_key(apex),
+            name_servers: servers.map(|(host, at)| (host.to_string(), at)).collect(),
+            primary: primary(&state, apex),
+        }
+    };
+    let mut apexes: Vec<&DnsName> = state.apexes().collect();
+    apexes.sort();
+    let zones = apexes.into_iter().map(line).collect();
+    Ok(Json(ZonesReply { revision: state.revision(), read, zones }))
+}
+
+fn primary(state: &Agreed, apex: &DnsName) -> Option<PrimaryLine> {
+    let (known, primaries) = (state.secondary_zones.get(apex)?, state.primaries(apex)?);
+    let transferred = known.zone.as_ref().filter(|_| known.transferred_ms > 0);
+    Some(PrimaryLine {
+        addresses: primaries.addresses,
+        is_catalog: primaries.is_catalog,
+        listed_by: known.member_of.as_ref().map(|of| of.catalog.to_string()),
+        serial: transferred.and_then(|zone| zone.soa()).map(|soa| soa.serial),
+        transferred_ms: (known.transferred_ms > 0).then_some(known.transferred_ms),
+        failure: known.failure.clone(),
+        expires_ms: known.failure.as_ref().and(known.expires_ms()),
+    })
+}
+
+/// `GET /v1/records`: the records that stand beside the traffic file.
+pub(crate) async fn records(
+    context: Arc<Context>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<RecordsReply>> {
+    let (state, read) = context.read(ask.consistency).await?;
+    let line = |SingleRecord { zone, record, hidden }: SingleRecord<'_>| {
+        let (rtype, data) = presentation(record);
+        let (zone, name) = (zone.to_string(), record.owner_name().to_string());
+        RecordLine { zone, name, ttl: record.ttl, rtype, data, hidden }
+    };
+    let records = state.single_records().map(line).collect();
+    Ok(Json(RecordsReply { revision: state.revision(), read, records }))
+}
+
+/// `GET /v1/secondaries`: the secondary servers, and the last transfer of each zone to them.
+pub(crate) async fn secondaries(
+    zones: Arc<Zones>,
+    Params(ask): Params<ReadParams>,
+) -> Result<Json<SecondariesReply>> {
+    let (state, read) = zones.context.read(ask.consistency).await?;
+    let mut transfers: Vec<TransferLine> = zones.context.listed_by_others(SENT_PATH).await;
+    transfers.extend(zones.transfers_sent());
+    transfers.retain(|of| state.secondaries.contains_key(&of.secondary));
+    let taker = |of: &TransferLine| (of.secondary.clone(), of.zone.clone(), of.address);
+    transfers.sort_by_cached_key(|of| (taker(of), Reverse(of.at_ms)));
+    transfers.dedup_by_key(|of| taker(of));
+    let serial = |(zone, serial): &(DnsName, u32)| (zone.to_string(), *serial);
+    Ok(Json(SecondariesReply {
+        revision: state.revision(),
+        read,
+        secondaries: state.secondaries.iter().map(|(name, of)| line(name, of)).collect(),
+        transfers,
+        serials: state.serials.iter().map(serial).collect(),
+    }))
+}
+
+fn line(name: &str, of: &Secondary) -> SecondaryLine {
+    SecondaryLine {
+        name: name.to_owned(),
+        zones: of.zones.iter().map(ToString::to_string).collect(),
+        key: of.key.as_ref().map(ToString::to_string),
+        from: of.from.iter().map(ToString::to_string).collect(),
+        notify: of.notify.iter().map(ToString::to_string).collect(),
+        place: match of.steered {
+            Some(Client::In(country)) => Some(country.to_string()),
+            Some(Client::At(address)) => Some(address.to_string()),
+            Some(Client::Unknown) | None => None,
+        },
+        without_steered: of.steered.is_none(),
+        tls_only: of.needs_tls,
+    }
+}

@@ -1,0 +1,100 @@
+//! Handles a NOTIFY from the primary of a secondary zone (RFC 1996). Any member accepts it and informs the leader.
+
+use crate::context::Context;
+use crate::zones::requests::reply;
+use crate::zones::signature::Authenticated;
+use crate::zones::{Zones, lock};
+use gslb_data_path::wire::code::{class, rcode, rtype};
+use gslb_data_path::wire::header::{AA, LENGTH, write_answer};
+use gslb_data_path::wire::records::Reader;
+use gslb_data_path::wire::tsig::Tsig;
+use gslb_model::DnsName;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Mutex;
+use tokio::sync::Notify;
+
+/// None: the leader cannot be told. Without an answer the primary sends it again (RFC 1996 3.6).
+pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Option<Vec<u8>> {
+    let signed =
+        match Tsig::of(message).map(|_| Authenticated::new(&zones.context, message)).transpose() {
+            Ok(signed) => signed,
+            Err(refused) => return Some(refused),
+        };
+    let (flags, code) =
+        match zone_of(&zones.context, message, signed.as_ref().map(|of| &of.name), source) {
+            Ok(apex) => zones.tell_leader_of_notify(&apex).await.then_some((AA, rcode::NOERROR))?,
+            Err(code) => (0, code),
+        };
+    let mut answer = reply(message, code);
+    let questions = u16::from(answer.len() > LENGTH);
+    write_answer(&mut answer, flags, code, [questions, 0, 0, 0]);
+    if let Some(signed) = signed {
+        signed.sign(&mut answer);
+    }
+    Some(answer)
+}
+
+/// The zone that is to be refreshed, or the code of the refusal. The serial that the message may have is no more than a
+/// hint (RFC 1996 3.7).
+fn zone_of(
+    context: &Context,
+    message: &[u8],
+    key: Option<&DnsName>,
+    source: IpAddr,
+) -> Result<DnsName, u16> {
+    let reader = Reader::new(message).filter(|reader| matches!(reader.counts, [1, ..]));
+    let question = reader.and_then(|mut reader| reader.question()).ok_or(rcode::FORMERR)?;
+    if question.rtype != rtype::SOA || question.class != class::IN {
+        return Err(rcode::NOTIMP);
+    }
+    let primaries = context.cluster.state().primaries(&question.name).ok_or(rcode::NOTAUTH)?;
+    let is_known = primaries.addresses.iter().any(|at| at.ip() == source)
+        || key.is_some_and(|key| primaries.key.as_ref() == Some(key));
+    if !is_known || context.cluster.is_observer() {
+        tracing::debug!(zone = %question.name, %source, "NOTIFY refused: it is not of a primary, or this is an observer");
+        return Err(rcode::REFUSED);
+    }
+    Ok(question.name)
+}
+
+pub(crate) const PEER_PATH: &str = "/v1/notified";
+
+#[derive(Default)]
+pub(crate) struct Notified {
+    zones: Mutex<BTreeSet<DnsName>>,
+    wake: Notify,
+}
+
+impl Notified {
+    /// Waits until there are some.
+    pub(crate) async fn take(&self) -> BTreeSet<DnsName> {
+        self.wake.notified().await;
+        std::mem::take(&mut lock(&self.zones))
+    }
+}
+
+impl Zones {
+    /// False: the leader cannot be reached.
+    pub(crate) async fn tell_leader_of_notify(&self, apex: &DnsName) -> bool {
+        let cluster = &self.context.cluster;
+        match cluster.status().leader {
+            Some(leader) if leader == self.context.node_id() => {
+                self.note_notify(&apex.to_string());
+                true
+            }
+            Some(leader) => {
+                matches!(cluster.peer(leader).post(PEER_PATH, apex.to_string()).await, Ok((200, _)))
+            }
+            None => false,
+        }
+    }
+
+    pub(crate) fn note_notify(&self, apex: &str) {
+        let state = self.context.cluster.state();
+        if let Some(apex) = apex.parse().ok().filter(|of| state.secondary_zones.contains_key(of)) {
+            lock(&self.notified.zones).insert(apex);
+            self.notified.wake.notify_one();
+        }
+    }
+}
