@@ -153,10 +153,12 @@ impl OldServer {
             ("ns1.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 53)))),
             ("all.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 1 + luck as u8 % 2)))),
             ("flat.", _) => (60, Some(RData::CNAME(CNAME(host("ns1.shop.example."))))),
-            ("long.", RecordType::TXT) => (300, Some(RData::TXT(TXT::new(vec!["Text".into()])))),
+            ("long.", RecordType::TXT) => {
+                (300, Some(RData::TXT(TXT::try_from("Text".to_owned()).unwrap())))
+            }
             ("xml.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 53)))),
             ("xml.", RecordType::TXT) if differs => {
-                (9, Some(RData::TXT(TXT::new(vec!["x".into()]))))
+                (9, Some(RData::TXT(TXT::try_from("x".to_owned()).unwrap())))
             }
             ("forgotten.", RecordType::A) => (300, region(9)),
             ("" | "ns1." | "all." | "long." | "xml.", _) => (0, None),
