@@ -24,3 +24,10 @@ pub mod probe;
 pub mod query_log;
 pub mod telemetry;
 mod transfers;
+
+/// Entry points to private parsers for the fuzz targets in `tests/fuzz`. This is not a stable API.
+///
+/// Each function is defined next to its parser, so that the parser's module stays private.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Fuzzing;

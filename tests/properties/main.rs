@@ -9,6 +9,7 @@ mod configs;
 mod drills;
 mod export;
 mod feed;
+mod fuzz_seeds;
 mod health;
 mod history;
 mod overrides;

@@ -38,7 +38,7 @@ pub use cut_networks::CutNetwork;
 pub use error::ServeError;
 pub use operations::{Answering, Operations, SignAnswer};
 pub use protocol::Protocol;
-pub use proxy::Proxies;
+pub use proxy::{Proxies, ProxyHeader};
 pub use publication::Publication;
 pub use server::Running;
 pub use sys::{give_back_memory, keep_no_large_blocks, set_option};

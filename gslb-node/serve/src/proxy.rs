@@ -35,17 +35,18 @@ impl Proxies {
     }
 }
 
+#[doc(hidden)] // Public only for the fuzz target in `tests/fuzz`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ProxyHeader {
+pub struct ProxyHeader {
     /// Bytes of all of it, with the optional fields, which are passed over.
-    pub(crate) length: usize,
+    pub length: usize,
     /// None: it names none that has an IP address, and the proxy counts as the client.
-    pub(crate) client: Option<SocketAddr>,
+    pub client: Option<SocketAddr>,
 }
 
 impl ProxyHeader {
     /// Reads the start of a header, up to the end of its addresses.
-    pub(crate) fn read(bytes: &[u8]) -> Option<Self> {
+    pub fn read(bytes: &[u8]) -> Option<Self> {
         let length = stated_length(bytes)?;
         let ([.., command, family, _, _], rest) = bytes.split_first_chunk::<FIXED>()?;
         let addresses = rest.get(..length - FIXED).unwrap_or(rest);
@@ -61,7 +62,7 @@ impl ProxyHeader {
     }
 
     /// Takes a header from a stream, and not a byte more.
-    pub(crate) async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
+    pub async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
         let mut bytes = [0; FIXED + ADDRESSES_MAX];
         let (fixed, addresses) = bytes.split_at_mut(FIXED);
         stream.read_exact(fixed).await?;

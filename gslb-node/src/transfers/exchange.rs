@@ -102,6 +102,25 @@ fn refusal(message: &[u8], tsig: Option<&Tsig>) -> Option<String> {
     Some(why.to_owned())
 }
 
+impl crate::Fuzzing {
+    /// Signs `request` with HMAC-SHA256 and verifies the messages that `respond` returns for it.
+    pub fn verify_responses(
+        request: Vec<u8>,
+        key: &gslb_model::DnsName,
+        secret: &[u8],
+        now_s: u64,
+        respond: &dyn Fn(&[u8]) -> Vec<Vec<u8>>,
+    ) -> Result<(), String> {
+        let algorithm = gslb_state::tsig::TsigAlgorithm::HmacSha256;
+        let signer = Signer::of_secret(key.clone(), algorithm, secret);
+        let mut exchange = Exchange::new(request, Some(&signer), now_s);
+        for message in respond(&exchange.request) {
+            exchange.check(&message, now_s)?;
+        }
+        exchange.check_end()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -171,6 +171,22 @@ pub(super) fn answers(message: &[u8]) -> Result<Vec<Record>, String> {
     (0..answers).map(record).collect()
 }
 
+impl crate::Fuzzing {
+    /// Assembles a zone from the messages of an AXFR, or of an IXFR if there is a `base`.
+    ///
+    /// Returns `None` if the transfer is rejected or incomplete.
+    pub fn transfer(apex: DnsName, base: Option<Arc<Zone>>, messages: &[Vec<u8>]) -> Option<Zone> {
+        let mut received = Received::new(apex, base);
+        for message in messages {
+            received.add(message).ok()?;
+            if received.is_done() {
+                return received.finish().ok();
+            }
+        }
+        None
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -204,6 +204,17 @@ fn are_prefixes(mut bytes: &[u8]) -> bool {
     true
 }
 
+impl crate::Fuzzing {
+    /// Removes the first complete BGP message from `buffer` and returns its debug representation.
+    ///
+    /// # Errors
+    /// The session ends. The error holds the NOTIFICATION for the peer, if one is sent.
+    pub fn bgp_message(buffer: &mut Vec<u8>) -> Result<Option<String>, Option<Vec<u8>>> {
+        let message = take(buffer).map_err(|end| end.notification)?;
+        Ok(message.map(|message| format!("{message:?}")))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::end::Code;

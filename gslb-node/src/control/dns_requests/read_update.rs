@@ -123,6 +123,14 @@ fn data(record: &Record<'_>) -> Result<Vec<u8>, Refusal> {
     record.data().map_err(|why| malformed(record, &why))
 }
 
+impl crate::Fuzzing {
+    /// Parses a DNS update without checking its signature. Returns `None` if it is rejected.
+    pub fn update(message: &[u8], config: &Config) -> Option<UpdateRecords> {
+        edns_of(message).ok()?;
+        read(message, config).ok()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -99,3 +99,16 @@ impl Signer {
         (whole / 2..=whole).contains(&length)
     }
 }
+
+impl crate::Fuzzing {
+    /// Verifies the HMAC-SHA256 signature of a request and returns the TSIG error code.
+    ///
+    /// Returns `None` if the TSIG record is missing or malformed.
+    pub fn verify_request(message: &[u8], key: &DnsName, secret: &[u8], now_s: u64) -> Option<u16> {
+        let algorithm = gslb_state::tsig::TsigAlgorithm::HmacSha256;
+        let signer = Signer::of_secret(key.clone(), algorithm, secret);
+        let tsig = Tsig::of(message)?;
+        (tsig.is_sound && signer.may_have(tsig.mac.len()))
+            .then(|| signer.fault(message, &tsig, now_s))
+    }
+}
