@@ -44,3 +44,10 @@ mod trial;
 mod tsig;
 mod watched_files;
 mod zones;
+
+/// Entry points to private parsers for the fuzz targets in `tests/fuzz`. This is not a stable API.
+///
+/// Each function is defined next to its parser, so that the parser's module stays private.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Fuzzing;
