@@ -1,5 +1,6 @@
-# Alerts for Prometheus. Each names the page of the manual (docs/) that helps. Several clusters are told apart by the
-# label `cluster` of their targets (see prometheus.yml) or by their jobs: one that is well must not hide another.
+# Prometheus alerting rules. Each `runbook` annotation names the relevant page of the manual (docs/). The rules separate
+# clusters by job and by the `cluster` label of their targets (see prometheus.yml), so that a healthy cluster cannot
+# hide a failing cluster.
 groups:
   - name: gslb
     rules:
@@ -9,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: "Every region of pool {{ $labels.pool }} is down"
-          description: "Clients get what `all_down` says. Check the endpoints and what all regions share."
+          description: "Clients get the answer configured by `all_down`. Check the endpoints and any dependencies that all regions share."
           runbook: docs/health-checks.md
       - alert: GslbClientsGetFailing
         expr: "sum by (job, cluster, instance) (gslb_clients_ratio{get=~\"failing|nothing\"}) > 0.01"
@@ -17,18 +18,18 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value | humanizePercentage }} of clients get endpoints that fail, or no address"
-          description: "As node {{ $labels.instance }} answers. `gslbctl status` says for which names and why."
+          summary: "{{ $value | humanizePercentage }} of clients get failing endpoints or no address"
+          description: "Based on the answers of node {{ $labels.instance }}. `gslbctl status` shows the affected names and the reason."
           runbook: docs/incidents.md
       - alert: GslbRegionDown
-        # A node that is cut off knows only what was.
+        # Ignore stale nodes, because a node that is cut off from the cluster reports outdated health.
         expr: "min by (job, cluster, pool, region) (gslb_region_up unless on (job, instance) (gslb_stale == 1)) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up unless on (job, instance) (gslb_stale == 1)) == 0"
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "Pool {{ $labels.pool }} has lost region {{ $labels.region }}"
-          description: "Too few of its endpoints there pass their checks. Its clients go to other regions."
+          description: "Too few of the pool's endpoints in this region pass their health checks. The region's clients are sent to other regions."
           runbook: docs/incidents.md
       - alert: GslbNoQuorum
         expr: "min by (job, cluster) (gslb_raft_quorum_age_seconds) > 15 or max by (job, cluster) (gslb_raft_leader_known) == 0"
@@ -37,7 +38,7 @@ groups:
           severity: critical
         annotations:
           summary: "The cluster has no quorum"
-          description: "Nodes answer DNS, but changes and new health results are not agreed. Start the missing voters."
+          description: "The nodes still answer DNS queries, but cannot commit changes or new health results. Start the missing voters."
           runbook: docs/incidents.md
       - alert: GslbNodeDown
         expr: "up{job=\"gslb\"} == 0"
@@ -46,7 +47,7 @@ groups:
           severity: critical
         annotations:
           summary: "Node {{ $labels.instance }} is down"
-          description: "It does not answer Prometheus. Resolvers use the other nodes."
+          description: "Prometheus cannot scrape the node. Resolvers use the other nodes."
           runbook: docs/incidents.md
       - alert: GslbAnswersOutdated
         expr: "gslb_stale == 1"
@@ -55,7 +56,7 @@ groups:
           severity: critical
         annotations:
           summary: "Node {{ $labels.instance }} gives outdated answers"
-          description: "It has been cut off from the cluster for longer than `stale_after`."
+          description: "The node has been cut off from the cluster for longer than `stale_after`."
           runbook: docs/incidents.md
       - alert: GslbNodeStopped
         expr: "gslb_raft_halted == 1"
@@ -64,7 +65,7 @@ groups:
           severity: critical
         annotations:
           summary: "Node {{ $labels.instance }} gets no updates"
-          description: "It still answers. `gslbctl status` says why it stopped."
+          description: "The node still answers DNS queries. `gslbctl status` shows why replication stopped."
           runbook: docs/incidents.md
       - alert: GslbChangeNotServed
         expr: "gslb_revision_applied > gslb_revision_served"
@@ -73,7 +74,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} does not serve the latest change"
-          description: "It has the change and still answers by an older state."
+          description: "The node has received the change, but still answers from an older revision."
           runbook: docs/incidents.md
       - alert: GslbRegionNearCapacity
         expr: "sum by (job, cluster, region) (rate(gslb_dns_steered_total[5m])) / max by (job, cluster, region) (gslb_region_capacity_answers) > 0.9"
@@ -82,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: "Region {{ $labels.region }} uses {{ $value | humanizePercentage }} of its capacity"
-          description: "Move traffic before it is full: `gslbctl set-weight {{ $labels.region }} W --plan`."
+          description: "Move traffic away before the region is full: `gslbctl set-weight {{ $labels.region }} W --plan`."
           runbook: docs/capacity.md
       - alert: GslbLoadShedding
         expr: "min by (job, cluster, region) (gslb_region_kept_ratio) < 1"
@@ -90,8 +91,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Region {{ $labels.region }} gives part of its traffic away"
-          description: "Its full traffic would exceed its capacity."
+          summary: "Region {{ $labels.region }} is shedding part of its traffic"
+          description: "The region's full traffic would exceed its capacity."
           runbook: docs/capacity.md
       - alert: GslbHealthFrozen
         expr: "max by (job, cluster, pool) (gslb_health_frozen) == 1"
@@ -107,8 +108,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.instance }} loses queries"
-          description: "It gets more than its threads can answer: add cores or nodes."
+          summary: "Node {{ $labels.instance }} is dropping queries"
+          description: "The node receives more queries than its threads can answer. Add cores or nodes."
           runbook: docs/performance.md
       - alert: GslbAnswersCut
         expr: "rate(gslb_dns_rate_limited_total[5m]) > 1"
@@ -116,11 +117,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The rate limit of node {{ $labels.instance }} cuts {{ $value | humanize }} answers a second"
-          description: "`gslbctl status` names the networks. Raise `rate_limit` if these are resolvers."
+          summary: "The rate limit of node {{ $labels.instance }} truncates or drops {{ $value | humanize }} answers per second"
+          description: "`gslbctl status` lists the limited networks. Raise `rate_limit` if they are legitimate resolvers."
           runbook: docs/incidents.md
       - alert: GslbQueryFailed
-        # A node that has just started may have counted one before its first scrape.
+        # A node that has just started may have counted a panic before its first scrape.
         expr: "increase(gslb_dns_panics_total[10m]) > 0 or (gslb_dns_panics_total > 0 unless gslb_dns_panics_total offset 10m)"
         labels:
           severity: warning
@@ -134,8 +135,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of node {{ $labels.instance }} fills up"
-          description: "At level 2 it gives up leadership, at 3 it gets no updates."
+          summary: "The disk of node {{ $labels.instance }} is filling up"
+          description: "At level 2, the node gives up leadership. At level 3, it stops receiving updates."
           runbook: docs/backup-and-upgrade.md
       - alert: GslbDiskSlow
         expr: "gslb_log_slow == 1"
@@ -144,7 +145,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of node {{ $labels.instance }} is slow"
-          description: "Changes are delayed, and a leader can lose its role."
+          description: "Changes are delayed, and the node may lose leadership."
           runbook: docs/incidents.md
       - alert: GslbCertificateExpires
         expr: "min by (job, cluster, instance, of) (gslb_certificate_left_seconds) < 14 * 86400"
@@ -153,7 +154,7 @@ groups:
           severity: warning
         annotations:
           summary: "A certificate of node {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Only nodes that joined with a token renew theirs. For others: gslbctl node renew. With of=dns: replace the files of [dns.tls]."
+          description: "Only nodes that joined with a token renew their certificates automatically. For other nodes, run `gslbctl node renew`. If the alert has the label of=dns, replace the files configured in [dns.tls]."
           runbook: docs/nodes.md
       - alert: GslbSignaturesEnd
         expr: "min by (job, cluster, instance) (gslb_dnssec_signatures_left_seconds) < 7 * 86400"
@@ -161,8 +162,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The DNSSEC signatures of node {{ $labels.instance }} end in {{ $value | humanizeDuration }}"
-          description: "Resolvers reject its answers then. Signatures are renewed every 3 days: check its log and clock."
+          summary: "The DNSSEC signatures of node {{ $labels.instance }} expire in {{ $value | humanizeDuration }}"
+          description: "Validating resolvers will then reject the node's answers. Signatures are normally renewed every 3 days. Check the node's log and clock."
           runbook: docs/dnssec.md
       - alert: GslbSecondaryZoneStale
         expr: 'max by (job, cluster, state) (gslb_secondary_zones{state!="current"}) > 0'
@@ -171,7 +172,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} secondary zones are {{ $labels.state }}"
-          description: "Their primaries cannot be asked. A zone is answered with SERVFAIL once it has expired: see gslbctl zone list."
+          description: "The zones cannot be refreshed from their primaries. Once a zone expires, its queries get SERVFAIL. See `gslbctl zone list`."
           runbook: docs/zone-transfers.md
       - alert: GslbClockWrong
         expr: "max by (job, cluster, node) (abs(gslb_clock_apart_seconds)) > 2"
@@ -180,7 +181,7 @@ groups:
           severity: warning
         annotations:
           summary: "The clock of node {{ $labels.node }} is wrong"
-          description: "Correct it: `chronyc tracking`, `timedatectl`."
+          description: "Correct the clock. Check time synchronization with `chronyc tracking` or `timedatectl`."
           runbook: docs/incidents.md
       - alert: GslbPlaceDataRejected
         expr: "gslb_place_data_stuck == 1"
@@ -188,8 +189,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.instance }} rejects its new place data"
-          description: "It uses the old data. `gslbctl status` says what is wrong with the file."
+          summary: "Node {{ $labels.instance }} rejected its new GeoIP database"
+          description: "The node still uses the previous database. `gslbctl status` shows what is wrong with the file."
           runbook: docs/steering.md
       - alert: GslbOverrideForgotten
         expr: "max by (job, cluster) (gslb_overrides_forgotten) > 0"
@@ -197,8 +198,8 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "{{ $value }} overrides have been in force for over 72 hours"
-          description: "Clear them, or put them into the traffic file: `gslbctl overrides`."
+          summary: "{{ $value }} overrides have been active for over 72 hours"
+          description: "List the overrides with `gslbctl overrides`. Clear them, or make the change in the traffic file."
           runbook: docs/incidents.md
       - alert: GslbAnycastWithdrawn
         expr: "gslb_anycast_announced == 0"
@@ -207,7 +208,7 @@ groups:
           severity: warning
         annotations:
           summary: "Site {{ $labels.site }} does not announce its anycast routes"
-          description: "Its clients are at other sites. `gslbctl anycast status` says why."
+          description: "The site's clients are routed to other sites. `gslbctl anycast status` shows the reason."
           runbook: docs/anycast.md
       - alert: GslbAnycastSessionDown
         expr: "gslb_anycast_session_up == 0"
@@ -216,5 +217,5 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} has no BGP session with {{ $labels.router }}"
-          description: "`gslbctl anycast status` says what stands in the way."
+          description: "`gslbctl anycast status` shows why the session is down."
           runbook: docs/anycast.md

@@ -1,5 +1,5 @@
-# What Prometheus needs for a cluster: the API addresses of all nodes, and a token to read their metrics. This makes the
-# folder `gslb` beside this file:
+# Prometheus needs the API addresses of all nodes, and a token to read their metrics. This command creates the directory
+# `gslb` with the token; run it in the directory of this file:
 #   gslbctl token add prometheus --role viewer --out gslb
 global:
   scrape_interval: 15s
