@@ -1,5 +1,5 @@
-# Envoy shows the nodes its clusters, for monitors of kind `envoy` with path = "/stats/prometheus".
-# The admin page can also stop Envoy: let a firewall open port 9901 to the nodes only.
+# Envoy exposes its cluster statistics to monitors of kind `envoy` with path = "/stats/prometheus".
+# The admin interface can also stop Envoy, so use a firewall to restrict port 9901 to the gslb nodes.
 
 admin:
   address:

@@ -1,12 +1,12 @@
-# In the root of the tree: docker build -f deploy/containers/Dockerfile -t gslb .
+# Build from the repository root: docker build -f deploy/containers/Dockerfile -t gslb .
 FROM docker.io/library/rust:1.95-trixie AS build
 WORKDIR /src
 COPY . .
-# Static, so that the image needs no libraries. With --target, macros and build scripts are left dynamic.
+# Link statically, so that the image needs no libraries. With --target, proc macros and build scripts stay dynamic.
 RUN target="$(rustc --print host-tuple)" \
     && RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --release --target "$target" -p gslb-node --bin gslb-node \
     && install -D "target/$target/release/gslb-node" /image/usr/bin/gslb-node
-# Probes over HTTPS need the public certificate authorities.
+# HTTPS probes need the public CA certificates.
 RUN ln -s gslb-node /image/usr/bin/gslbctl \
     && install -D -m 644 /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ca-certificates.crt \
     && install -D -m 644 -t /image/usr/share/doc/gslb LICENSE-APACHE LICENSE-MIT NOTICE

@@ -1,10 +1,10 @@
-# Three nodes on one machine, to try things out: docs/containers.md has the steps.
+# Three nodes on one machine, for evaluation. See docs/containers.md for the steps.
 name: gslb
 
 x-node: &node
   image: gslb
   pull_policy: never
-  # The owner of the nodes' folders: their keys can be read by nobody else.
+  # Run as the owner of the node directories, because no other user can read the keys.
   user: ${GSLB_USER:?set it to your user and group number}
   read_only: true
   cap_drop: [ALL]
@@ -45,5 +45,5 @@ services:
 networks:
   nodes:
     ipam:
-      # Addresses that Docker gives out stay clear of those of the nodes.
+      # ip_range keeps the addresses that Docker assigns apart from the fixed addresses of the nodes.
       config: [{ subnet: 172.30.53.0/24, ip_range: 172.30.53.128/25 }]

@@ -1,12 +1,13 @@
-# Three members in the namespace gslb. Each needs a Secret of its name with its folder: see docs/containers.md.
+# Three members in the namespace gslb. Each member needs a Secret that has the name of its pod and contains its node
+# directory. See docs/containers.md.
 apiVersion: v1
 kind: Service
 metadata:
-  name: members # gives each pod its name, gslb-0.members.gslb.svc.cluster.local
+  name: members # gives each pod a DNS name, such as gslb-0.members.gslb.svc.cluster.local
   namespace: gslb
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # nodes get ready only once they have found each other
+  publishNotReadyAddresses: true # nodes must find each other before they can become ready
   selector: { app.kubernetes.io/name: gslb, app.kubernetes.io/component: member }
   ports:
     - { name: api, port: 8053 }
@@ -19,7 +20,7 @@ metadata:
   namespace: gslb
 spec:
   type: LoadBalancer
-  externalTrafficPolicy: Local # keeps the resolver's address, by which answers are steered and limited
+  externalTrafficPolicy: Local # preserves the resolver's address, which steering and rate limiting use
   selector: { app.kubernetes.io/name: gslb, app.kubernetes.io/component: member }
   ports:
     - { name: dns-udp, port: 53, protocol: UDP }
@@ -31,7 +32,7 @@ metadata:
   name: members
   namespace: gslb
 spec:
-  maxUnavailable: 1 # two of three are a quorum
+  maxUnavailable: 1 # a quorum needs two of the three members
   selector:
     matchLabels: { app.kubernetes.io/name: gslb, app.kubernetes.io/component: member }
 ---
@@ -43,8 +44,8 @@ metadata:
 spec:
   serviceName: members
   replicas: 3
-  podManagementPolicy: Parallel # after a full stop, a node needs the others to elect a leader
-  minReadySeconds: 15 # in a rolling update, time to catch up before the next one stops
+  podManagementPolicy: Parallel # after a full stop, each node needs the others to elect a leader
+  minReadySeconds: 15 # in a rolling update, lets a node catch up before the next node stops
   selector:
     matchLabels: { app.kubernetes.io/name: gslb, app.kubernetes.io/component: member }
   template:
@@ -58,7 +59,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch # or each start would open the private files to the group
+        fsGroupChangePolicy: OnRootMismatch # otherwise each start would give the group access to private files
         seccompProfile: { type: RuntimeDefault }
         sysctls:
           - { name: net.ipv4.ip_unprivileged_port_start, value: "53" }
@@ -75,7 +76,8 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app.kubernetes.io/name: gslb, app.kubernetes.io/component: member }
-      # A StatefulSet cannot choose a Secret by pod: this container sees all three, the node only its own copy.
+      # A StatefulSet cannot select a Secret per pod. The init container mounts all three Secrets and copies the
+      # matching one, so the node has access only to its own keys.
       initContainers:
         - name: folder
           image: registry.example.com/gslb:0.1.0
@@ -100,7 +102,7 @@ spec:
             - { name: dns-tcp, containerPort: 53, protocol: TCP }
             - { name: api, containerPort: 8053 }
             - { name: raft, containerPort: 8054 }
-          startupProbe: # large zones and place files take a while
+          startupProbe: # large zones and GeoIP databases take a while to load
             httpGet: { path: /livez, port: api, scheme: HTTPS }
             periodSeconds: 2
             failureThreshold: 150
@@ -108,12 +110,12 @@ spec:
             httpGet: { path: /livez, port: api, scheme: HTTPS }
             timeoutSeconds: 5
             failureThreshold: 6
-          readinessProbe: # stays ready without a quorum, since it still answers
+          readinessProbe: # a node stays ready without a quorum, because it still answers queries
             httpGet: { path: /readyz, port: api, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 3
           lifecycle:
-            preStop: { sleep: { seconds: 10 } } # until the load balancer sends no more queries
+            preStop: { sleep: { seconds: 10 } } # wait until the load balancer stops sending queries
           resources:
             requests: { cpu: 500m, memory: 256Mi } # no CPU limit: throttling delays answers and heartbeats
           securityContext:

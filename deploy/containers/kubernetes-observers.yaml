@@ -1,5 +1,5 @@
-# An observer on each machine with the label gslb/edge=true, on port 53 of the machine's own address.
-# Each machine has the folder of its observer in /var/lib/gslb: see docs/containers.md.
+# Runs an observer on each machine with the label gslb/edge=true, on port 53 of the machine's own address.
+# Each machine needs its observer's node directory in /var/lib/gslb. See docs/containers.md.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -16,8 +16,8 @@ spec:
       labels: { app.kubernetes.io/name: gslb, app.kubernetes.io/component: observer }
     spec:
       nodeSelector: { gslb/edge: "true" }
-      hostNetwork: true # no address translation between resolvers and the node
-      dnsPolicy: ClusterFirstWithHostNet # finds the members by their names
+      hostNetwork: true # avoids NAT between resolvers and the node
+      dnsPolicy: ClusterFirstWithHostNet # lets the observer resolve the members' DNS names
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -1,5 +1,5 @@
-# .github/workflows/deploy.yml: takes a region out of the answers while it gets a new release.
-# The runner has gslbctl and jq. If the deployment fails, the region stays drained for the rest of the hour.
+# .github/workflows/deploy.yml: drains a region while a new release is deployed to it.
+# The runner needs gslbctl and jq. If the deployment fails, the region stays drained until the one-hour drain expires.
 name: deploy
 
 on:
@@ -15,7 +15,7 @@ permissions:
 env:
   GSLBCTL_CONTEXT: gslb/ctl.toml
   REGION: ${{ inputs.region }}
-  # Resolvers keep an answer for its TTL, and clients their connections a little longer.
+  # Resolvers cache an answer for its TTL, and clients keep their connections open a little longer.
   WAIT_SECONDS: "90"
 
 jobs:

@@ -1,5 +1,5 @@
-# .github/workflows/traffic.yml: previews the traffic file on a pull request, and applies it on the merge.
-# The runner has gslbctl and reaches the API of the nodes. docs/pipelines.md says how to set up the tokens.
+# .github/workflows/traffic.yml: previews the traffic file on a pull request, and applies it after the merge.
+# The runner needs gslbctl and access to the API of the nodes. See docs/pipelines.md for how to set up the tokens.
 name: traffic
 
 on:
@@ -12,7 +12,7 @@ permissions:
 
 env:
   GSLBCTL_CONTEXT: gslb/ctl.toml
-  # A change that removes names in use sets this to their number, which the preview tells.
+  # If a change removes names that are in use, set this to the number of removed names that the preview reports.
   REMOVED_NAMES: "0"
 
 jobs:
@@ -21,7 +21,7 @@ jobs:
     runs-on: [self-hosted, gslb]
     steps:
       - uses: actions/checkout@v6
-      - shell: bash # with pipefail
+      - shell: bash # enables pipefail
         env:
           GSLBCTL_TOKEN: ${{ secrets.GSLB_VIEWER_TOKEN }}
         run: |
@@ -31,12 +31,12 @@ jobs:
   apply:
     if: github.event_name == 'push'
     runs-on: [self-hosted, gslb]
-    environment: production # holds the operator's token; allow the branch main only
+    environment: production # stores the operator token; restrict this environment to the main branch
     concurrency: traffic
     steps:
       - uses: actions/checkout@v6
         with:
-          ref: main # an old run that is started again must not take later merges back
+          ref: main # rerunning an old job must not revert later merges
       - shell: bash
         env:
           GSLBCTL_TOKEN: ${{ secrets.GSLB_OPERATOR_TOKEN }}

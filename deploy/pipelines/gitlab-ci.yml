@@ -1,11 +1,12 @@
-# .gitlab-ci.yml: previews the traffic file on a merge request, applies it on the merge, and drains a region around a
-# deployment. The runner has gslbctl and jq, and reaches the API of the nodes. docs/pipelines.md says how to set up the tokens.
+# .gitlab-ci.yml: previews the traffic file on a merge request, applies it after the merge, and drains a region during a
+# deployment. The runner needs gslbctl, jq and access to the API of the nodes. See docs/pipelines.md for how to set up
+# the tokens.
 default:
   tags: [gslb]
 
 variables:
   GSLBCTL_CONTEXT: gslb/ctl.toml
-  # A change that removes names in use sets this to their number, which the preview tells.
+  # If a change removes names that are in use, set this to the number of removed names that the preview reports.
   REMOVED_NAMES: "0"
 
 plan:
@@ -21,14 +22,14 @@ apply:
   stage: deploy
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
-  environment: traffic # with "Prevent outdated deployment jobs", an old job cannot take later merges back
+  environment: traffic # with "Prevent outdated deployment jobs", an old job cannot revert later merges
   resource_group: traffic
   variables:
     GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
   script:
     - gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" --wait --timeout 1m --reason "$CI_COMMIT_SHA"
 
-# If the deployment fails, the region stays drained for the rest of the hour.
+# If the deployment fails, the region stays drained until the one-hour drain expires.
 deploy:
   stage: deploy
   rules:
@@ -41,7 +42,7 @@ deploy:
   resource_group: deploy # one region at a time
   variables:
     GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
-    # Resolvers keep an answer for its TTL, and clients their connections a little longer.
+    # Resolvers cache an answer for its TTL, and clients keep their connections open a little longer.
     WAIT_SECONDS: "90"
   script:
     # With --expect, the job neither replaces nor ends a drain that somebody else has set.

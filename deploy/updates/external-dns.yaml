@@ -1,6 +1,6 @@
-# external-dns keeps the names of a Kubernetes cluster below k8s.shop.example:
+# external-dns manages the DNS names of a Kubernetes cluster under k8s.shop.example:
 #   gslbctl key add external-dns --zone shop.example --name '*.k8s' --transfer
-# It needs the service account and the roles of its own manual, too.
+# It also needs the service account and roles that the external-dns documentation describes.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -35,9 +35,9 @@ spec:
             - --rfc2136-zone=shop.example
             - --rfc2136-tsig-keyname=external-dns
             - --rfc2136-tsig-secret-alg=hmac-sha256
-            # Without a transfer it never removes a name.
+            # Without zone transfers, external-dns never removes a name.
             - --rfc2136-tsig-axfr
-            # Else records without a TTL of their own get 0.
+            # Without a minimum, records that specify no TTL get a TTL of 0.
             - --rfc2136-min-ttl=60s
           env:
             - name: EXTERNAL_DNS_RFC2136_TSIG_SECRET

@@ -1,5 +1,5 @@
 ---
-# octoDNS keeps the records of zones/shop.example.yaml beside the traffic file:
+# octoDNS manages the records in zones/shop.example.yaml alongside the records of the traffic file:
 #   pip install octodns octodns-bind
 #   gslbctl key add octodns --zone shop.example --transfer
 #   GSLB_SECRET=... octodns-sync --config-file octodns.yaml --doit
@@ -15,8 +15,8 @@ providers:
     key_secret: env/GSLB_SECRET
     key_algorithm: hmac-sha256
 
-# octoDNS removes what its files do not have. Name here what belongs to the traffic file, which an update cannot
-# remove, and to other programs. Steered names are in no transfer.
+# octoDNS removes records that are not in its files. List here the names that belong to other tools or to the traffic
+# file, whose records an update cannot remove. Steered names need no entry, because zone transfers omit them.
 processors:
   not-ours:
     class: octodns.processor.filter.NameRejectlistFilter

@@ -1,4 +1,4 @@
-# Terraform keeps records beside the traffic file:
+# Terraform manages dynamic records alongside the records of the traffic file:
 #   gslbctl key add terraform --zone shop.example
 #   DNS_UPDATE_KEYSECRET=... terraform apply
 terraform {
@@ -9,7 +9,7 @@ terraform {
 
 provider "dns" {
   update {
-    # A voter or learner: the provider signs its queries, too, and observers have no keys.
+    # Use a voter or learner. The provider also signs its queries, and observers have no TSIG keys.
     server        = "192.0.2.53"
     port          = 53
     transport     = "tcp"
