@@ -1,12 +1,12 @@
-// What the pages do beyond links and forms: they keep themselves current, preview while a form is filled in,
-// copy commands and know a few keys. Everything works without it.
+// Optional enhancements for the console: live updates, previews while a form is edited, copy buttons and keyboard
+// shortcuts. All pages also work without JavaScript.
 "use strict";
 
 const parser = new DOMParser();
 const lost = document.getElementById("lost");
 const clock = (time) => new Date(time).toISOString().slice(11, 19) + " UTC";
 
-// Makes a part like another one. What can stay stays, so that focus and selection stay with it.
+// Updates the DOM node `part` to match `other`. Reuses existing nodes where possible, to preserve focus and selection.
 function become(part, other) {
   if (part.isEqualNode(other)) return;
   if (part.nodeName !== other.nodeName || part.id !== other.id) {
@@ -19,7 +19,7 @@ function become(part, other) {
   }
   for (const { name } of [...part.attributes]) if (!other.hasAttribute(name)) part.removeAttribute(name);
   for (const { name, value } of other.attributes) if (part.getAttribute(name) !== value) part.setAttribute(name, value);
-  // Rows with an id are found again wherever they are now; those that are gone go first.
+  // Match children by id, even if they have moved. First remove the children whose id no longer exists.
   const wanted = new Set([...other.children].map((child) => child.id).filter(Boolean));
   for (const child of [...part.children]) if (child.id && !wanted.has(child.id)) child.remove();
   let at = part.firstChild;
@@ -49,7 +49,8 @@ function adopt(next) {
   if (next.title) document.title = next.title;
 }
 
-// When the cluster was last heard, ms; a page that nobody looks at asks for nothing and knows nothing.
+// Time of the last contact with the cluster, in ms since the Unix epoch. A hidden tab sends no requests, so it does not
+// update this time.
 let heard = Date.now();
 
 function known(time) {
@@ -61,7 +62,8 @@ function known(time) {
   return true;
 }
 
-// Nothing on the page is a fact of now any more: the headline says so and since when, figures and colours go.
+// Marks the page as stale. The headline shows the reason and the time of the last contact, and the figures and colours
+// are removed.
 function unknown(why, link) {
   if (!lost.hidden) return;
   lost.hidden = false;
@@ -96,8 +98,8 @@ async function look(address, within = 20000) {
   }
 }
 
-// The stream says each second that the cluster is heard. If it stops, the page asks by itself: a proxy may hold the
-// stream back.
+// The event stream sends an event every second while the cluster is reachable. If the events stop, the page polls
+// instead, because a proxy may be buffering the stream.
 const SILENT = 2000, LATE = 4000;
 const form = document.querySelector("form[data-preview]");
 const refresh = (within) => form ? preview(within) : look(location.href, within);
@@ -124,7 +126,7 @@ setInterval(async () => {
   asking = false;
 }, 500);
 
-// A change is tried while the slider moves.
+// Preview the change while the user edits the form or moves the slider.
 let waiting;
 function preview(within) {
   const fields = new URLSearchParams(new FormData(form));
@@ -146,7 +148,8 @@ document.addEventListener("click", async (event) => {
   setTimeout(() => { button.textContent = "Copy"; }, 1500);
 });
 
-// g and a letter opens a page, / goes to the search, u to the newest undo. No key changes anything by itself.
+// Keyboard shortcuts: "g" and a letter opens a page, "/" goes to the search field, and "u" focuses the newest undo
+// link. No shortcut changes the cluster by itself.
 let before = "";
 document.addEventListener("keydown", (event) => {
   if (event.target.matches("input, select, textarea") || event.ctrlKey || event.metaKey || event.altKey) return;
