@@ -1,4 +1,4 @@
-"""One gslb-node, formed as an operator forms it; GSLB_TARGET is the folder of its two programs."""
+"""Sets up one gslb-node as an operator would. GSLB_TARGET is the directory that contains gslb-node and gslbctl."""
 import os
 import shutil
 import subprocess
@@ -26,7 +26,7 @@ def _node_toml(zone_set):
 
 
 def _pool(name, addresses):
-    """A pool of (region, address) pairs."""
+    """Returns the TOML lines of a pool with one endpoint per (region, address) pair."""
     ends = [f'{{ id = "{name}-{n}", region = "{region}", address = "{address}" }}'
             for n, (region, address) in enumerate(addresses)]
     return ["[[pools]]", f'id = "{name}"', f"endpoints = [{', '.join(ends)}]"]
@@ -62,7 +62,7 @@ def _steered(data):
 
 
 def _down(data):
-    """The endpoints that are forced down."""
+    """Yields the IDs of the endpoints to force down."""
     down = set(data["down"])
     for name, sets in data["pool"].items():
         yield from (f"{name}-{n}" for n, a in enumerate(a for r in sets.values() for a in r) if a in down)
