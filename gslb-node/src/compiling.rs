@@ -3,10 +3,11 @@
 use geo::PlaceTable;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_state::State;
+use gslb_sync::IgnorePoison;
 use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
 use gslb_data_path::compile::subtract::{subtracted, without};
@@ -42,7 +43,7 @@ impl Compiling {
     /// Returns a copy of the compiler, with the results of the last trial.
     pub(crate) fn for_next_build(&self) -> Compiler {
         let mut copy = self.copy();
-        let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let tried = self.tried.lock().ignore_poison().take();
         tried.into_iter().for_each(|tried| copy.take_over(tried));
         copy
     }
@@ -52,11 +53,11 @@ impl Compiling {
         let mut copy = self.copy();
         // The leader reuses its trial when it builds a pending table. A trial must measure the whole cost.
         if !gslb_budget::is_measuring() {
-            let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let tried = self.tried.lock().ignore_poison().clone();
             tried.into_iter().for_each(|tried| copy.take_over(tried));
         }
         compile(&mut copy, state, table)?;
-        let _previous = self.tried.lock().unwrap_or_else(PoisonError::into_inner).replace(copy);
+        let _previous = self.tried.lock().ignore_poison().replace(copy);
         Ok(())
     }
 
@@ -109,7 +110,7 @@ impl Compiling {
 
     /// A compiler that panicked is sound: it replaces what it keeps only once all of it is there.
     fn lock(&self) -> MutexGuard<'_, Compiler> {
-        self.compiler.lock().unwrap_or_else(PoisonError::into_inner)
+        self.compiler.lock().ignore_poison()
     }
 }
 
@@ -144,10 +145,10 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
     let cores = if gslb_budget::is_measuring() { 1 } else { cores };
     let (due, built) = (Mutex::new(missing.into_iter()), Mutex::new(Vec::new()));
     let work = || {
-        let next = || due.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let next = || due.lock().ignore_poison().next();
         while let Some(missing) = next() {
             let map = missing.build();
-            built.lock().unwrap_or_else(PoisonError::into_inner).push(map);
+            built.lock().ignore_poison().push(map);
         }
     };
     // This thread works too, and the others inherit its priority.
@@ -155,7 +156,7 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
         (1..cores).for_each(|_| drop(scope.spawn(work)));
         work();
     });
-    built.into_inner().unwrap_or_else(PoisonError::into_inner)
+    built.into_inner().ignore_poison()
 }
 
 /// Runs `work` on a thread of its own, with low priority.

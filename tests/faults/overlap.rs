@@ -3,12 +3,13 @@
 //! Each change is a token of its own, so that one that was confirmed and never made is missing at the end.
 
 use crate::api::Api;
+use gslb_sync::IgnorePoison;
 use gslb_tests::cluster::Cluster;
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
@@ -63,7 +64,7 @@ impl Overlap {
         for api in self.apis.iter().cycle().skip(lane) {
             match api.ask(Method::POST, "/v1/tokens", &headers, Some(&body)) {
                 Ok((StatusCode::OK, _)) => {
-                    self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
+                    self.confirmed.lock().ignore_poison().insert(name);
                     return;
                 }
                 Ok((status, reply)) if status.is_client_error() && status != 429 => {
@@ -80,7 +81,7 @@ impl Overlap {
         let known = self.apis[0].get("/v1/tokens?consistency=linearizable")?;
         let listed = known["tokens"].as_array().into_iter().flatten();
         let listed: BTreeSet<&str> = listed.filter_map(|token| token["name"].as_str()).collect();
-        let confirmed = self.confirmed.lock().unwrap_or_else(PoisonError::into_inner);
+        let confirmed = self.confirmed.lock().ignore_poison();
         let missing: Vec<&String> =
             confirmed.iter().filter(|name| !listed.contains(name.as_str())).collect();
         if missing.is_empty() && !confirmed.is_empty() {

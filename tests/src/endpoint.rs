@@ -1,10 +1,11 @@
 //! An endpoint of a region: a small HTTP server with a switch.
 
 use gslb_slowdown::scaled;
+use gslb_sync::IgnorePoison;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// An HTTP server that answers every request with one status, until it is switched.
@@ -61,7 +62,7 @@ impl Endpoint {
 
     /// When it closed a connection without an answer, each time so far.
     pub fn failed_at(&self) -> Vec<Instant> {
-        self.shared.failed.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.shared.failed.lock().ignore_poison().clone()
     }
 
     pub fn requests(&self) -> u64 {
@@ -83,7 +84,7 @@ impl Shared {
             let _ =
                 (&mut &*stream).write_all(format!("{head}connection: close\r\n\r\n").as_bytes());
         } else {
-            self.failed.lock().unwrap_or_else(PoisonError::into_inner).push(Instant::now());
+            self.failed.lock().ignore_poison().push(Instant::now());
         }
     }
 }

@@ -11,10 +11,11 @@ use crate::history::{self, Ask, Held, Operation};
 use crate::load::random::Random;
 use crate::node::Node;
 use crate::operator::{Operator, Said};
+use gslb_sync::IgnorePoison;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// The first weight that is set: below what a region declares it would move answers elsewhere.
@@ -104,7 +105,7 @@ impl Registers {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock().ignore_poison()
 }
 
 fn code(said: &Said) -> String {

@@ -1,6 +1,7 @@
 //! HTTP clients that use the node's current certificate.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use gslb_sync::IgnorePoison;
+use std::sync::{Arc, Mutex};
 
 use reqwest::Client;
 
@@ -26,7 +27,7 @@ impl<T> CurrentClients<T> {
     /// New clients mean new connections; what is on its way over the old ones ends in peace.
     pub(crate) fn get(&self, pick: impl FnOnce(&T) -> &Client) -> Client {
         let tls = self.identity.tls();
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = self.made.lock().ignore_poison();
         if !Arc::ptr_eq(&made.0, &tls) {
             match (self.make)(&tls) {
                 Ok(new) => *made = (tls, new),

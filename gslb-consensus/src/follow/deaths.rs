@@ -10,11 +10,12 @@
 //! The index arrives behind the objects, so it is unknown at the first death. The file `feed-deaths` is overwritten in
 //! place and not synced: it has to survive the process, not the machine.
 
+use gslb_sync::IgnorePoison;
 use std::fs::{File, OpenOptions};
 use std::io::Read as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
 
@@ -111,7 +112,7 @@ impl Deaths {
     }
 
     fn lock(&self) -> MutexGuard<'_, Journal> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().ignore_poison()
     }
 }
 

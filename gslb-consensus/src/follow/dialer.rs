@@ -1,7 +1,8 @@
 //! Calls to the nodes that feed: HTTP/2 over mutual TLS, to nodes of the cluster only.
 
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -67,7 +68,7 @@ impl Dialer {
 
     /// Takes down where a host of the cluster's own names is: `host:port`.
     pub(crate) fn learn(&self, host: String, address: &str) {
-        let mut book = self.book.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut book = self.book.0.write().ignore_poison();
         book.insert(host, address.to_owned());
     }
 
@@ -108,7 +109,7 @@ impl Dialer {
 impl Resolve for Book {
     fn resolve(&self, name: Name) -> Resolving {
         let host = name.as_str().to_owned();
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&host).cloned();
+        let known = self.0.read().ignore_poison().get(&host).cloned();
         Box::pin(async move {
             let found: Vec<_> = match known {
                 Some(address) => tokio::net::lookup_host(address).await?.collect(),

@@ -1,7 +1,8 @@
 //! The latest reports of observers, and their age.
 
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ impl ObserverReports {
     /// Notes what was said; the newest word of each counts.
     pub(crate) fn note(&self, reports: Vec<ObserverReport>) {
         let now = Instant::now();
-        let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut heard = self.heard.lock().ignore_poison();
         heard.retain(|_, (at, _)| at.elapsed() < FORGET);
         for observer in reports {
             let at = now.checked_sub(Duration::from_millis(observer.age_ms)).unwrap_or(now);
@@ -45,7 +46,7 @@ impl ObserverReports {
     }
 
     pub(crate) fn all(&self) -> Vec<ObserverReport> {
-        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let heard = self.heard.lock().ignore_poison();
         let observer = |(id, (at, said)): (&u64, &Heard)| ObserverReport {
             id: *id,
             age_ms: u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX),

@@ -1,10 +1,11 @@
 //! Place files by their hash: those that a node decides by, which it gives to its followers.
 
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::SystemTime;
 
 use aws_lc_rs::digest::{Context, SHA256};
@@ -37,7 +38,7 @@ impl PlaceFileStore {
         let named: Vec<(PlaceFile, (PathBuf, Stamp))> =
             paths.iter().map(name).collect::<io::Result<_>>()?;
         let known = named.iter().map(|(file, at)| (file.sha256, at.clone())).collect();
-        *self.files.lock().unwrap_or_else(PoisonError::into_inner) = known;
+        *self.files.lock().ignore_poison() = known;
         self.places.send_replace(Places {
             edition: edition.to_owned(),
             label: label.to_owned(),
@@ -47,7 +48,7 @@ impl PlaceFileStore {
     }
 
     pub(super) async fn read(&self, sha256: [u8; 32], from: u64) -> Result<Vec<u8>, String> {
-        let known = self.files.lock().unwrap_or_else(PoisonError::into_inner).get(&sha256).cloned();
+        let known = self.files.lock().ignore_poison().get(&sha256).cloned();
         let (path, was) =
             known.ok_or_else(|| "this node does not have this place file".to_owned())?;
         let read = spawn_blocking(move || {

@@ -4,10 +4,11 @@
 //!  member:   key --sign--> SignatureStore --/feed/v1/signatures--> observer: SignatureStore --> those behind it
 //! ```
 
+use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
 use std::mem::take;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use gslb_model::digest::sha256;
@@ -130,7 +131,7 @@ impl SignatureStore {
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock().ignore_poison()
     }
 }
 

@@ -1,8 +1,9 @@
 //! The handle that the rest of the node holds.
 
+use gslb_sync::IgnorePoison;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use axum::Router;
@@ -73,7 +74,7 @@ pub(super) struct Owner {
 impl Owner {
     /// Lets go of the runtime; its threads end by themselves.
     fn release(&self) {
-        let runtime = self.runtime.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let runtime = self.runtime.lock().ignore_poison().take();
         if let Some(runtime) = runtime {
             runtime.shutdown_background();
         }

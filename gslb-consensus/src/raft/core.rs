@@ -1,8 +1,9 @@
 //! The state that all Raft tasks of a node share.
 
+use gslb_sync::IgnorePoison;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -95,11 +96,11 @@ impl Core {
     }
 
     pub(crate) fn store(&self) -> Option<LogStore> {
-        self.store.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.store.lock().ignore_poison().clone()
     }
 
     pub(crate) fn set_store(&self, store: Option<LogStore>) {
-        *self.store.lock().unwrap_or_else(PoisonError::into_inner) = store;
+        *self.store.lock().ignore_poison() = store;
     }
 
     pub(crate) fn metrics(&self) -> Option<Metrics> {
@@ -150,13 +151,13 @@ impl Core {
 
     /// Takes down that a node which is no member any more takes this one for a member.
     pub(crate) fn meet_stray(&self, id: u64) {
-        let mut stray = self.stray.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stray = self.stray.lock().ignore_poison();
         *stray = Some((id, Instant::now()));
     }
 
     /// A node that was removed, or is of before a restore, and spoke to this one lately.
     fn stray(&self) -> Option<u64> {
-        let stray = *self.stray.lock().unwrap_or_else(PoisonError::into_inner);
+        let stray = *self.stray.lock().ignore_poison();
         stray.filter(|(_, at)| at.elapsed() < STRAY).map(|(id, _)| id)
     }
 

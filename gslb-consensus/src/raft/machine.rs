@@ -1,7 +1,8 @@
 //! The state machine: the agreed state in memory, brought forward by committed entries.
 
+use gslb_sync::IgnorePoison;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -79,7 +80,7 @@ impl StateMachine {
     fn take_over(&mut self, meta: SnapshotMeta, state: State, snapshot: SnapshotFile) {
         (self.meta, self.state) = (meta.clone(), state);
         let newest = Some(Snapshot { meta, snapshot });
-        *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = newest;
+        *self.newest.lock().ignore_poison() = newest;
     }
 
     fn publish(&self) {
@@ -204,7 +205,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        Ok(self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone())
+        Ok(self.newest.lock().ignore_poison().clone())
     }
 }
 
@@ -232,7 +233,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         self.view.saved();
         let file = in_low_priority(move || snapshots.write(&meta, &state)).await??;
         let built = Snapshot { meta: self.meta.clone(), snapshot: file };
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.newest.lock().ignore_poison();
         // One that was installed meanwhile may be newer.
         if newest.as_ref().is_none_or(|of| of.meta.last_log_id <= built.meta.last_log_id) {
             *newest = Some(built.clone());

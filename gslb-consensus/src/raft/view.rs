@@ -1,7 +1,8 @@
 //! What the rest of the node sees of the applied state; it outlives a rebuild of Raft.
 
+use gslb_sync::IgnorePoison;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 
@@ -75,10 +76,7 @@ impl View {
 
     /// Replaces the prepared configuration, and returns the previous one.
     pub(crate) fn set_prepared(&self, prepared: Option<PreparedConfig>) -> Option<PreparedConfig> {
-        std::mem::replace(
-            &mut self.prepared.lock().unwrap_or_else(PoisonError::into_inner),
-            prepared,
-        )
+        std::mem::replace(&mut self.prepared.lock().ignore_poison(), prepared)
     }
 
     pub(crate) fn count_unsaved(&self, bytes: usize) {

@@ -6,10 +6,11 @@ use super::{expire, read, writer::Writer};
 use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::Verdict;
 use gslb_state::{Audit, AuditEntry, AuditHash, State};
+use gslb_sync::IgnorePoison;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 use std::time::Duration;
 use std::{fs, io};
 use tokio::sync::watch;
@@ -47,7 +48,7 @@ impl Trail {
     }
 
     fn writer(&self) -> MutexGuard<'_, Writer> {
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writer.lock().ignore_poison()
     }
 
     /// Reads the files, none of which gets another number meanwhile, off the runtime's threads.
@@ -57,7 +58,7 @@ impl Trail {
     ) -> io::Result<T> {
         let (dir, order) = (self.dir.clone(), Arc::clone(&self.order));
         let read = move || {
-            let _order = order.read().unwrap_or_else(PoisonError::into_inner);
+            let _order = order.read().ignore_poison();
             work(&dir)
         };
         spawn_blocking(read).await.map_err(io::Error::other)?
@@ -156,7 +157,7 @@ impl Trail {
         };
         let trail = self.clone();
         let delete = move || {
-            let _order = trail.order.write().unwrap_or_else(PoisonError::into_inner);
+            let _order = trail.order.write().ignore_poison();
             trail.writer().delete_before(&start)
         };
         spawn_blocking(delete).await.map_err(io::Error::other)?
@@ -221,7 +222,7 @@ impl Trail {
         let trail = self.clone();
         let fill = move || {
             let entries = gap.check(&page)?;
-            let _order = trail.order.write().unwrap_or_else(PoisonError::into_inner);
+            let _order = trail.order.write().ignore_poison();
             let file = trail.writer().insert(&gap, &entries)?;
             Ok(gap.without(&entries, file))
         };

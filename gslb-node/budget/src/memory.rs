@@ -1,10 +1,11 @@
 //! The memory limits of this process, and its distance from them.
 
+use gslb_sync::IgnorePoison;
 use rustix::process::{Resource, getrlimit};
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// This part of each limit is left to the rest of the process while measured work runs.
@@ -25,8 +26,7 @@ fn read_file(path: &Path) -> String {
 /// Returns the smallest of the physical memory, the cgroup limits and the rlimits of this process, in bytes.
 pub fn memory_limit() -> Option<u64> {
     static CACHE: Mutex<SystemLimit> = Mutex::new(SystemLimit { bytes: None, read_at: None });
-    let system =
-        CACHE.lock().unwrap_or_else(PoisonError::into_inner).get(Instant::now(), &read_file);
+    let system = CACHE.lock().ignore_poison().get(Instant::now(), &read_file);
     let rlimits = [Resource::Data, Resource::As].map(|resource| getrlimit(resource).current);
     rlimits.into_iter().chain([system]).flatten().min()
 }

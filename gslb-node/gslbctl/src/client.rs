@@ -10,12 +10,13 @@ use gslb_api::{
 };
 use gslb_identity::crypto::random;
 use gslb_identity::tls_trouble;
+use gslb_sync::IgnorePoison;
 use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::{Method, RequestBuilder, Response, Url};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// A node that does not take a connection within this is passed over.
@@ -293,7 +294,7 @@ impl Client {
         if let Some(id) = id {
             request = request.header("gslb-client", format!("{id:032x}")).header("gslb-seq", 1);
         }
-        if let Some(person) = &*self.person.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(person) = &*self.person.lock().ignore_poison() {
             request = request.header(PERSON_HEADER, person);
         }
         if let Some(token) = &self.token {

@@ -5,9 +5,10 @@
 //!            --> room in all?         no: the longest idle one of the source that has most ends
 //! ```
 
+use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 const CONNECTIONS_MAX: usize = 512;
@@ -43,7 +44,7 @@ pub(crate) struct Asking(Arc<ConnectionSlot>);
 
 impl ConnectionSlots {
     fn all(&self) -> MutexGuard<'_, All> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().ignore_poison()
     }
 
     /// Takes one more in, if need be in the place of another.

@@ -1,8 +1,9 @@
 //! A queue for each client, so that a busy one delays no others.
 
+use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::OwnedMutexGuard;
 
 pub struct Queues<K>(Mutex<HashMap<K, Weak<tokio::sync::Mutex<()>>>>);
@@ -20,7 +21,7 @@ impl<K: Eq + Hash> Queues<K> {
     }
 
     fn queue(&self, key: K) -> Arc<tokio::sync::Mutex<()>> {
-        let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.0.lock().ignore_poison();
         if let Some(queue) = queues.get(&key).and_then(Weak::upgrade) {
             return queue;
         }

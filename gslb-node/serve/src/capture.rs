@@ -1,18 +1,19 @@
 //! Captures hickory's response as bytes.
 
+use gslb_sync::IgnorePoison;
 use hickory_net::NetError;
 use hickory_proto::rr::Record;
 use hickory_proto::serialize::binary::BinEncoder;
 use hickory_server::server::{ResponseHandler, ResponseInfo};
 use hickory_server::zone_handler::MessageResponse;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Capture(Arc<Mutex<Option<Vec<u8>>>>);
 
 impl Capture {
     pub(super) fn take(&self) -> Option<Vec<u8>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.0.lock().ignore_poison().take()
     }
 }
 
@@ -34,7 +35,7 @@ impl ResponseHandler for Capture {
         // The engine kept to the client's limit already.
         encoder.set_max_size(u16::MAX);
         let info = response.destructive_emit(&mut encoder)?;
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(bytes);
+        *self.0.lock().ignore_poison() = Some(bytes);
         Ok(info)
     }
 }

@@ -1,8 +1,9 @@
 //! The networks that are rate-limited, so that a resolver among them can be reported.
 
+use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// What is older is over.
@@ -46,7 +47,7 @@ impl CutNetworks {
 
     /// Those that were cut lately, the most first.
     pub(super) fn told(&self, now: Instant) -> Vec<CutNetwork> {
-        let networks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let networks = self.0.lock().ignore_poison();
         let lately =
             networks.iter().filter(|(_, cut)| now.saturating_duration_since(cut.at) < LATELY);
         let mut told: Vec<CutNetwork> = lately

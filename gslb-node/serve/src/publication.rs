@@ -5,9 +5,10 @@ use gslb_clock as clock;
 use gslb_data_path::answer::{Meta, Staleness, Worker};
 use gslb_data_path::compile::Published;
 use gslb_data_path::wire::cookie::CookieSecrets;
+use gslb_sync::IgnorePoison;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// Holds the current serving set. Readers never wait; publishers wait for each other only.
 #[derive(Debug)]
@@ -59,7 +60,7 @@ impl Publication {
     }
 
     pub fn publish(&self, next: Arc<Published>) {
-        let mut old = self.old.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut old = self.old.lock().ignore_poison();
         old.push(self.current.swap(next));
         old.retain(|set| Arc::strong_count(set) > 1);
     }
@@ -100,7 +101,7 @@ impl Publication {
     }
 
     pub fn set_cookie_secrets(&self, secrets: CookieSecrets) {
-        let mut now = self.cookies.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut now = self.cookies.lock().ignore_poison();
         if *now != Some(secrets) {
             *now = Some(secrets);
             self.cookie_version.fetch_add(1, Ordering::Relaxed);
@@ -112,7 +113,7 @@ impl Publication {
     pub fn hand_cookies_to(&self, worker: &mut Worker) {
         let version = self.cookie_version.load(Ordering::Relaxed);
         if worker.cookie_version() != version {
-            let secrets = *self.cookies.lock().unwrap_or_else(PoisonError::into_inner);
+            let secrets = *self.cookies.lock().ignore_poison();
             worker.set_cookie_secrets(secrets, version);
         }
     }
@@ -126,7 +127,7 @@ impl Publication {
     /// [`publish`](Self::publish) does so too; call this now and then, so that a quiet node frees
     /// them.
     pub fn sweep(&self) -> usize {
-        let mut old = self.old.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut old = self.old.lock().ignore_poison();
         old.retain(|set| Arc::strong_count(set) > 1);
         old.len()
     }

@@ -10,7 +10,8 @@ use super::AuditTrail;
 use crate::context::words::node_name;
 use gslb_consensus::trail::{FillError, Gap};
 use gslb_model::digest::hex;
-use std::sync::{Arc, Mutex, PoisonError};
+use gslb_sync::IgnorePoison;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -34,11 +35,11 @@ pub(crate) struct Open {
 impl AuditRepair {
     /// What is open; none: the files are whole, as far as is known.
     pub(crate) fn open(&self) -> Option<Open> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().ignore_poison().clone()
     }
 
     fn set(&self, open: Option<Open>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = open;
+        *self.0.lock().ignore_poison() = open;
     }
 }
 

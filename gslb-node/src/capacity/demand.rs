@@ -8,8 +8,9 @@ use futures::future::join_all;
 use gslb_consensus::follow::ObserverReport;
 use gslb_data_path::demand::{Arrivals, Tally, WINDOW_S};
 use gslb_state::State;
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -33,7 +34,7 @@ pub(crate) struct LastWords(Mutex<BTreeMap<u64, (Instant, ObserverReport)>>);
 impl LastWords {
     /// Takes down what a member told of itself; of one that told nothing gives what it did before.
     fn recall(&self, id: u64, told: &[ObserverReport]) -> Option<ObserverReport> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock().ignore_poison();
         if let Some(own) = told.iter().find(|word| word.id == id) {
             known.insert(id, (Instant::now(), own.clone()));
             return None;

@@ -3,7 +3,8 @@
 use crate::context::consistency::config_revision;
 use gslb_data_path::demand::Cells;
 use gslb_state::{Revision, State};
-use std::sync::{Arc, Mutex, PoisonError};
+use gslb_sync::IgnorePoison;
+use std::sync::{Arc, Mutex};
 
 /// What the queries would be if all names and countries were alike, kept for as long as the configuration stands.
 #[derive(Default)]
@@ -12,7 +13,7 @@ pub(crate) struct Alike(Mutex<Option<(Revision, Arc<Cells>)>>);
 impl Alike {
     pub(crate) fn of(&self, state: &State) -> Arc<Cells> {
         let at = config_revision(state);
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock().ignore_poison();
         kept.take_if(|(of, _)| *of != at);
         let (_, cells) = kept.get_or_insert_with(|| (at, Arc::new(Cells::alike(state))));
         Arc::clone(cells)

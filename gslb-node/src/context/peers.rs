@@ -5,9 +5,10 @@ use bytes::Bytes;
 use futures::future::join_all;
 use gslb_api::{Miss, NodeReport, Way};
 use gslb_consensus::raft::PeerError;
+use gslb_sync::IgnorePoison;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
@@ -47,13 +48,13 @@ pub(crate) struct Heartbeats {
 impl Heartbeats {
     fn note(&self, id: u64, report: NodeReport) {
         let last = LastReport { at: Instant::now(), report };
-        self.reports.lock().unwrap_or_else(PoisonError::into_inner).insert(id, last);
+        self.reports.lock().ignore_poison().insert(id, last);
     }
 
     /// Notes how a question to a node went, and how long the answer took if only that was asked.
     /// Says whether it is news that the two ends do not trust each other.
     fn travelled(&self, id: u64, trip: Result<Option<Duration>, (Miss, Option<String>)>) -> bool {
-        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.lock().ignore_poison();
         let new = || PeerLink { since: Instant::now(), missed: None, trips: VecDeque::new() };
         let link = links.entry(id).or_insert_with(new);
         match trip {
@@ -76,7 +77,7 @@ impl Heartbeats {
 
     /// How long who reads waits for a node: only a moment if its last question went unanswered.
     pub(crate) fn patience(&self, id: u64) -> Duration {
-        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let links = self.links.lock().ignore_poison();
         match links.get(&id).is_some_and(|link| link.missed.is_some()) {
             true => ASK_MISSING_WITHIN,
             false => ASK_WITHIN,
@@ -85,7 +86,7 @@ impl Heartbeats {
 
     /// The ways to the nodes that were ever asked, for as long as the cluster has them.
     pub(crate) fn ways(&self, nodes: impl Iterator<Item = u64>) -> BTreeMap<u64, Way> {
-        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let links = self.links.lock().ignore_poison();
         let way = |id: u64| {
             let link = links.get(&id)?;
             let heard = self.last(id).is_some_and(|s| s.at.elapsed() < SILENT_AFTER);
@@ -99,14 +100,14 @@ impl Heartbeats {
     }
 
     pub(crate) fn last(&self, id: u64) -> Option<LastReport> {
-        self.reports.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned()
+        self.reports.lock().ignore_poison().get(&id).cloned()
     }
 
     /// Whether a node has been quiet for long enough that nobody waits for it; one that was not asked yet
     /// has not.
     pub(crate) fn is_silent(&self, id: u64) -> bool {
         let asked = || {
-            let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+            let links = self.links.lock().ignore_poison();
             links.get(&id).map(|link| link.since)
         };
         let heard = self.last(id).map(|last| last.at).or_else(asked);

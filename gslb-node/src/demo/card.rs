@@ -1,10 +1,11 @@
 //! What the demo prints once it runs: three lines to try, and with `--more` all others. Each can be pasted.
 
+use gslb_sync::IgnorePoison;
 use std::env;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use super::endpoints::REGIONS;
 use super::files::{CLIENTS, NODES, ZONE, first_address, quoted};
@@ -49,7 +50,7 @@ impl Card {
     }
 
     pub(super) fn set_pids(&self, pids: Vec<Option<u32>>) {
-        *self.pids.lock().unwrap_or_else(PoisonError::into_inner) = pids;
+        *self.pids.lock().ignore_poison() = pids;
     }
 
     /// What is printed first. Lines that start with two spaces can be pasted.
@@ -193,7 +194,7 @@ impl Card {
     }
 
     fn killing(&self) -> Section {
-        let pids = self.pids.lock().unwrap_or_else(PoisonError::into_inner);
+        let pids = self.pids.lock().ignore_poison();
         let mut lines = Vec::new();
         if let Some(Some(pid)) = pids.first() {
             let look = self.look(2, europe());
@@ -204,7 +205,7 @@ impl Card {
     }
 
     fn nodes(&self, text: &mut String) {
-        let (ports, pids) = (self.ports, self.pids.lock().unwrap_or_else(PoisonError::into_inner));
+        let (ports, pids) = (self.ports, self.pids.lock().ignore_poison());
         let _ =
             writeln!(text, "node  DNS              API (mutual TLS)        metrics          pid");
         for ((name, number), pid) in NODES.iter().zip(1..).zip(pids.iter()) {

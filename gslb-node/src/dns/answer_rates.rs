@@ -2,8 +2,9 @@
 
 use super::server::Dns;
 use gslb_api::Answers;
+use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -19,7 +20,7 @@ pub(crate) struct Rates {
 
 impl Rates {
     pub(crate) fn sample(&self, now: Instant, counters: BTreeMap<String, u64>) {
-        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.samples.lock().ignore_poison();
         samples.push_back((now, counters));
         // One sample older than the window stays: it is what the newest is compared with.
         while samples.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= MINUTE) {
@@ -34,7 +35,7 @@ impl Rates {
         now: Instant,
         counters: &BTreeMap<String, u64>,
     ) -> BTreeMap<String, u64> {
-        let samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        let samples = self.samples.lock().ignore_poison();
         let is_old = |at: &Instant| now.saturating_duration_since(*at) >= window;
         let before = samples.iter().rev().find(|(at, _)| is_old(at)).or(samples.front());
         let since = before.map_or(window, |(at, _)| now.saturating_duration_since(*at));

@@ -1,7 +1,8 @@
 //! Counts demand: collects the workers' samples each second, and sets their sampling rate.
 
+use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -25,7 +26,7 @@ pub(crate) struct Sampler {
 
 impl Sampler {
     pub(crate) fn sample(&self) -> Sample {
-        self.steered.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.steered.lock().ignore_poison().clone()
     }
 
     /// Returns the recent queries per hour for each [key](gslb_data_path::compile::Steered::key) of a steered name.
@@ -39,7 +40,7 @@ impl Sampler {
 
     /// The same of names that are not steered.
     pub(crate) fn statics(&self) -> Sample {
-        self.statics.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.statics.lock().ignore_poison().clone()
     }
 
     /// Follows the workers for as long as the node lives; without `keep` nothing is ever noted.
@@ -65,7 +66,7 @@ impl Sampler {
             let now_s = started.elapsed().as_secs();
             let add = |sample: &Mutex<Sample>, queries, seen: &mut Vec<SampledQuery>| {
                 if keep {
-                    let mut sample = sample.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut sample = sample.lock().ignore_poison();
                     sample.add(now_s, queries, seen);
                 }
                 seen.clear();

@@ -1,7 +1,8 @@
 //! The threads that answer DNS, which run once there is something to answer by.
 
+use gslb_sync::IgnorePoison;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::available_parallelism;
 
 use super::answer_rates::Rates;
@@ -146,6 +147,6 @@ impl Dns {
     }
 
     fn running(&self) -> MutexGuard<'_, Option<Running>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+        self.running.lock().ignore_poison()
     }
 }

@@ -10,9 +10,10 @@ use gslb_model::limits::REGIONS_MAX;
 use gslb_model::{DnsName, SigningAlgorithm, SteeredName};
 use gslb_state::State;
 use gslb_state::dnssec::SignedZone;
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::served_keys::ServedKeys;
 use super::signatures::validity::SigningTime;
@@ -60,7 +61,7 @@ pub(crate) fn needed(state: &State, keys: &ZoneKeys) -> usize {
 }
 
 fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().unwrap_or_else(PoisonError::into_inner)
+    of.lock().ignore_poison()
 }
 
 impl Keyring {

@@ -23,9 +23,10 @@ use gslb_data_path::compile::pending_change::{
     has_same_structure, has_same_traffic, with_structure_of, with_zones_of,
 };
 use gslb_state::{Revision, State};
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -304,5 +305,5 @@ impl Drop for Attempt {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock().ignore_poison()
 }

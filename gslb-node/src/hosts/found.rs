@@ -2,10 +2,11 @@
 
 use gslb_model::DnsName;
 use gslb_state::Hosts;
+use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -37,7 +38,7 @@ pub struct Found {
 
 impl HostNames {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<DnsName, Seen>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().ignore_poison()
     }
 
     /// Begins with what is agreed, so that a node which has just started takes no address away, and forgets other names.

@@ -5,6 +5,7 @@ use crate::config::DnsServer;
 use gslb_model::looked_up::HostName;
 use gslb_model::{Config, DnsName};
 use gslb_state::State;
+use gslb_sync::IgnorePoison;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{
     ConnectionConfig, LookupIpStrategy, NameServerConfig, ResolverConfig,
@@ -13,7 +14,7 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::ResponseCode;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::{AbortHandle, JoinSet};
@@ -126,7 +127,7 @@ struct Resolver {
 
 impl Resolver {
     fn current(&self) -> Result<TokioResolver, NetError> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock().ignore_poison();
         if let Some((since, resolver)) = &*current
             && since.elapsed() < SETTINGS
         {

@@ -2,7 +2,8 @@
 
 use gslb_model::latency::Measured;
 use gslb_state::State;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use gslb_sync::IgnorePoison;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -68,7 +69,7 @@ impl BuildProgress {
     }
 
     fn lock(&self) -> MutexGuard<'_, Progress> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().ignore_poison()
     }
 }
 

@@ -7,8 +7,9 @@ use futures::future::join_all;
 use geo::Prefix;
 use gslb_model::RegionId;
 use gslb_model::latency::Sample;
+use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 /// Where members tell each other what was reported to them.
 pub(crate) const PEER_PATH: &str = "/v1/round-trips";
@@ -26,7 +27,7 @@ pub(crate) struct RoundTrips(Mutex<HashMap<Key, Sample>>);
 impl RoundTrips {
     /// Takes in what a load balancer measured; beyond the most only of networks that are known.
     pub(crate) fn add(&self, reporter: &str, samples: Vec<Sample>) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock().ignore_poison();
         for sample in samples {
             let by = (reporter.to_owned(), sample.network, sample.region.clone());
             if known.len() < MOST || known.contains_key(&by) {
@@ -37,7 +38,7 @@ impl RoundTrips {
 
     /// What was reported within the last day.
     fn told(&self, hour: u32) -> Vec<(String, Sample)> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock().ignore_poison();
         known.retain(|_, sample| sample.hour + COUNTS_H > hour);
         known.iter().map(|((reporter, ..), sample)| (reporter.clone(), sample.clone())).collect()
     }

@@ -2,8 +2,9 @@
 
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use tokio::sync::watch;
 
 use super::failure::Evidence;
@@ -174,7 +175,7 @@ impl Board {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, Entry>) -> T) -> T {
-        act(&mut self.endpoints.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut self.endpoints.lock().ignore_poison())
     }
 }
 

@@ -1,8 +1,9 @@
 //! Heartbeats of endpoints that report in.
 
 use gslb_model::EndpointId;
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use tokio::sync::watch;
 
 #[derive(Debug, Default)]
@@ -35,6 +36,6 @@ impl Heartbeats {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, watch::Sender<u64>>) -> T) -> T {
-        act(&mut self.known.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut self.known.lock().ignore_poison())
     }
 }

@@ -2,8 +2,9 @@
 
 use gslb_api::BalancerLoad;
 use gslb_clock as clock;
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::observation::Observation;
@@ -128,7 +129,7 @@ impl Measures {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<TargetId, Window>) -> T) -> T {
-        act(&mut self.targets.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut self.targets.lock().ignore_poison())
     }
 }
 

@@ -1,6 +1,7 @@
 //! Caps on how many probes start in a second.
 
-use std::sync::{Mutex, PoisonError};
+use gslb_sync::IgnorePoison;
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -32,7 +33,7 @@ impl Pace {
 
     /// Takes the next turn and gives when it is.
     fn take(&self, now: Instant) -> Instant {
-        let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut next = self.next.lock().ignore_poison();
         // What was not used adds up to one burst.
         let earliest = now.checked_sub(self.burst).unwrap_or(now);
         let at = next.unwrap_or(earliest).max(earliest);

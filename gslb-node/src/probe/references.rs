@@ -2,10 +2,11 @@
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
+use gslb_sync::IgnorePoison;
 use std::future::ready;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
@@ -89,7 +90,7 @@ impl Hosts {
 
 impl Reference {
     fn with<T>(&self, act: impl FnOnce(&mut Seen) -> T) -> T {
-        act(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut self.seen.lock().ignore_poison())
     }
 
     fn was_reached(&self) -> bool {

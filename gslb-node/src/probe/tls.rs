@@ -2,6 +2,7 @@
 
 use gslb_identity::CertificateFiles;
 use gslb_model::monitor::TlsOptions;
+use gslb_sync::IgnorePoison;
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::CertificateDer;
@@ -68,7 +69,7 @@ impl TlsSettings {
     ) -> Result<Arc<ClientConfig>, String> {
         let bundle = if options.ca.is_none() { system_bundle() } else { None };
         let key = Key { verify: options.verify, ca: options.ca.clone(), speaks, bundle };
-        let mut known = self.known.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut known = self.known.lock().ignore_poison();
         if let Some(found) = known.get(&key) {
             return found.clone();
         }

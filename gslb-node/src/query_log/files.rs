@@ -2,11 +2,12 @@
 
 use super::writer::Output;
 use crate::config::LogFiles;
+use gslb_sync::IgnorePoison;
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// A file takes this part of the whole size, so no more than that is lost at once.
 const PARTS: u64 = 8;
@@ -37,7 +38,7 @@ impl Folder {
     }
 
     pub(super) fn removed_until_ms(&self) -> MutexGuard<'_, u64> {
-        self.removed_until_ms.lock().unwrap_or_else(PoisonError::into_inner)
+        self.removed_until_ms.lock().ignore_poison()
     }
 
     fn current(&self) -> PathBuf {

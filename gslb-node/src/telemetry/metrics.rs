@@ -1,5 +1,6 @@
 //! The node's metrics.
 
+use gslb_sync::IgnorePoison;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::encoding::text;
@@ -9,7 +10,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use super::exposition::{Exposition, Source, by};
@@ -130,7 +131,7 @@ impl Metrics {
 
 impl Scrape {
     fn last_probes(&self) -> MutexGuard<'_, BTreeMap<String, LastProbe>> {
-        self.last_probes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last_probes.lock().ignore_poison()
     }
 }
 

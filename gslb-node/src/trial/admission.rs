@@ -15,10 +15,11 @@ use gslb_model::latency;
 use gslb_state::dnssec::ChangeAlgorithm;
 use gslb_state::history::{AppliedConfig, Past, Revert};
 use gslb_state::{Command, Proposal, Reply, State};
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -131,7 +132,7 @@ pub(crate) struct Refusals(Mutex<BTreeMap<Subject, (String, Instant)>>);
 
 impl Refusals {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Subject, (String, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().ignore_poison()
     }
 
     /// Returns whether the change was refused too recently to be tried again.
@@ -174,12 +175,12 @@ pub(crate) struct LatencyOverride(Mutex<Option<Instant>>);
 
 impl LatencyOverride {
     pub(crate) fn grant(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.0.lock().ignore_poison() = Some(Instant::now());
     }
 
     /// Returns whether there is an override, and removes it. An override expires, since its node may have stopped leading.
     pub(crate) fn take(&self) -> bool {
-        let granted = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let granted = self.0.lock().ignore_poison().take();
         granted.is_some_and(|at| at.elapsed() < RETRY_AFTER)
     }
 }

@@ -8,8 +8,9 @@ use gslb_model::limits::{RECORDS_MAX, TRANSFER_BYTES_MAX};
 use gslb_model::{DnsName, Zone};
 use gslb_serve::give_back_memory;
 use gslb_state::{Reply, State};
+use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use super::Trials;
@@ -40,7 +41,7 @@ struct Pending {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock().ignore_poison()
 }
 
 impl Transfers {

@@ -27,10 +27,11 @@ use crate::geoip::Geoip;
 use crate::serving::Serving;
 use crate::telemetry::{Exposition, by};
 use crate::trial::admission::Admission;
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 pub(crate) struct Zones {
     context: Arc<Context>,
@@ -78,5 +79,5 @@ impl Zones {
 }
 
 fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().unwrap_or_else(PoisonError::into_inner)
+    of.lock().ignore_poison()
 }

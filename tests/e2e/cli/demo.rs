@@ -1,11 +1,12 @@
 //! The demo: its first lines move clients, all others work as pasted, and no key outlives it.
 
+use gslb_sync::IgnorePoison;
 use gslb_tests::operator::Said;
 use gslb_tests::process::Process;
 use gslb_tests::{programs, wait};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 /// The lines that are made to be pasted, without what they show.
 fn lines(printed: &str) -> Vec<String> {
@@ -24,7 +25,7 @@ fn paste(line: &str) -> String {
 /// One test at a time: nodes that a killed demo has just started may still take the ports of the next.
 fn alone() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
-    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+    TURN.lock().ignore_poison()
 }
 
 /// A demo whose temporary folder is in `within`.

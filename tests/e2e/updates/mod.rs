@@ -6,6 +6,7 @@ mod programs_in_go;
 mod programs_in_python;
 
 use crate::traffic;
+use gslb_sync::IgnorePoison;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, find};
@@ -15,7 +16,7 @@ use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -37,7 +38,7 @@ pool = "web"
 policy = "first-fra"
 "#;
     static SHARED: Mutex<Weak<Cluster>> = Mutex::new(Weak::new());
-    let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut shared = SHARED.lock().ignore_poison();
     shared.upgrade().unwrap_or_else(|| {
         let cluster = Arc::new(Cluster::form(&Setup { nodes: 1, ..Setup::default() }));
         cluster.apply(&(traffic::file(&[]) + MORE));

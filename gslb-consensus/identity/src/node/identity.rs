@@ -1,8 +1,9 @@
 //! A node's own identity, read from its folder.
 
+use gslb_sync::IgnorePoison;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::{ClientConfig, ServerConfig};
@@ -80,12 +81,12 @@ impl Identity {
         let host = member_host(&self.as_peer(), self.node_id, &self.cluster);
         tls.check_usable(&host, UnixTime::since_unix_epoch(since))
             .map_err(|error| IdentityError::broken(&self.dir.join(CERTIFICATE), error))?;
-        *self.tls.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(tls);
+        *self.tls.write().ignore_poison() = Arc::new(tls);
         Ok(())
     }
 
     pub fn tls(&self) -> Arc<NodeTls> {
-        Arc::clone(&self.tls.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.tls.read().ignore_poison())
     }
 
     pub fn validity(&self) -> Validity {

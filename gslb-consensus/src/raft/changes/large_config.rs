@@ -9,8 +9,9 @@
 //! Until the last command nothing of it shows. What was staged when an attempt breaks off is there for
 //! the next one, from any node, and ends by itself.
 
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -88,7 +89,7 @@ impl Core {
         let done = in_low_priority(work).await;
         let done = done.map_err(|error| ProposeError::Stopped { why: error.to_string() })?;
         if let Ok(cut) = &done {
-            *self.tried.lock().unwrap_or_else(PoisonError::into_inner) = Some(cut.put.clone());
+            *self.tried.lock().ignore_poison() = Some(cut.put.clone());
         }
         Ok(done)
     }
@@ -140,7 +141,7 @@ impl Core {
 
     /// Whether this node has just tried what a command puts, so that it need not again.
     pub(crate) fn has_tried(&self, command: &Command) -> bool {
-        let tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner);
+        let tried = self.tried.lock().ignore_poison();
         matches!((command, &*tried), (Command::PutStaged(put), Some(tried)) if put == tried)
     }
 }

@@ -3,8 +3,9 @@
 //! Every change waits for the disks of a majority, and a leader whose disk stands still for longer
 //! than an election takes loses the lead: a slow disk is told before it comes to that.
 
+use gslb_sync::IgnorePoison;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -89,7 +90,7 @@ impl Stopwatch {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Inner) -> T) -> T {
-        work(&mut self.inner.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.inner.lock().ignore_poison())
     }
 }
 

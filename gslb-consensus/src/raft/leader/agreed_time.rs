@@ -13,8 +13,9 @@
 //! not end a single override before it was found out.
 
 use super::wall_clock::{WallClock, has_jumped, ms};
+use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -72,7 +73,7 @@ impl Timekeeper {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Inner) -> T) -> T {
-        work(&mut self.inner.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.inner.lock().ignore_poison())
     }
 
     pub(in crate::raft) fn learn(&self, agreed_ms: u64, now: Instant) {

@@ -1,7 +1,8 @@
 //! Where each node is: the pinned host name of a node, resolved without the DNS.
 
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, RwLock};
+use std::sync::RwLock;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
@@ -26,7 +27,7 @@ impl Place {
 
 impl AddressBook {
     pub(crate) fn set(&self, id: u64, address: &str) {
-        let mut book = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut book = self.0.write().ignore_poison();
         if book.get(&id).is_none_or(|known| known.recorded != address) {
             book.insert(id, Place::new(address));
         }
@@ -36,19 +37,19 @@ impl AddressBook {
     pub(crate) fn set_found(&self, id: u64, recorded: &str, address: &str) -> bool {
         let found = (address != recorded).then(|| address.to_owned());
         let place = Place { found: found.clone(), ..Place::new(recorded) };
-        let mut book = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut book = self.0.write().ignore_poison();
         let before = book.insert(id, place).and_then(|before| before.found);
         found.is_some() && found != before
     }
 
     pub(crate) fn set_if_unknown(&self, id: u64, address: &str) {
-        let mut book = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut book = self.0.write().ignore_poison();
         book.entry(id).or_insert_with(|| Place::new(address));
     }
 
     /// Where a node is, the likeliest first.
     fn get(&self, id: u64) -> Vec<String> {
-        let book = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let book = self.0.read().ignore_poison();
         let Some(Place { recorded, found }) = book.get(&id) else { return Vec::new() };
         // It may have moved back.
         found.iter().chain([recorded]).cloned().collect()

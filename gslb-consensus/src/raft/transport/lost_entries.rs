@@ -4,8 +4,9 @@
 //! was put back. The leader sends them again; operators have to know, for a second such loss at a bad
 //! moment could undo an agreed change.
 
+use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
@@ -25,11 +26,11 @@ impl LostEntries {
             "the node lost log entries that it had confirmed: its disk does not keep what it reports as \
              written, or an old copy of its data folder was put back; sending them again"
         );
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(id, Instant::now());
+        self.0.lock().ignore_poison().insert(id, Instant::now());
     }
 
     pub(crate) fn recent(&self) -> BTreeSet<u64> {
-        let mut lost = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lost = self.0.lock().ignore_poison();
         lost.retain(|_, at| at.elapsed() < REPORTED);
         lost.keys().copied().collect()
     }

@@ -12,8 +12,9 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use gslb_identity::crypto::random;
 use gslb_model::digest::hex;
+use gslb_sync::IgnorePoison;
 use serde::Deserialize;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// What every answer carries: pages run no script and load nothing but the console's own. Without any referrer,
 /// browsers would leave out the origin of forms too.
@@ -69,7 +70,7 @@ impl Guard {
 
     /// The address that lets a browser in.
     pub(super) fn address(&self) -> String {
-        let key = self.key.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let key = self.key.lock().ignore_poison().clone();
         format!("http://127.0.0.1:{}/enter?key={}", self.port, key.unwrap_or_default())
     }
 
@@ -123,7 +124,7 @@ pub(super) async fn enter(
     State(guard): State<Arc<Guard>>,
     Query(given): Query<Key>,
 ) -> Result<Response, Failure> {
-    let mut key = guard.key.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut key = guard.key.lock().ignore_poison();
     if key.as_ref() != Some(&given.key) {
         return Err(Failure::new(StatusCode::FORBIDDEN, USED));
     }

@@ -1,9 +1,10 @@
 //! Who is signed in at the console of a team. People who sign in often sign out nobody but themselves.
 
 use axum::Router;
+use gslb_sync::IgnorePoison;
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// How long a person stays signed in.
@@ -32,7 +33,7 @@ pub(super) struct Sessions(Mutex<HashMap<String, Session>>);
 
 impl Sessions {
     fn all(&self) -> MutexGuard<'_, HashMap<String, Session>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().ignore_poison()
     }
 
     pub(super) fn add(&self, id: String, session: Session, now: Instant) {

@@ -20,6 +20,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Form, Router};
 use gslb_api::{ErrorCode, WhoReply};
 use gslb_listener::{Queues, source_of};
+use gslb_sync::IgnorePoison;
 use reqwest::Url;
 use rustls::ServerConfig;
 use rustls_pki_types::pem::PemObject;
@@ -27,7 +28,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::Deserialize;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -162,8 +163,7 @@ async fn page(
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
     let is_read = request.method() == Method::GET;
     if let Some((pages, person_at)) = team.sessions.pages(&id, Instant::now()) {
-        *person_at.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(person(from, request.headers()));
+        *person_at.lock().ignore_poison() = Some(person(from, request.headers()));
         let answer = pages.oneshot(request).await.into_response();
         if answer.status() != StatusCode::UNAUTHORIZED {
             return answer;
@@ -223,7 +223,7 @@ async fn sign_in(
     let token = given.token.trim();
     let client = Client::new(&team.context)?.with_token(token);
     let person_at = client.person();
-    *person_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(person(from, &headers));
+    *person_at.lock().ignore_poison() = Some(person(from, &headers));
     let attempt = team.attempts.turn(source_of(from)).await;
     let who = client.get::<WhoReply>("/v1/whoami", &()).await;
     let who = match who {

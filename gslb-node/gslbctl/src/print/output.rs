@@ -3,10 +3,11 @@
 use super::table::{Screen, Table, View};
 use super::text::{plain, wrap};
 use crate::{CtlError, Result};
+use gslb_sync::IgnorePoison;
 use serde::Serialize;
 use std::io::{ErrorKind, IsTerminal, Write};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 
 static IS_READER_GONE: AtomicBool = AtomicBool::new(false);
 
@@ -26,11 +27,11 @@ pub struct Page(Mutex<String>);
 impl Page {
     /// Gives what was gathered, and is empty from then on.
     pub fn take(&self) -> String {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.0.lock().ignore_poison())
     }
 
     fn add(&self, text: &str) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_str(text);
+        self.0.lock().ignore_poison().push_str(text);
     }
 }
 

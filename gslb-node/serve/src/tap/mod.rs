@@ -15,13 +15,14 @@ use crate::protocol::Protocol;
 use gslb_clock as clock;
 use gslb_data_path::answer::counters::Count;
 use gslb_data_path::wire::header::{self, Header};
+use gslb_sync::IgnorePoison;
 use rtrb::{Consumer, Producer, RingBuffer};
 use std::cell::RefCell;
 use std::hash::{BuildHasher, RandomState};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Bytes of one thread that may wait for a log: some 7,000 ordinary queries with their answers.
 const RING: usize = 1 << 20;
@@ -78,7 +79,7 @@ impl Tap {
     }
 
     fn rings(&self) -> MutexGuard<'_, Vec<Ring>> {
-        self.rings.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rings.lock().ignore_poison()
     }
 }
 

@@ -32,9 +32,10 @@ use gslb_model::moment::dated;
 use gslb_model::{Config, Fault, Faults, RegionId};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Proposal, Reply, Revision, RuntimeWeight, State as Agreed};
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// Says where the configuration last changed: what `expect` takes.
@@ -109,7 +110,7 @@ pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     let state = changes.context.cluster.state();
     let config = config_revision(&state).to_string();
     let work = move || {
-        let mut known = changes.sums.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = changes.sums.lock().ignore_poison();
         *known = known.follow(&state.config);
         known.told()
     };

@@ -6,8 +6,9 @@
 //! ```
 
 use axum::http::Method;
+use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -67,7 +68,7 @@ impl Throttle {
         cost: f64,
         now: Instant,
     ) -> Result<(), Duration> {
-        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut levels = self.levels.lock().ignore_poison();
         if levels.len() >= CALLERS_MAX && !levels.contains_key(caller) {
             levels.retain(|_, level| level.now(now) < level.bucket.burst);
             if levels.len() >= CALLERS_MAX {

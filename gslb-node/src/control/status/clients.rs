@@ -15,8 +15,9 @@ use gslb_data_path::compile::subtract::{Subtracted, without};
 use gslb_data_path::demand::{Cells, ClientAnswers, ClientShares};
 use gslb_model::{DnsName, EndpointId};
 use gslb_state::{Checks, State};
+use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use tokio::task::spawn_blocking;
 
 /// What this node answers, and what that leads clients to.
@@ -56,12 +57,12 @@ pub(crate) struct LastAnswers(Mutex<Option<(Basis, Arc<AnswersNow>)>>);
 
 impl LastAnswers {
     fn of(&self, basis: &Basis) -> Option<Arc<AnswersNow>> {
-        let last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = self.0.lock().ignore_poison();
         last.as_ref().filter(|(of, _)| of.is(basis)).map(|(_, now)| Arc::clone(now))
     }
 
     fn keep(&self, basis: Basis, now: &Arc<AnswersNow>) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock().ignore_poison();
         *last = Some((basis, Arc::clone(now)));
     }
 }
@@ -108,7 +109,7 @@ impl Clients {
 
     /// What clients get, as it was worked out last, for a scrape.
     pub(crate) fn last_clients(&self) -> Option<ClientsNow> {
-        let last = self.last_answers.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = self.last_answers.0.lock().ignore_poison();
         last.as_ref()?.1.clients.clone()
     }
 

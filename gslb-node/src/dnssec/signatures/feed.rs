@@ -12,12 +12,13 @@ use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::{Sign, ZoneKeys, signing};
 use gslb_model::DnsName;
 use gslb_state::State;
+use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -129,7 +130,7 @@ impl FedSigner {
     }
 
     fn missing(&self) -> BTreeSet<Signed> {
-        take(&mut *self.missing.lock().unwrap_or_else(PoisonError::into_inner))
+        take(&mut *self.missing.lock().ignore_poison())
     }
 }
 
@@ -139,7 +140,7 @@ impl Sign for FedSigner {
         if let Some(signature) = self.store.get(&name) {
             return Some(signature);
         }
-        self.missing.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
+        self.missing.lock().ignore_poison().insert(name);
         self.placeholder.clone()
     }
 }

@@ -1,7 +1,8 @@
 //! Rates by the counters of a load balancer, which grow for as long as it runs.
 
 use gslb_api::BalancerLoad;
-use std::sync::{Mutex, PoisonError};
+use gslb_sync::IgnorePoison;
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// Rates are taken over this time to twice as long: a moment says little.
@@ -38,7 +39,7 @@ impl EarlierLooks {
     /// Adds to a load what the counters say now.
     pub(super) fn rates(&self, at: Instant, counted: Counted, load: &mut BalancerLoad) {
         let now = (at, counted);
-        let mut looks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut looks = self.0.lock().ignore_poison();
         let [old, new] = looks.get_or_insert([now; 2]);
         if now.0.saturating_duration_since(new.0) >= HALF {
             (*old, *new) = (*new, now);

@@ -2,8 +2,9 @@
 //!
 //! A thread would not do: simulated time moves on while nobody but a thread has something to do.
 
+use gslb_sync::IgnorePoison;
 use std::sync::mpsc::Receiver;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -59,13 +60,13 @@ impl Inline {
 
     /// Whether a committed index waits for another change; none: the log is closed.
     fn lingers(&self) -> Option<bool> {
-        let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
+        let log = self.log.lock().ignore_poison();
         log.as_ref().map(|(log, _)| log.lingers())
     }
 
     /// Does all that is queued; whether the log is open still.
     fn work(&self) -> bool {
-        let mut place = self.log.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut place = self.log.lock().ignore_poison();
         let Some((log, jobs)) = place.as_mut() else { return false };
         let mut next = jobs.try_recv().ok();
         loop {

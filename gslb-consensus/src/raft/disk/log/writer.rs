@@ -1,8 +1,9 @@
 //! The one thread that writes the log: it keeps the order and commits all that waits at once.
 
+use gslb_sync::IgnorePoison;
 use std::io;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -93,7 +94,7 @@ impl Writer {
         let _ = self.send(Job::Close);
         match &self.worker {
             Worker::Thread(thread) => {
-                let thread = thread.lock().unwrap_or_else(PoisonError::into_inner).take();
+                let thread = thread.lock().ignore_poison().take();
                 if let Some(thread) = thread {
                     let _ = thread.join();
                 }
