@@ -164,6 +164,7 @@ const PORTABLE: &[&str] = &[
     "gslb-consensus/sync",
     "gslb-node/api",
     "gslb-node/data-path",
+    "gslb-node/dns-client",
     "gslb-node/gslbctl",
     "gslb-node/import",
     "gslb-node/listener",

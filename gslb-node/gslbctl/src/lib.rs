@@ -60,7 +60,6 @@ mod zone;
 
 pub use cli::run;
 pub use console::ConsoleSite;
-pub use delegation::ds_at_parent;
 pub use error::{ConnectError, CtlError, Result};
 pub use session::Session;
 pub use snapshot::{Restore, SnapshotRestore};

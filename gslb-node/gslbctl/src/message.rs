@@ -1,10 +1,10 @@
 //! Queries and answers as `compare` and `replay` need them, read by the nodes' own code.
 
-use crate::delegation::ask::PAYLOAD;
 use geo::Prefix;
 use gslb_data_path::wire::code::{option, rcode, rtype};
 use gslb_data_path::wire::last_opt::LastOpt;
 use gslb_data_path::wire::{header, records};
+use gslb_dns_client::ask::PAYLOAD;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, RecordRef};
 use std::net::IpAddr;

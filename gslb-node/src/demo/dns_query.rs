@@ -1,12 +1,12 @@
 //! Asks a node over UDP for the addresses of a name, as a client in some prefix.
 
+use gslb_dns_client::transport;
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::rdata::opt::{ClientSubnet, EdnsOption};
 use hickory_proto::rr::{Name, RecordType};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
-use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
 /// A node on this machine that has not answered by then does not answer yet.
@@ -26,12 +26,10 @@ pub(super) async fn addresses(
     )));
     let mut query = Message::query();
     query.add_query(Query::query(name.clone(), RecordType::A)).set_edns(edns);
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-    socket.connect(node).await?;
-    socket.send(&query.to_vec().map_err(io::Error::other)?).await?;
-    let mut answer = [0; 1232];
-    let Ok(length) = timeout(WITHIN, socket.recv(&mut answer)).await else { return Ok(Vec::new()) };
-    let answer = Message::from_vec(answer.get(..length?).unwrap_or_default());
-    let answer = answer.map_err(io::Error::other)?;
+    let query = query.to_vec().map_err(io::Error::other)?;
+    let parse = |answer: &[u8]| Some(Message::from_vec(answer));
+    let exchange = transport::over_udp(node, &query, 1_232, parse);
+    let Ok(answer) = timeout(WITHIN, exchange).await else { return Ok(Vec::new()) };
+    let answer = answer?.map_err(io::Error::other)?;
     Ok(answer.answers.iter().filter_map(|record| record.data.ip_addr()).collect())
 }

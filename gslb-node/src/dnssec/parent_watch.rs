@@ -3,6 +3,7 @@
 use futures::stream::{self, StreamExt};
 use gslb_api::ParentLine;
 use gslb_clock as clock;
+use gslb_dns_client::parent::ds_at_parent;
 use gslb_model::DnsName;
 use gslb_state::State;
 use gslb_state::dnssec::Stage;
@@ -37,7 +38,7 @@ pub(crate) async fn follow(
         let state = Arc::clone(&states.borrow_and_update());
         let before = Arc::clone(&seen.borrow());
         let asked = zones(&state).into_iter().map(async |zone| {
-            let found = gslbctl::ds_at_parent(&zone.to_string(), &fixed).await;
+            let found = ds_at_parent(&zone.to_string(), &fixed).await;
             let last = before.get(&zone).cloned().unwrap_or_default();
             (zone, told(last, found))
         });

@@ -2,7 +2,6 @@
 
 use super::questions::Question;
 use super::report::{Finding, Kind};
-use crate::delegation::ask::{is_truncated, over_tcp, over_udp, random_id};
 use crate::message::{Answer, code_word, query};
 use crate::{CtlError, Result};
 use futures::future::{join_all, ready};
@@ -10,6 +9,7 @@ use futures::{StreamExt, stream};
 use geo::Prefix;
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::header;
+use gslb_dns_client::ask::{is_truncated, over_tcp, over_udp, random_id};
 use gslb_model::DnsName;
 use std::cell::Cell;
 use std::collections::BTreeSet;

@@ -1,10 +1,8 @@
 //! `gslbctl zone check-delegation`: gathers the evidence, and prints the findings.
 
-use super::ask::{Wanted, ask, refusal};
-use super::evidence::{ChildView, Evidence, QueryError, QueryErrorKind};
+use super::evidence::{ChildView, Evidence};
 use super::findings::{Finding, Level, table};
 use super::judge::judge;
-use super::parent::{self, ns_host};
 use super::served::Served;
 use super::signatures::Signature;
 use crate::print::{Output, Tone, now_ms};
@@ -13,6 +11,9 @@ use clap::Args;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
+use gslb_dns_client::ask::{Wanted, ask, refusal};
+use gslb_dns_client::parent::{self, ns_host};
+use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;
 use gslb_model::document::input::Address;
 use hickory_proto::rr::{Name, RData, RecordType};
@@ -96,32 +97,6 @@ pub(crate) async fn examine(
     };
     ask_nodes(&zone, &served.status, &mut evidence).await;
     Ok(judge(&zone, &evidence))
-}
-
-/// The tags of the keys for which the parent of a zone has DS records, and their TTL in seconds; `parents` are its
-/// servers, if they are known.
-///
-/// # Errors
-/// Its servers cannot be found, or one of them does not say.
-pub async fn ds_at_parent(
-    zone: &str,
-    parents: &[SocketAddr],
-) -> Result<(BTreeSet<u16>, u32), String> {
-    let apex: DnsName = zone.parse().map_err(|error| format!("{zone}: {error}"))?;
-    let zone = Name::from_ascii(apex.to_string()).map_err(|error| error.to_string())?;
-    let servers = if parents.is_empty() {
-        parent::find(&zone).await.map_err(|error| error.message)?.1
-    } else {
-        parents.to_vec()
-    };
-    let (mut tags, mut ttl) = (BTreeSet::new(), 0);
-    // Each must say that there is none: they may differ for a while.
-    for view in join_all(servers.iter().map(|server| parent::view(*server, &zone))).await {
-        let view = view.map_err(|error| error.message)?;
-        tags.extend(view.ds);
-        ttl = ttl.max(view.ds_ttl);
-    }
-    Ok((tags, ttl))
 }
 
 async fn gather(zone: &Name, named: &[SocketAddr], port: u16, evidence: &mut Evidence) {

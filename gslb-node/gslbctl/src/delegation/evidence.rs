@@ -2,52 +2,11 @@
 
 use super::signatures::Signature;
 use gslb_api::ZoneKeyLine;
+use gslb_dns_client::QueryError;
+use gslb_dns_client::parent::ParentView;
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-
-/// The reason why a server provided no usable answer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct QueryError {
-    pub(super) kind: QueryErrorKind,
-    pub(super) message: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum QueryErrorKind {
-    /// This machine has no route to the server's network.
-    NoRoute,
-    /// The server responded with an error code.
-    Rcode,
-    Other,
-}
-
-impl From<String> for QueryError {
-    fn from(message: String) -> Self {
-        Self { kind: QueryErrorKind::Other, message }
-    }
-}
-
-impl fmt::Display for QueryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-/// What one server of the parent says of the child.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct ParentView {
-    pub(super) ns: BTreeSet<Name>,
-    /// Their addresses, as far as it gives them.
-    pub(super) glue: BTreeMap<Name, BTreeSet<IpAddr>>,
-    /// The key tags of its DS records.
-    pub(super) ds: BTreeSet<u16>,
-    /// The TTL of its DS records, s.
-    pub(super) ds_ttl: u32,
-    /// Whether it has the child itself, so that it answers from there and shows no delegation.
-    pub(super) has_child: bool,
-}
 
 /// What one server of the child answers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,9 +1,11 @@
 //! What is right and what is wrong with a delegation. Pure: the answers come in as values.
 
-use super::evidence::{Evidence, ParentView, QueryError, QueryErrorKind};
+use super::evidence::Evidence;
 use super::findings::{Check, Finding, Findings, Level, Obstacle};
 use super::signatures;
 use gslb_api::{RolloverLine, RolloverStage};
+use gslb_dns_client::parent::ParentView;
+use gslb_dns_client::{QueryError, QueryErrorKind};
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,17 +6,14 @@
 //! zone:   its apex NS, as the nodes have them -------------/
 //! ```
 
-pub(crate) mod ask;
 mod check;
 mod evidence;
 mod findings;
 mod judge;
-mod parent;
 mod served;
 mod signatures;
 
 pub(crate) use check::CheckDelegation;
-pub use check::ds_at_parent;
 pub(crate) use check::{dns_addresses, examine, server_address};
 pub(crate) use findings::{Check, Finding, Findings, Level, Obstacle, table};
 pub(crate) use served::Served;

@@ -3,11 +3,12 @@
 use super::signed_zone::key_of;
 use crate::change::Wait;
 use crate::confirm;
-use crate::delegation::{ds_at_parent, server_address};
+use crate::delegation::server_address;
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{Applied, ChangeRequest, DisableZoneRequest, DisablingLine, UnsignZoneRequest};
+use gslb_dns_client::parent::ds_at_parent;
 use std::net::SocketAddr;
 
 /// Answer without signatures again, once caches have forgotten the DS record.

@@ -2,13 +2,14 @@
 
 use super::signed_zone::{is_coming, signed_zone};
 use crate::change::Wait;
-use crate::delegation::{ds_at_parent, server_address};
+use crate::delegation::server_address;
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{
     Applied, ChangeRequest, DS_TTL_S, RolloverRequest, RolloverStage, RolloverStep, ZoneKeyLine,
 };
+use gslb_dns_client::parent::ds_at_parent;
 use std::net::SocketAddr;
 
 /// Replace the key of a signed zone: starts, or goes on once the parent has the new DS record.

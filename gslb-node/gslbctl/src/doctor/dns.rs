@@ -3,9 +3,9 @@
 use super::api::address_of;
 use super::ports::{connect, is_private, resolve, unreachable};
 use crate::context::Context;
-use crate::delegation::ask::{PAYLOAD, Wanted, ask_over_tcp, ask_over_udp, query};
 use crate::delegation::{Check, Finding, Findings, Served};
 use futures::{StreamExt, stream};
+use gslb_dns_client::ask::{PAYLOAD, Wanted, ask_over_tcp, ask_over_udp, query};
 use gslb_model::{DnsName, RecordRef, Zone};
 use hickory_proto::op::Message;
 use hickory_proto::rr::{Name, RecordType};

@@ -1,5 +1,6 @@
 //! DNS queries.
 
+use gslb_dns_client::transport;
 use gslb_identity::crypto::random;
 use gslb_model::DnsName;
 use gslb_model::monitor::DnsCheck;
@@ -9,8 +10,6 @@ use hickory_proto::op::{Message, MessageType, OpCode, Query};
 use hickory_proto::rr::{Name, Record, RecordType};
 use hickory_proto::serialize::binary::{BinEncodable, BinEncoder, NameEncoding};
 use std::net::SocketAddr;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpStream, UdpSocket};
 
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
@@ -68,32 +67,15 @@ impl DnsProbe {
     }
 
     async fn over_udp(&self, bytes: &[u8], query: &Message) -> std::io::Result<Message> {
-        let any = if self.address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
-        let socket = UdpSocket::bind(any).await?;
-        socket.connect(self.address).await?;
-        socket.send(bytes).await?;
-        let mut buffer = vec![0; 4 << 10];
-        loop {
-            let length = socket.recv(&mut buffer).await?;
-            let answer = Message::from_vec(buffer.get(..length).unwrap_or_default());
-            // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
-            if let Ok(answer) = answer
-                && fits(&answer, query)
-            {
-                return Ok(answer);
-            }
-        }
+        // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
+        let accept =
+            |answer: &[u8]| Message::from_vec(answer).ok().filter(|answer| fits(answer, query));
+        transport::over_udp(self.address, bytes, 4 << 10, accept).await
     }
 
     async fn over_tcp(&self, bytes: &[u8], query: &Message) -> std::io::Result<Message> {
         let broken = |what: String| std::io::Error::new(std::io::ErrorKind::InvalidData, what);
-        let mut stream = TcpStream::connect(self.address).await?;
-        let length = u16::try_from(bytes.len()).map_err(|error| broken(error.to_string()))?;
-        stream.write_all(&length.to_be_bytes()).await?;
-        stream.write_all(bytes).await?;
-        let length = stream.read_u16().await?;
-        let mut buffer = vec![0; usize::from(length)];
-        stream.read_exact(&mut buffer).await?;
+        let buffer = transport::over_tcp(self.address, bytes).await?;
         let answer = Message::from_vec(&buffer).map_err(|error| broken(error.to_string()))?;
         if fits(&answer, query) {
             Ok(answer)

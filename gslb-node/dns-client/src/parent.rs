@@ -1,7 +1,9 @@
 //! The servers of the parent zone, and what they say of the child.
 
-use super::ask::{Wanted, ask, refusal};
-use super::evidence::{ParentView, QueryError};
+use crate::QueryError;
+use crate::ask::{Wanted, ask, refusal};
+use futures::future::join_all;
+use gslb_model::DnsName;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +14,48 @@ const SERVERS_MAX: usize = 8;
 /// The type number of DS records (RFC 4034 5).
 const DS: u16 = 43;
 
+/// What one server of the parent says of the child.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ParentView {
+    pub ns: BTreeSet<Name>,
+    /// Their addresses, as far as it gives them.
+    pub glue: BTreeMap<Name, BTreeSet<IpAddr>>,
+    /// The key tags of its DS records.
+    pub ds: BTreeSet<u16>,
+    /// The TTL of its DS records, s.
+    pub ds_ttl: u32,
+    /// Whether it has the child itself, so that it answers from there and shows no delegation.
+    pub has_child: bool,
+}
+
+/// The tags of the keys for which the parent of a zone has DS records, and their TTL in seconds; `parents` are its
+/// servers, if they are known.
+///
+/// # Errors
+/// Its servers cannot be found, or one of them does not say.
+pub async fn ds_at_parent(
+    zone: &str,
+    parents: &[SocketAddr],
+) -> Result<(BTreeSet<u16>, u32), String> {
+    let apex: DnsName = zone.parse().map_err(|error| format!("{zone}: {error}"))?;
+    let zone = Name::from_ascii(apex.to_string()).map_err(|error| error.to_string())?;
+    let servers = if parents.is_empty() {
+        find(&zone).await.map_err(|error| error.message)?.1
+    } else {
+        parents.to_vec()
+    };
+    let (mut tags, mut ttl) = (BTreeSet::new(), 0);
+    // Each must say that there is none: they may differ for a while.
+    for result in join_all(servers.iter().map(|server| view(*server, &zone))).await {
+        let view = result.map_err(|error| error.message)?;
+        tags.extend(view.ds);
+        ttl = ttl.max(view.ds_ttl);
+    }
+    Ok((tags, ttl))
+}
+
 /// The addresses of the servers of the zone above `zone`, through the system's resolver.
-pub(super) async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), QueryError> {
+pub async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), QueryError> {
     let resolver = resolver()?;
     let mut above = zone.base_name();
     loop {
@@ -68,7 +110,7 @@ fn resolver() -> Result<SocketAddr, String> {
 }
 
 /// The addresses of a host, through the system's resolver; none if it finds none.
-pub(super) async fn addresses_of(host: &Name) -> Vec<IpAddr> {
+pub async fn addresses_of(host: &Name) -> Vec<IpAddr> {
     let Ok(resolver) = resolver() else { return Vec::new() };
     addresses(resolver, host).await
 }
@@ -84,7 +126,7 @@ async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
 }
 
 /// What one server of the parent says of the child.
-pub(super) async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryError> {
+pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryError> {
     let answer = ask(server, zone, RecordType::NS, Wanted::Own).await?;
     if let Some(refusal) = refusal(&answer) {
         return Err(format!("it answers {refusal} for {zone}").into());
@@ -112,14 +154,14 @@ pub(super) async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, 
     Ok(ParentView { ns, glue, ds: key_tags, ds_ttl, has_child })
 }
 
-pub(super) fn ns_host(record: &Record) -> Option<Name> {
+pub fn ns_host(record: &Record) -> Option<Name> {
     match &record.data {
         RData::NS(ns) => Some(ns.0.to_lowercase()),
         _ => None,
     }
 }
 
-pub(super) fn address(record: &Record) -> Option<IpAddr> {
+pub fn address(record: &Record) -> Option<IpAddr> {
     match &record.data {
         RData::A(a) => Some(IpAddr::V4(a.0)),
         RData::AAAA(aaaa) => Some(IpAddr::V6(aaaa.0)),

@@ -1,6 +1,6 @@
 //! One question to one server, over UDP and, if the answer is cut, over TCP.
 
-use super::evidence::{QueryError, QueryErrorKind};
+use crate::{QueryError, QueryErrorKind, transport};
 use gslb_data_path::wire::{header, records::Reader};
 use gslb_identity::crypto::random;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
@@ -8,8 +8,6 @@ use hickory_proto::rr::{Name, RecordType};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
 
 /// A try that takes longer has failed.
@@ -17,10 +15,10 @@ const WITHIN: Duration = Duration::from_secs(2);
 /// One packet may get lost.
 const TRIES: usize = 2;
 /// Largest answer over UDP that fits nearly every path (as the nodes').
-pub(crate) const PAYLOAD: u16 = 1232;
+pub const PAYLOAD: u16 = 1232;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub enum Wanted {
     /// What the server itself has.
     Own,
     Signed,
@@ -28,7 +26,7 @@ pub(crate) enum Wanted {
     Resolved,
 }
 
-pub(super) async fn ask(
+pub async fn ask(
     server: SocketAddr,
     name: &Name,
     rtype: RecordType,
@@ -49,7 +47,7 @@ pub(super) async fn ask(
 }
 
 /// It gets its id when it is sent.
-pub(crate) fn query(name: &Name, rtype: RecordType, wanted: Wanted) -> Message {
+pub fn query(name: &Name, rtype: RecordType, wanted: Wanted) -> Message {
     let mut query = Message::new(0, MessageType::Query, OpCode::Query);
     query.metadata.recursion_desired = wanted == Wanted::Resolved;
     query.add_query(Query::query(name.clone(), rtype));
@@ -60,11 +58,11 @@ pub(crate) fn query(name: &Name, rtype: RecordType, wanted: Wanted) -> Message {
     query
 }
 
-pub(crate) async fn ask_over_udp(server: SocketAddr, query: &Message) -> io::Result<Message> {
+pub async fn ask_over_udp(server: SocketAddr, query: &Message) -> io::Result<Message> {
     with_retry(query, |bytes| async move { over_udp(server, &bytes).await }).await
 }
 
-pub(crate) async fn ask_over_tcp(server: SocketAddr, query: &Message) -> io::Result<Message> {
+pub async fn ask_over_tcp(server: SocketAddr, query: &Message) -> io::Result<Message> {
     with_retry(query, |bytes| async move { over_tcp(server, &bytes).await }).await
 }
 
@@ -84,43 +82,28 @@ async fn with_retry<F: Future<Output = io::Result<Vec<u8>>>>(
     Message::from_vec(&answer?).map_err(io::Error::other)
 }
 
-pub(crate) fn random_id() -> Result<u16, String> {
+pub fn random_id() -> Result<u16, String> {
     let mut bytes = [0; 2];
     random(&mut bytes).map_err(|error| error.to_string())?;
     Ok(u16::from_be_bytes(bytes))
 }
 
-pub(crate) fn is_truncated(answer: &[u8]) -> bool {
+pub fn is_truncated(answer: &[u8]) -> bool {
     answer.get(2).is_some_and(|flags| flags & header::TC != 0)
 }
 
 /// One try.
-pub(crate) async fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
-    let exchange = async {
-        let any = if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
-        let socket = UdpSocket::bind(any).await?;
-        socket.connect(server).await?;
-        socket.send(query).await?;
-        loop {
-            let mut answer = Vec::with_capacity(usize::from(u16::MAX));
-            socket.recv_buf(&mut answer).await?;
-            // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
-            if fits(&answer, query) {
-                return io::Result::Ok(answer);
-            }
-        }
-    };
+pub async fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
+    // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
+    let accept = |answer: &[u8]| fits(answer, query).then(|| answer.to_vec());
+    let exchange = transport::over_udp(server, query, usize::from(u16::MAX), accept);
     timeout(WITHIN, exchange).await.map_err(|_| silence("no answer"))?
 }
 
 /// One try.
-pub(crate) async fn over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
+pub async fn over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     let exchange = async {
-        let mut stream = TcpStream::connect(server).await?;
-        let length = u16::try_from(query.len()).map_err(io::Error::other)?;
-        stream.write_all(&[&length.to_be_bytes(), query].concat()).await?;
-        let mut answer = vec![0; usize::from(stream.read_u16().await?)];
-        stream.read_exact(&mut answer).await?;
+        let answer = transport::over_tcp(server, query).await?;
         let stray = || io::Error::other("the answer does not match the question");
         if fits(&answer, query) { Ok(answer) } else { Err(stray()) }
     };
@@ -139,7 +122,7 @@ fn fits(answer: &[u8], query: &[u8]) -> bool {
 }
 
 /// A word for an answer that is no success.
-pub(super) fn refusal(answer: &Message) -> Option<String> {
+pub fn refusal(answer: &Message) -> Option<String> {
     match answer.metadata.response_code {
         ResponseCode::NoError => None,
         code => Some(format!("{code}")),

@@ -1,0 +1,31 @@
+//! The error of a query.
+
+use std::fmt;
+
+/// The reason why a server provided no usable answer.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct QueryError {
+    pub kind: QueryErrorKind,
+    pub message: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum QueryErrorKind {
+    /// This machine has no route to the server's network.
+    NoRoute,
+    /// The server responded with an error code.
+    Rcode,
+    Other,
+}
+
+impl From<String> for QueryError {
+    fn from(message: String) -> Self {
+        Self { kind: QueryErrorKind::Other, message }
+    }
+}
+
+impl fmt::Display for QueryError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
