@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 type Row = (&'static str, &'static [&'static str]);
 
 const DATA_PATH: &[Row] = &[
+    ("protobuf", &[]),
     ("wire", &[]),
     ("steer", &[]),
     ("compile", &["wire", "steer"]),

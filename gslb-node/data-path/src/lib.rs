@@ -12,6 +12,7 @@
 pub mod answer;
 pub mod compile;
 pub mod demand;
+pub mod protobuf;
 pub mod steer;
 pub mod wire;
 

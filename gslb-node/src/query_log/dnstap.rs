@@ -2,6 +2,7 @@
 
 use super::frame_streams;
 use super::writer::Format;
+use gslb_data_path::protobuf::put_varint;
 use gslb_serve::{Exchange, Protocol};
 use std::net::IpAddr;
 
@@ -92,25 +93,17 @@ impl Fields {
 
     fn number(&mut self, field: u8, value: u64) {
         self.0.push(field << 3);
-        self.varint(value);
+        put_varint(value, &mut self.0);
     }
 
     fn bytes(&mut self, field: u8, bytes: &[u8]) {
         self.0.push(field << 3 | 2);
-        self.varint(bytes.len() as u64);
+        put_varint(bytes.len() as u64, &mut self.0);
         self.0.extend(bytes);
     }
 
     fn fixed(&mut self, field: u8, value: u32) {
         self.0.push(field << 3 | 5);
         self.0.extend(value.to_le_bytes());
-    }
-
-    fn varint(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.0.push(value as u8 | 0x80);
-            value >>= 7;
-        }
-        self.0.push(value as u8);
     }
 }

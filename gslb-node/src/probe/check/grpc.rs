@@ -1,6 +1,7 @@
 //! Calls of gRPC's health service, version 1 (grpc.health.v1.Health/Check).
 
 use bytes::Bytes;
+use gslb_data_path::protobuf::{Field, put_varint, take_field};
 use gslb_model::monitor::GrpcCheck;
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http2;
@@ -69,12 +70,7 @@ fn frame(service: &str) -> Result<Bytes, String> {
     let mut message = Vec::new();
     if !service.is_empty() {
         message.push(0x0a);
-        let mut length = service.len();
-        while length >= 0x80 {
-            message.push((length & 0x7f) as u8 | 0x80);
-            length >>= 7;
-        }
-        message.push(length as u8);
+        put_varint(service.len() as u64, &mut message);
         message.extend_from_slice(service.as_bytes());
     }
     let length = u32::try_from(message.len()).map_err(|error| error.to_string())?;
@@ -128,34 +124,11 @@ fn serving(body: &[u8]) -> Option<u64> {
     let mut rest = message.get(..length).filter(|_| compressed == 0)?;
     let mut status = 0;
     while !rest.is_empty() {
-        let key = varint(&mut rest)?;
-        match (key >> 3, key & 7) {
-            (1, 0) => status = varint(&mut rest)?,
-            (_, 0) => drop(varint(&mut rest)?),
-            (_, 2) => {
-                let length = usize::try_from(varint(&mut rest)?).ok()?;
-                rest = rest.get(length..)?;
-            }
-            (_, 1) => rest = rest.get(8..)?,
-            (_, 5) => rest = rest.get(4..)?,
-            _ => return None,
+        if let Field { number: 1, varint: Some(value), .. } = take_field(&mut rest)? {
+            status = value;
         }
     }
     Some(status)
-}
-
-/// A number of the protobuf wire format, taken off the front.
-fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let (byte, rest) = bytes.split_first()?;
-        *bytes = rest;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(value);
-        }
-    }
-    None
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! dnstap: protocol buffers in Frame Streams, with the field numbers of `dnstap.proto`.
 
 use super::{Logged, Sink, next_head, of_message, read_entry};
+use gslb_data_path::protobuf::{Field, fields};
 use std::io::{self, BufRead};
 use std::net::IpAddr;
 
@@ -34,9 +35,10 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
 
 /// With whether it is a response.
 fn of_frame(frame: &[u8]) -> Option<(Logged, bool)> {
-    let message = Fields(frame).find(|field| field.number == MESSAGE)?.bytes;
+    let message = fields(frame).find(|field| field.number == MESSAGE)?.bytes;
     let (mut kind, mut client, mut time_s, mut query, mut response) = (0, None, None, None, None);
-    for Field { number, value, bytes } in Fields(message) {
+    for Field { number, varint, bytes } in fields(message) {
+        let value = varint.unwrap_or(0);
         match number {
             TYPE => kind = value,
             QUERY_ADDRESS => {
@@ -54,44 +56,5 @@ fn of_frame(frame: &[u8]) -> Option<(Logged, bool)> {
         1 | 5 => Some((of_message(query?, client?, time_s)?, false)),
         2 | 6 => Some((of_message(response?, client?, time_s)?, true)),
         _ => None,
-    }
-}
-
-/// The fields of a protocol buffer, up to the first that is malformed.
-struct Fields<'b>(&'b [u8]);
-
-struct Field<'b> {
-    number: u64,
-    value: u64,
-    bytes: &'b [u8],
-}
-
-impl Fields<'_> {
-    fn varint(&mut self) -> Option<u64> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = *self.0.split_off_first()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(value);
-            }
-        }
-        None
-    }
-}
-
-impl<'b> Iterator for Fields<'b> {
-    type Item = Field<'b>;
-
-    fn next(&mut self) -> Option<Field<'b>> {
-        let key = self.varint()?;
-        let (value, length) = match key & 7 {
-            0 => (self.varint()?, 0),
-            1 => (0, 8),
-            2 => (0, usize::try_from(self.varint()?).ok()?),
-            5 => (0, 4),
-            _ => return None,
-        };
-        Some(Field { number: key >> 3, value, bytes: self.0.split_off(..length)? })
     }
 }
