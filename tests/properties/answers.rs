@@ -66,7 +66,7 @@ fn explained(
     let asker = Asker::Subnet { client, resolver: client };
     let mut shares: BTreeMap<String, f64> = BTreeMap::new();
     for kind in [Kind::V4, Kind::V6] {
-        let why = explain(state, places, name, (asker, kind), Lookup::OwnTable).unwrap();
+        let why = explain(state, places, name, asker, kind, Lookup::OwnTable).unwrap();
         if why.all_down.is_some() {
             return None;
         }

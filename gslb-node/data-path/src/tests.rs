@@ -84,7 +84,7 @@ pub(crate) fn explained(
     client: &str,
 ) -> Option<Explanation> {
     let asker = Asker::Source(client.parse().unwrap());
-    explain(state, places, &name.parse().unwrap(), (asker, Kind::V4), Lookup::OwnTable)
+    explain(state, places, &name.parse().unwrap(), asker, Kind::V4, Lookup::OwnTable)
 }
 
 /// A query for A records.

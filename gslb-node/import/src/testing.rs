@@ -72,9 +72,15 @@ impl Imported {
             agreed.insert(endpoint.id.clone(), Health { up, since_ms: 1 });
         }
         let (address, places) = located(client);
-        let asked = (Asker::Source(address), kind);
-        let explained =
-            explain(&state, &Arc::new(places), &name.parse().unwrap(), asked, Lookup::OwnTable);
+        let asker = Asker::Source(address);
+        let explained = explain(
+            &state,
+            &Arc::new(places),
+            &name.parse().unwrap(),
+            asker,
+            kind,
+            Lookup::OwnTable,
+        );
         let explained = explained.unwrap_or_else(|| panic!("{name}: {}", self.files[0].text));
         let is_asked = |target: &String| {
             target.parse::<IpAddr>().map_or(true, |of| of.is_ipv6() == (kind == Kind::V6))

@@ -133,7 +133,7 @@ pub(super) async fn answer(
     } else if let Some(tsig) = Tsig::of(request.as_slice())
         && answer.get(3).is_some_and(|low| u16::from(low & 0x0f) == rcode::NOTAUTH)
     {
-        tsig.answer(&mut answer, (error::BADKEY, 0), None, limit);
+        tsig.answer(&mut answer, error::BADKEY, 0, None, limit);
     }
     Some(answer)
 }

@@ -143,7 +143,7 @@ mod tests {
         write_answer(&mut plain, 0, 0, [1, 0, 0, 0]);
         let (mut first, mut last) = (plain.clone(), plain.clone());
         let sign = |bytes: &[u8]| theirs.sign(bytes);
-        let mac = tsig.answer(&mut first, (0, NOW_S), Some(&sign), usize::MAX).unwrap();
+        let mac = tsig.answer(&mut first, 0, NOW_S, Some(&sign), usize::MAX).unwrap();
         let with_middle = |bytes: &[u8]| {
             let (before, rest) = bytes.split_at(2 + mac.len());
             theirs.sign(&[before, &plain, rest].concat())

@@ -34,7 +34,7 @@ impl Authenticated {
             let mut answer = reply(message, rcode::NOTAUTH);
             let sign = |bytes: &[u8]| signer.map_or_else(Vec::new, |signer| signer.sign(bytes));
             let sign = signer.is_some().then_some(&sign as _);
-            tsig.answer(&mut answer, (code, now_s), sign, PAYLOAD.into());
+            tsig.answer(&mut answer, code, now_s, sign, PAYLOAD.into());
             answer
         };
         let state = context.cluster.state();
@@ -67,7 +67,7 @@ impl Authenticated {
     /// The same of an answer that a client takes up to a limit; none: with its signature it would be longer.
     pub(crate) fn sign_within(&self, answer: &mut Vec<u8>, limit: usize) -> Option<Vec<u8>> {
         let sign = |bytes: &[u8]| self.signer.sign(bytes);
-        self.tsig.answer(answer, (error::NONE, self.now_s), Some(&sign), limit)
+        self.tsig.answer(answer, error::NONE, self.now_s, Some(&sign), limit)
     }
 
     /// Signs a further message of an answer at a time; `last` is the signature of the one before.

@@ -91,6 +91,6 @@ fn update(labels: &[String]) -> Vec<u8> {
     let key = hmac::Key::new(hmac::HMAC_SHA256, &[0; 30]);
     // A request is signed as an answer is, but for the signature of the request in front.
     let sign = |bytes: &[u8]| hmac::sign(&key, &bytes[2..]).as_ref().to_vec();
-    tsig.answer(&mut message, (0, now_s), Some(&sign), usize::MAX).expect("it is signed");
+    tsig.answer(&mut message, 0, now_s, Some(&sign), usize::MAX).expect("it is signed");
     message
 }

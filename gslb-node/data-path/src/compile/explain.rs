@@ -161,7 +161,8 @@ pub fn explain(
     state: &State,
     places: &Arc<PlaceTable>,
     name: &DnsName,
-    (asker, kind): (Asker, Kind),
+    asker: Asker,
+    kind: Kind,
     lookup: Lookup,
 ) -> Option<Explanation> {
     let client = asker.address();

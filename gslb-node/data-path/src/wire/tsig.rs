@@ -164,7 +164,8 @@ impl Tsig {
     pub fn answer(
         &self,
         answer: &mut Vec<u8>,
-        (error, now_s): (u16, u64),
+        error: u16,
+        now_s: u64,
         sign: Option<Sign<'_>>,
         limit: usize,
     ) -> Option<Vec<u8>> {
@@ -242,7 +243,7 @@ mod tests {
         let mut message = head;
         // An answer to nothing is signed as a request, but for the empty signature in front.
         let signed = |bytes: &[u8]| sign(&bytes[2..]);
-        tsig.answer(&mut message, (0, 1_000), Some(&signed), 512).unwrap();
+        tsig.answer(&mut message, 0, 1_000, Some(&signed), 512).unwrap();
         message
     }
 
@@ -257,7 +258,7 @@ mod tests {
         assert_ne!(sign(&tsig.signed(&changed)), tsig.mac);
         let mut answer = request[..19].to_vec();
         answer[11] = 0;
-        tsig.answer(&mut answer, (error::BADTIME, 9_000), Some(&sign), 512).unwrap();
+        tsig.answer(&mut answer, error::BADTIME, 9_000, Some(&sign), 512).unwrap();
         let told = Tsig::of(&answer).unwrap();
         assert_eq!(
             (told.time_s, told.error, &told.other[..]),
@@ -265,7 +266,7 @@ mod tests {
         );
         assert_eq!(told.mac.len(), 8);
         let mut answer = request[..19].to_vec();
-        assert_eq!(tsig.answer(&mut answer, (error::BADKEY, 0), None, 60), None);
+        assert_eq!(tsig.answer(&mut answer, error::BADKEY, 0, None, 60), None);
         assert_eq!(answer.len(), 19);
     }
 

@@ -159,8 +159,7 @@ impl World {
         let places = Arc::new(PlaceTable::empty());
         let asker = Asker::Source("203.0.113.1".parse().unwrap());
         let asked = name.parse().unwrap();
-        let why =
-            explain(&self.state, &places, &asked, (asker, Kind::V4), Lookup::OwnTable).unwrap();
+        let why = explain(&self.state, &places, &asked, asker, Kind::V4, Lookup::OwnTable).unwrap();
         assert_eq!(why.all_down.is_some(), told.is_some(), "{why:?}");
         let fallback = why.fallback.into_iter();
         let (pools, fixed): (Vec<_>, Vec<_>) =

@@ -121,7 +121,7 @@ fn tell(
     let asker = resolver.map_or(subnet, Asker::Source);
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
     let lookup = features.serving.publication.current().lookup(&name);
-    let decision = decide(&state, &table, &name, (asker, kind), lookup);
+    let decision = decide(&state, &table, &name, asker, kind, lookup);
     let is_by_place = |decision: &Explanation| {
         let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
         policy.is_some_and(|policy| policy.filters.iter().any(Filter::is_by_place))
@@ -133,7 +133,7 @@ fn tell(
     };
     let with_subnet = resolver.filter(|at| decided_by == DecidedBy::Resolver && *at != client);
     let would_be = |asker| {
-        let decision = decide(&state, &table, &name, (asker, kind), lookup)?;
+        let decision = decide(&state, &table, &name, asker, kind, lookup)?;
         Some(summary(&state, &decision, &rtype))
     };
     let with_subnet = with_subnet.and_then(|_| would_be(subnet));

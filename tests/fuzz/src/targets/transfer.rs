@@ -72,7 +72,7 @@ fn check_signatures(messages: &[Vec<u8>], flags: u8) -> bool {
                 mac(&[previous, &unsigned, rest].concat())
             };
             let signature = match index {
-                0 => tsig.answer(response, (error::NONE, NOW_S), Some(&sign), usize::MAX),
+                0 => tsig.answer(response, error::NONE, NOW_S, Some(&sign), usize::MAX),
                 _ => tsig.answer_next(response, NOW_S, &sign, &previous_mac),
             };
             (previous_mac, unsigned) = (signature.unwrap(), Vec::new());

@@ -55,7 +55,7 @@ fn check_signature(input: &[u8]) -> bool {
 /// Checks that a signed response fits its size limit and has a valid signature.
 fn check_response(request_tsig: &Tsig, code: u16) {
     let mut response = request(1, header::QR | header::UPDATE, &apex(), rtype::SOA);
-    let signature = request_tsig.answer(&mut response, (code, NOW_S), Some(&mac), 512);
+    let signature = request_tsig.answer(&mut response, code, NOW_S, Some(&mac), 512);
     assert!(response.len() <= 512);
     if signature.is_some() {
         let tsig = Tsig::of(&response).expect("the response is signed");

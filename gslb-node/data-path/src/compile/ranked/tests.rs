@@ -220,7 +220,7 @@ fn compare_shares(
     let name = "www.g.example".parse().unwrap();
     let asker = Asker::Subnet { client, resolver: client };
     let [listed, per_query] = [Lookup::OwnTable, Lookup::PerQuery]
-        .map(|lookup| explain(state, places, &name, (asker, Kind::V4), lookup).unwrap());
+        .map(|lookup| explain(state, places, &name, asker, Kind::V4, lookup).unwrap());
     assert!(per_query.scope >= listed.scope);
     assert_eq!((listed.steps, listed.regions), (per_query.steps, per_query.regions));
     let Some(table) = ranked.steered[0].table.ranked() else { return };
