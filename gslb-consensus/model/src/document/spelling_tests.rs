@@ -235,3 +235,19 @@ fn a_code_of_no_country_is_a_doubt_that_an_agreed_configuration_may_have() {
     let clean = Doubts::of(&clean());
     assert!(!doubts.iter().any(|doubt| clean.has(doubt)), "{clean:?}");
 }
+
+#[test]
+fn duplicate_weight_is_rejected_at_its_second_spelling() {
+    let text = r#"regions = [{ id = "fra" }]
+[[pools]]
+id = "web"
+endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
+[pools.weights]
+fra = 2
+FRA = 1
+"#;
+    let errors = parse(text).unwrap_err().to_string();
+    let expected = r#"traffic.toml:7: pools[web].weights.FRA: "FRA" is the same key as "fra""#;
+    assert!(errors.contains(expected), "{errors}");
+    parse(&text.replace("FRA = 1", "")).unwrap();
+}

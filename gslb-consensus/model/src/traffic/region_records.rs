@@ -103,6 +103,7 @@ fn record(rtype: u16, text: &str) -> Result<Record, String> {
 /// The `records` of a name, as `{ HTTPS = "1 . alpn=h2", SRV = { fra = "0 5 5060 sip.fra.example.net" } }`.
 pub(crate) fn read(name: &Fields<'_, '_>) -> RegionRecords {
     let Some(fields) = name.table("records") else { return RegionRecords::new() };
+    fields.reject_duplicate_keys(type_number);
     let mut found = RegionRecords::new();
     for (word, value) in fields.entries() {
         // Types of questions and of the transport are no data (RFC 6895 3.1).
@@ -116,6 +117,9 @@ pub(crate) fn read(name: &Fields<'_, '_>) -> RegionRecords {
             );
             continue;
         };
+        if let Some(regions) = fields.entry_table(word) {
+            regions.reject_duplicate_keys(|id| id.parse::<RegionId>().ok());
+        }
         let read = match value {
             DeValue::Table(regions) => {
                 let region = |(id, value): (&toml::Spanned<_>, &toml::Spanned<DeValue<'_>>)| {
@@ -214,6 +218,21 @@ endpoints = [
         assert_eq!(https.rdata, b"\0\x01\0\0\x01\0\x03\x02h2");
         assert!(https.has_v4_hint && !https.has_v6_hint);
         assert!(of("SRV", "iad")[0].rdata.ends_with(b"\x01i\x07example\x03net\0"));
+    }
+
+    #[test]
+    fn duplicate_type_or_region_is_rejected_with_its_line() {
+        for (records, message) in [
+            (r#"{ https = "1 .", HTTPS = "2 ." }"#, r#""HTTPS" is the same key as "https""#),
+            (r#"{ HTTPS = "1 .", TYPE65 = "2 ." }"#, r#""TYPE65" is the same key as "HTTPS""#),
+            (
+                r#"{ HTTPS = { FRA = "1 .", fra = "2 .", iad = "1 ." } }"#,
+                r#""fra" is the same key as "FRA""#,
+            ),
+        ] {
+            let error = config(records).unwrap_err();
+            assert!(error.contains("line 3: ") && error.contains(message), "{records}: {error}");
+        }
     }
 
     #[test]

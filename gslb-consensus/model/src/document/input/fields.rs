@@ -166,6 +166,7 @@ impl<'a, 't> Fields<'a, 't> {
         T: FromStr<Err: Display> + Ord,
     {
         let Some(table) = self.table(key) else { return BTreeMap::new() };
+        table.reject_duplicate_keys(|name| name.parse::<T>().ok());
         let mut found = BTreeMap::new();
         for (name, value) in table.table {
             let name: &str = name.get_ref();
@@ -265,6 +266,30 @@ impl<'a, 't> Fields<'a, 't> {
     /// The values of a table whose keys are up to whoever writes it.
     pub fn entries(&self) -> impl Iterator<Item = (&'a str, &'a DeValue<'t>)> {
         self.table.iter().map(|(key, value)| (&**key.get_ref(), value.get_ref()))
+    }
+
+    /// Returns the value of a key from [`Self::entries`], or `None` if it is not a table.
+    pub(crate) fn entry_table(&self, key: &str) -> Option<Self> {
+        let value = self.table.get(key)?;
+        let table = value.get_ref().as_table()?;
+        Some(Self::new(self.reading, table, Some(value.span().start), self.path(key)))
+    }
+
+    /// Records an error for each key that `parse` maps to the same value as an earlier key, such as `fra` after `FRA`.
+    pub(crate) fn reject_duplicate_keys<K: Ord>(&self, parse: impl Fn(&str) -> Option<K>) {
+        let mut keys: Vec<_> = self.table.keys().collect();
+        keys.sort_by_key(|key| key.span().start);
+        let mut spellings = BTreeMap::new();
+        for key in keys {
+            let key: &str = key.get_ref();
+            let Some(parsed) = parse(key) else { continue };
+            if let Some(earlier) = spellings.insert(parsed, key) {
+                self.fault(
+                    key,
+                    format!("{key:?} is the same key as {earlier:?}: remove one of them"),
+                );
+            }
+        }
     }
 
     /// The texts of an array, each read, or a single text; none if the field is not there.
