@@ -1,5 +1,6 @@
 //! The selection and input of the screen, and its keys.
 
+use crate::CtlError;
 use crate::change::ChangeForm;
 use gslb_model::document::units::parse_ms;
 use gslb_model::limits::WEIGHT_MAX;
@@ -50,7 +51,24 @@ pub(super) enum Mode {
     Type(Field),
     /// Reading what a change would do; Enter makes it.
     Confirm(Vec<String>),
-    Read(Vec<String>),
+    Read(Topic, Vec<String>),
+}
+
+impl Mode {
+    /// Returns the mode that displays `error`.
+    pub(super) fn from_error(error: &CtlError) -> Self {
+        Self::Read(Topic::Error, error.to_string().lines().map(str::to_owned).collect())
+    }
+}
+
+/// The kind of text that [`Mode::Read`] displays.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Topic {
+    Waiting,
+    Error,
+    Refused,
+    Result,
+    Explanation,
 }
 
 /// What a key asks for.
@@ -92,7 +110,7 @@ impl Board {
         }
         match (&self.mode, key.code) {
             (Mode::Look, code) => return self.choose(code, regions),
-            (_, KeyCode::Esc) | (Mode::Read(_), _) => self.mode = Mode::Look,
+            (_, KeyCode::Esc) | (Mode::Read(..), _) => self.mode = Mode::Look,
             (Mode::Type(field), KeyCode::Enter) => return self.entered(*field),
             (Mode::Type(_), KeyCode::Char(c)) => {
                 if std::mem::take(&mut self.is_proposed) {
@@ -227,7 +245,7 @@ mod tests {
         assert!(matches!(typed(&mut board, "<<\nINC-1\n"), Wish::Preview));
         assert_eq!((&*board.form.weight, &*board.form.reason), ("99", "INC-1"));
         // The cluster refuses it: the next try proposes the same reason.
-        board.mode = Mode::Read(Vec::new());
+        board.mode = Mode::Read(Topic::Refused, Vec::new());
         assert!(matches!(typed(&mut board, "!jd\n\n"), Wish::Preview));
         assert_eq!((&*board.form.region, &*board.form.reason), ("iad", "INC-1"));
     }

@@ -1,6 +1,6 @@
 //! Runs the screen: keys and the clock on one side, the cluster on the other.
 
-use super::board::{Board, Mode, Wish};
+use super::board::{Board, Mode, Topic, Wish};
 use super::facts::{Days, Facts, days, look};
 use super::screen::{draw, in_order};
 use crate::change::ChangeForm;
@@ -135,7 +135,8 @@ async fn show(
                     wish => {
                         let (form, asked) = (board.form.clone(), board.asked.clone());
                         wished = Some(Box::pin(fulfil(client, wish, form, asked)));
-                        board.mode = Mode::Read(vec!["waiting for the cluster; q quits".to_owned()]);
+                        let lines = vec!["waiting for the cluster; q quits".to_owned()];
+                        board.mode = Mode::Read(Topic::Waiting, lines);
                     }
                 }
             }
@@ -164,7 +165,7 @@ async fn fulfil(client: &Client, wish: Wish, form: ChangeForm, of: [String; 2]) 
         Wish::Make => make(client, &form).await,
         _ => explain(client, of).await,
     };
-    asked.unwrap_or_else(|error| Mode::Read(error.to_string().lines().map(str::to_owned).collect()))
+    asked.unwrap_or_else(|error| Mode::from_error(&error))
 }
 
 async fn preview(client: &Client, form: &ChangeForm) -> Result<Mode> {
@@ -177,14 +178,17 @@ async fn preview(client: &Client, form: &ChangeForm) -> Result<Mode> {
     lines.extend(plan.notes);
     let Some(why) = plan.refused else { return Ok(Mode::Confirm(lines)) };
     lines.extend(why.lines().map(str::to_owned));
-    Ok(Mode::Read(lines))
+    Ok(Mode::Read(Topic::Refused, lines))
 }
 
 async fn make(client: &Client, form: &ChangeForm) -> Result<Mode> {
     let request = form.request().map_err(CtlError::Usage)?;
     let applied: Applied = client.change(&request).await?;
     let done = format!("{}: done at revision {}", form.title(), applied.revision);
-    Ok(Mode::Read(vec![done, format!("To undo it: gslbctl undo {}", applied.revision)]))
+    Ok(Mode::Read(
+        Topic::Result,
+        vec![done, format!("To undo it: gslbctl undo {}", applied.revision)],
+    ))
 }
 
 async fn explain(client: &Client, [name, of]: [String; 2]) -> Result<Mode> {
@@ -196,5 +200,5 @@ async fn explain(client: &Client, [name, of]: [String; 2]) -> Result<Mode> {
         lines.extend(step.regions.iter().map(|of| format!("  {}: {}", of.region, of.why)));
     }
     lines.extend(reply.records);
-    Ok(Mode::Read(lines))
+    Ok(Mode::Read(Topic::Explanation, lines))
 }

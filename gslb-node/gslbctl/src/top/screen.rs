@@ -1,6 +1,6 @@
 //! Draws the facts, and what is typed.
 
-use super::board::{Board, Mode};
+use super::board::{Board, Mode, Topic};
 use super::facts::Facts;
 use crate::print::{minute, wrap};
 use crate::show::events::Kind;
@@ -56,7 +56,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, board: &Board, facts: &Facts) {
     draw_regions(frame, table, board, facts);
     match &board.mode {
         Mode::Confirm(lines) => draw_text(frame, rest, " Preview ", lines),
-        Mode::Read(lines) => draw_text(frame, rest, " Explain ", lines),
+        Mode::Read(topic, lines) => draw_text(frame, rest, title(*topic), lines),
         Mode::Look | Mode::Type(_) => draw_news(frame, rest, facts),
     }
     frame.render_widget(Paragraph::new(foot_line(board)), foot);
@@ -131,6 +131,16 @@ fn colour(state: HealthState) -> Color {
     }
 }
 
+fn title(topic: Topic) -> &'static str {
+    match topic {
+        Topic::Waiting => " Waiting ",
+        Topic::Error => " Error ",
+        Topic::Refused => " Refused ",
+        Topic::Result => " Result ",
+        Topic::Explanation => " Explain ",
+    }
+}
+
 fn draw_text(frame: &mut Frame<'_>, area: Rect, title: &str, lines: &[String]) {
     let lines: Vec<Line<'_>> = lines.iter().map(|line| Line::from(line.as_str())).collect();
     let block = Block::bordered().title(title).border_style(DIM);
@@ -175,6 +185,20 @@ fn foot_line(board: &Board) -> Line<'static> {
             },
         ]),
         Mode::Confirm(_) => Line::styled("Enter: make this change   Esc: cancel", BOLD),
-        Mode::Read(_) => Line::styled("any key: back", DIM),
+        Mode::Read(..) => Line::styled("any key: back", DIM),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CtlError;
+
+    #[test]
+    fn error_is_not_titled_as_an_explanation() {
+        let mode = Mode::from_error(&CtlError::Usage("no such region".to_owned()));
+        let Mode::Read(topic, lines) = mode else { panic!("the error is not displayed") };
+        assert_eq!(title(topic), " Error ");
+        assert!(lines.concat().contains("no such region"), "{lines:?}");
     }
 }
