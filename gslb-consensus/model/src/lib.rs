@@ -36,7 +36,7 @@ pub mod stored;
 mod traffic;
 pub mod zone;
 
-pub use dns::{name, record, server_address, signing};
+pub use dns::{name, record, server_address, signing, wire_name};
 pub use error as fault;
 pub use traffic::{
     all_down, endpoint, load_limits, looked_up, policy, pool, region, region_records, share,

@@ -7,4 +7,4 @@ pub mod name;
 pub mod record;
 pub mod server_address;
 pub mod signing;
-pub(crate) mod wire_name;
+pub mod wire_name;

@@ -42,7 +42,7 @@ pub(crate) fn is_whole(wire: &[u8]) -> bool {
 }
 
 /// Canonical order of RFC 4034 6.1: by labels from the right.
-pub(crate) fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
+pub fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
     // Most names that are compared stand beside each other.
     if let (Some((mine, above)), Some((theirs, above_theirs))) = (first(one), first(other))
         && above == above_theirs
@@ -64,7 +64,7 @@ pub(crate) fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
 }
 
 /// Whether `name` is `zone` or lies below it.
-pub(crate) fn is_in(name: &[u8], zone: &[u8]) -> bool {
+pub fn is_in(name: &[u8], zone: &[u8]) -> bool {
     let mut rest = name;
     while rest.len() > zone.len() {
         let Some((length, tail)) = rest.split_first() else { return false };

@@ -64,12 +64,12 @@ const NOT_THESE: [u16; 14] = [
     rtype::DS,
     rtype::CDS,
     // RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM and CDNSKEY: the cluster has its own.
-    46,
-    47,
-    48,
-    50,
-    51,
-    60,
+    rtype::RRSIG,
+    rtype::NSEC,
+    rtype::DNSKEY,
+    rtype::NSEC3,
+    rtype::NSEC3PARAM,
+    rtype::CDNSKEY,
 ];
 
 /// Most bytes of the records of one type, all regions together: with them an answer still fits into a message.

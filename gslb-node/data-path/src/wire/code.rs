@@ -1,41 +1,6 @@
 //! The numbers of the DNS registries that this program names.
 
-pub mod rtype {
-    pub const A: u16 = 1;
-    pub const NS: u16 = 2;
-    pub const CNAME: u16 = 5;
-    pub const SOA: u16 = 6;
-    pub const PTR: u16 = 12;
-    /// Used for ANY at names that have nothing else (RFC 8482).
-    pub const HINFO: u16 = 13;
-    pub const MX: u16 = 15;
-    pub const TXT: u16 = 16;
-    pub const AAAA: u16 = 28;
-    pub const SRV: u16 = 33;
-    /// An alias for all below a name (RFC 6672).
-    pub const DNAME: u16 = 39;
-    pub const OPT: u16 = 41;
-    /// Delegation signer: it lives at the parent's side of a cut.
-    pub const DS: u16 = 43;
-    pub const RRSIG: u16 = 46;
-    pub const NSEC: u16 = 47;
-    pub const DNSKEY: u16 = 48;
-    pub const CDS: u16 = 59;
-    pub const CDNSKEY: u16 = 60;
-    pub const NSEC3: u16 = 50;
-    pub const NSEC3PARAM: u16 = 51;
-    pub const SVCB: u16 = 64;
-    /// Service binding of HTTPS; browsers ask it with every A.
-    pub const HTTPS: u16 = 65;
-    /// Key negotiation: the first of the types that mean an operation, not data.
-    pub const TKEY: u16 = 249;
-    pub const TSIG: u16 = 250;
-    pub const IXFR: u16 = 251;
-    /// Full transfer: the last of the types that mean an operation.
-    pub const AXFR: u16 = 252;
-    /// Any type (RFC 8482: one RRset is enough).
-    pub const ANY: u16 = 255;
-}
+pub use gslb_model::record::rtype;
 
 pub mod class {
     pub const IN: u16 = 1;

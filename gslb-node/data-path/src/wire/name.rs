@@ -3,7 +3,7 @@
 //! A length byte is at most 63 and so below `A`: a whole name, length bytes included, can be
 //! lower-cased eight bytes at a time without looking at its labels.
 
-use std::cmp::Ordering;
+pub use gslb_model::wire_name::{compare as canonical_cmp, is_in as is_at_or_under};
 
 /// The longest name, its root byte included (RFC 1035 2.3.4).
 pub const MAX_LENGTH: usize = 255;
@@ -92,15 +92,6 @@ pub fn hash(name: &[u8], seed: u64) -> u64 {
     finish(hash, last_word(tail), name.len())
 }
 
-/// Compares two lower-cased names in canonical order: by labels, from the right (RFC 4034 6.1).
-pub fn canonical_cmp(a: &[u8], b: &[u8]) -> Ordering {
-    if a == b {
-        return Ordering::Equal;
-    }
-    let (labels_a, labels_b) = (Labels::of(a), Labels::of(b));
-    labels_a.last_first(a).cmp(labels_b.last_first(b))
-}
-
 pub const SORT_KEY: usize = 2 * MAX_LENGTH;
 
 /// A key of a lower-cased name: keys compare byte by byte as names do in canonical order.
@@ -133,34 +124,6 @@ pub fn sort_key<'k>(name: &[u8], key: &'k mut [u8; SORT_KEY]) -> &'k [u8] {
     key.get(begin..).unwrap_or_default()
 }
 
-/// Where the labels of a name start.
-struct Labels {
-    starts: [u8; MAX_LENGTH / 2 + 1],
-    count: usize,
-}
-
-impl Labels {
-    fn of(name: &[u8]) -> Self {
-        let mut labels = Self { starts: [0; MAX_LENGTH / 2 + 1], count: 0 };
-        for (start, rest) in labels.starts.iter_mut().zip(ancestry(name)) {
-            if rest.len() <= 1 {
-                break;
-            }
-            *start = (name.len() - rest.len()) as u8;
-            labels.count += 1;
-        }
-        labels
-    }
-
-    fn last_first<'n>(&self, name: &'n [u8]) -> impl Iterator<Item = &'n [u8]> {
-        let starts = self.starts.iter().take(self.count).rev();
-        starts.filter_map(move |start| {
-            let (length, rest) = name.get(usize::from(*start)..)?.split_first()?;
-            rest.get(..usize::from(*length))
-        })
-    }
-}
-
 /// The name without its first label; `None` for the root.
 #[inline]
 pub fn parent(name: &[u8]) -> Option<&[u8]> {
@@ -179,12 +142,6 @@ pub fn ancestry(name: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// How many labels the name has, the root not counted.
 pub fn labels(name: &[u8]) -> usize {
     ancestry(name).count().saturating_sub(1)
-}
-
-/// Whether `name` is `ancestor` or lies below it.
-pub fn is_at_or_under(name: &[u8], ancestor: &[u8]) -> bool {
-    name.len() >= ancestor.len()
-        && ancestry(name).find(|n| n.len() <= ancestor.len()).is_some_and(|n| n == ancestor)
 }
 
 /// The length of the uncompressed name at the start of `bytes`, its root byte included.
@@ -255,6 +212,7 @@ mod tests {
     use super::*;
     use crate::tests::name;
     use proptest::prelude::*;
+    use std::cmp::Ordering;
 
     proptest! {
         #[test]
