@@ -1,45 +1,17 @@
 //! The words of zone files (RFC 1035 5.1), as far as the additions of the daemons need them read.
 
 use gslb_model::DnsName;
+use gslb_model::zone::read::take_entry;
 
 /// Most bytes of one string of a TXT record.
 const STRING_MAX: usize = 255;
 
 /// Takes the words of one entry off `rest`, with their quotes and escapes; parentheses carry it over lines.
 pub(crate) fn words_of<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, &'static str> {
-    let (mut words, mut depth) = (Vec::new(), 0_usize);
-    while let Some(first) = rest.chars().next() {
-        let length = match first {
-            ';' => rest.find('\n').unwrap_or(rest.len()),
-            c if c.is_whitespace() || c == '(' || c == ')' => c.len_utf8(),
-            _ => word_length(rest)?,
-        };
-        let (word, after) = rest.split_at(length);
-        *rest = after;
-        match first {
-            '\n' if depth == 0 => break,
-            '(' => depth += 1,
-            ')' => depth = depth.saturating_sub(1),
-            c if c == ';' || c.is_whitespace() => {}
-            _ => words.push(word),
-        }
-    }
-    if depth > 0 { Err("a '(' is not closed") } else { Ok(words) }
-}
-
-/// A word that starts with a quote ends with the next; others may have quotes in them, as `alpn="h2"`.
-fn word_length(text: &str) -> Result<usize, &'static str> {
-    let (mut chars, mut is_quoted) = (text.char_indices(), false);
-    while let Some((at, c)) = chars.next() {
-        match c {
-            '\\' => drop(chars.next()),
-            '"' if is_quoted => return Ok(at + 1),
-            '"' => is_quoted = true,
-            c if !is_quoted && (c.is_whitespace() || "();".contains(c)) => return Ok(at),
-            _ => {}
-        }
-    }
-    if is_quoted { Err("a '\"' is not closed") } else { Ok(text.len()) }
+    take_entry(rest).map_err(|mark| match mark {
+        '(' => "a '(' is not closed",
+        _ => "a '\"' is not closed",
+    })
 }
 
 /// Resolves `\X` and `\DDD`.

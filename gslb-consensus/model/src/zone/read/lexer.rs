@@ -1,6 +1,7 @@
 //! Cuts the text of a zone file into entries and their words (RFC 1035 5.1).
 
 use std::fmt::{self, Write as _};
+use std::ops::Range;
 
 /// One word of an entry, as it stands in the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +46,31 @@ pub(in crate::zone) struct Lexer<'t> {
     text: &'t [u8],
     at: usize,
     line: u32,
+}
+
+/// Removes one entry from `rest`, and returns its words with their quotes and escapes. `alpn="h2"` is one word.
+///
+/// # Errors
+/// Returns the quote or parenthesis that is not closed.
+pub fn take_entry<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, char> {
+    let text = *rest;
+    let (mut lexer, mut words) = (Lexer::new(text.as_bytes()), Vec::new());
+    lexer.entry(&mut words).map_err(|open| open.mark)?;
+    let mut spans: Vec<Range<usize>> = Vec::new();
+    let mut follows_unquoted = false;
+    for word in words {
+        // Each word is a slice of `text`, without its quotes.
+        let start = word.raw.as_ptr().addr() - text.as_ptr().addr();
+        let quote = usize::from(word.is_quoted);
+        let end = start + word.raw.len() + quote;
+        match spans.last_mut() {
+            Some(span) if word.is_joined && follows_unquoted => span.end = end,
+            _ => spans.push(start - quote..end),
+        }
+        follows_unquoted = !word.is_quoted;
+    }
+    *rest = text.get(lexer.at..).unwrap_or_default();
+    Ok(spans.into_iter().filter_map(|span| text.get(span)).collect())
 }
 
 /// Whether a byte may end a word that stands in no quotes, or is a backslash; the last three begin white space
@@ -228,5 +254,14 @@ mod tests {
         assert_eq!(cut("a A 1.2.3.4\nb TXT ( x\n"), open(2, '('));
         assert_eq!(cut("b TXT \"x\n"), open(1, '"'));
         assert_eq!(cut("b TXT \"x\\"), open(1, '"'));
+    }
+
+    #[test]
+    fn take_entry_keeps_quotes_and_joins_parameters() {
+        let mut rest = "a ( alpn=\"h2\" ; comment\n \"x y\"\"\" )\nb";
+        assert_eq!(take_entry(&mut rest).unwrap(), ["a", "alpn=\"h2\"", "\"x y\"", "\"\""]);
+        assert_eq!(rest, "b");
+        assert_eq!(take_entry(&mut "a ( b"), Err('('));
+        assert_eq!(take_entry(&mut "a \"b"), Err('"'));
     }
 }

@@ -15,6 +15,7 @@ mod lexer;
 mod reader;
 
 pub use generate::GenerateBudget;
+pub use lexer::take_entry;
 pub use reader::{AliasLine, Line, ReadZone, Sought, ZoneText, lines_of, read, read_all};
 
 pub(crate) use head::ALIAS;
