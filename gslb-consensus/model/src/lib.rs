@@ -31,6 +31,7 @@ pub mod latency;
 pub mod limits;
 pub mod moment;
 pub mod monitor;
+pub mod percent;
 #[doc(hidden)]
 pub mod stored;
 mod traffic;

@@ -1,5 +1,6 @@
 //! What clients get now, as `status`, `top`, the console and the metrics show it.
 
+use gslb_model::percent::Rounding;
 use serde::{Deserialize, Serialize};
 
 /// How good it is, from the best to the worst.
@@ -73,6 +74,5 @@ impl ClientsNow {
 
 /// With a digit behind the point where it says something.
 pub fn percent(part: f64) -> String {
-    let digits = usize::from(part < 10.0 && part.fract() != 0.0 || part > 99.0 && part < 100.0);
-    format!("{part:.digits$} %")
+    Rounding::TenthsNearLimits.format(part)
 }

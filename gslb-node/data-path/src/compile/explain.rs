@@ -16,6 +16,7 @@ use gslb_api::{
     Explanation,
 };
 use gslb_model::limits::ANSWERS_MAX;
+use gslb_model::percent::format_per_mille;
 use gslb_model::{DnsName, EndpointId, Failover, Filter, Policy, Region, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
 use std::collections::BTreeSet;
@@ -290,20 +291,19 @@ fn stage_notes(view: &PoolView, policy: Option<&Policy>, failover: &Failover) ->
             .filter_map(|region| Some(view.regions.get(region)?.id.as_str()))
             .collect();
         (kept < WHOLE).then(|| {
-            let (ids, needs, kept) = (ids.join(" and "), stage.needs, percent(kept));
+            let (ids, needs, kept) = (ids.join(" and "), stage.needs, format_per_mille(kept));
             format!("{ids}: {up} endpoints are up, and the tier needs {needs}: ")
                 + &format!("it keeps {kept} of its traffic")
         })
     });
     let mut notes: Vec<String> = lacking.collect();
     if failover.trickle > 0 {
-        notes.push(format!("{} always go to the next tier (trickle)", percent(failover.trickle)));
+        notes.push(format!(
+            "{} always go to the next tier (trickle)",
+            format_per_mille(failover.trickle)
+        ));
     }
     notes
-}
-
-fn percent(per_mille: u16) -> String {
-    format!("{}.{} %", per_mille / 10, per_mille % 10)
 }
 
 /// Why a region of a pool is out or keeps only part of its traffic.
@@ -318,7 +318,7 @@ fn against(state: &State, view: &PoolView, position: usize) -> Option<String> {
     }
     let reasons: Vec<String> =
         state.reductions(&pool.id, region).map(|(cause, _)| cause.to_string()).collect();
-    let keeps = format!("keeps {} of its traffic", percent(status.kept));
+    let keeps = format!("keeps {} of its traffic", format_per_mille(status.kept));
     (status.kept < WHOLE).then(|| format!("{keeps}: {}", reasons.join(" and ")))
 }
 

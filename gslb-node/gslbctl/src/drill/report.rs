@@ -5,6 +5,7 @@ use crate::read::{Read, tell_age};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{DrillReport, DrillStep, DrillsReply};
+use gslb_model::percent::format_per_mille;
 use gslb_state::drill::End;
 use std::collections::BTreeMap;
 
@@ -105,7 +106,11 @@ fn facts(drill: &DrillReport) -> Vec<String> {
             end.how,
             end.why
         ),
-        None => format!("now      {}, traffic at {}", drill.phase, percent(drill.kept_per_mille)),
+        None => format!(
+            "now      {}, traffic at {}",
+            drill.phase,
+            format_per_mille(drill.kept_per_mille)
+        ),
     });
     if drill.record > 0 {
         lines.push(format!("audit    record {} of the audit trail has its hash", drill.record));
@@ -118,7 +123,7 @@ fn steps(drill: &DrillReport) -> Table {
         Table::new(&["STEP", "AFTER", "TRAFFIC", "REVISION", "SERVED", "BY"]).spare(&["REVISION"]);
     for (number, step) in drill.steps.iter().enumerate() {
         let after = span(step.at_ms.saturating_sub(drill.started_ms));
-        let traffic = percent(step.kept_per_mille);
+        let traffic = format_per_mille(step.kept_per_mille);
         let slowest = step.served_ms.values().max();
         let served = slowest.map_or_else(|| "-".to_owned(), |ms| format!("+{ms} ms"));
         let by = step.served_ms.keys().map(String::as_str).collect::<Vec<_>>().join(" ");
@@ -138,7 +143,10 @@ fn chart(drill: &DrillReport) -> Vec<String> {
         for (position, (region, share)) in step.shares.iter().enumerate() {
             let head = if position == 0 { format!("{:>3}", number + 1) } else { "   ".to_owned() };
             let bar = "#".repeat((usize::from(*share) * CHART).div_ceil(1_000));
-            lines.push(format!("{head} {region:width$} |{bar:CHART$}| {}", percent(*share)));
+            lines.push(format!(
+                "{head} {region:width$} |{bar:CHART$}| {}",
+                format_per_mille(*share)
+            ));
         }
     }
     lines
@@ -148,7 +156,7 @@ fn chart(drill: &DrillReport) -> Vec<String> {
 pub(super) fn shares(shares: &BTreeMap<String, u16>) -> String {
     let mut sorted: Vec<_> = shares.iter().collect();
     sorted.sort_by_key(|(_, share)| std::cmp::Reverse(**share));
-    let one = |(region, share): (&String, &u16)| format!("{region} {}", percent(*share));
+    let one = |(region, share): (&String, &u16)| format!("{region} {}", format_per_mille(*share));
     sorted.into_iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
@@ -158,10 +166,6 @@ pub(super) fn about(drill: &DrillReport) -> String {
         (None, Some(pool)) => format!("pool {pool} in {}", drill.region),
         (None, None) => format!("region {}", drill.region),
     }
-}
-
-pub(super) fn percent(per_mille: u16) -> String {
-    format!("{}.{} %", per_mille / 10, per_mille % 10)
 }
 
 #[cfg(test)]

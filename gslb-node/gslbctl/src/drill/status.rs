@@ -1,11 +1,12 @@
 //! `gslbctl drill status`.
 
-use super::report::{about, percent};
+use super::report::about;
 use crate::print::{Cell, Output, Table, Tone, ago, span};
 use crate::read::{Read, tell_age};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::DrillsReply;
+use gslb_model::percent::format_per_mille;
 
 /// Show running drills and their progress.
 #[derive(Debug, Args)]
@@ -39,7 +40,7 @@ fn tell(reply: &DrillsReply, o: Output) {
             .spare(&["ABORT IF", "WHO"]);
     for drill in &reply.running {
         let (about, phase) = (about(drill), Cell::new(Tone::Warn, drill.phase.as_str()));
-        let traffic = percent(drill.kept_per_mille);
+        let traffic = format_per_mille(drill.kept_per_mille);
         let back = span(drill.ends_ms.map_or(0, |at| at.saturating_sub(reply.now_ms)));
         let (abort, who) = (drill.abort_if.as_deref().unwrap_or("-"), &drill.owner);
         table.row(&[&drill.id, &about, &phase, &traffic, &back, &abort, who, &drill.reason]);

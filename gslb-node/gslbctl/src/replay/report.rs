@@ -7,6 +7,7 @@ use crate::print::{Cell, Output, Table, Tone, count, span};
 use geo::Prefix;
 use gslb_data_path::wire::code::rcode;
 use gslb_model::DnsName;
+use gslb_model::percent::Rounding;
 use gslb_model::zone::type_word;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -214,7 +215,7 @@ fn number(queries: u64) -> String {
 }
 
 fn percent(part: u64, whole: u64) -> String {
-    format!("{:.1} %", 100.0 * part as f64 / whole.max(1) as f64)
+    Rounding::Tenths.format(100.0 * part as f64 / whole.max(1) as f64)
 }
 
 impl Report {

@@ -10,6 +10,7 @@ use crate::capacity::projection::after;
 use crate::control::status::clients::clients_now;
 use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
+use gslb_model::percent::Rounding;
 use gslb_model::{Pool, RegionId};
 use gslb_state::{Checks, Command, OverrideKind, OverrideTarget, Proposal, Revision, State};
 use jiff::Timestamp;
@@ -280,9 +281,7 @@ fn why_out(state: &State, region: &RegionId) -> String {
 }
 
 fn percent(part: f64) -> String {
-    let percent = part * 100.0;
-    let digits = usize::from(percent < 9.95 && (percent - percent.round()).abs() > 0.05);
-    format!("{percent:.digits$} %")
+    Rounding::TenthsIfSmall.format(part * 100.0)
 }
 
 #[cfg(test)]
