@@ -1,7 +1,7 @@
-//! How long tables take to build, and a look-up to answer: `cargo bench -p geo [-- FILE.mmdb...]`.
+//! Measures table build times and lookup latency: `cargo bench -p geo [-- FILE.mmdb...]`.
 //!
-//! Without files a database of the size of GeoLite2-City is made up: 3.5 M networks of IPv4, 2 M of
-//! IPv6, 100,000 positions.
+//! Without file arguments, the benchmark generates a database of the size of GeoLite2-City: 3.5 M IPv4 networks, 2 M
+//! IPv6 networks and 100,000 locations.
 
 #![allow(clippy::expect_used, reason = "a bench may end early")]
 
@@ -13,7 +13,7 @@ use std::time::Instant;
 #[path = "tables/made_up.rs"]
 mod made_up;
 
-/// Runs `work` and tells how long it took.
+/// Runs `work` and prints the elapsed time.
 fn timed<T>(what: &str, work: impl FnOnce() -> T) -> T {
     let begin = Instant::now();
     let result = work();
@@ -21,7 +21,7 @@ fn timed<T>(what: &str, work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Times look-ups of pseudo-random addresses.
+/// Prints the mean time of a lookup over pseudo-random addresses.
 fn look_up(what: &str, address: impl Fn(u64) -> IpAddr, ask: impl Fn(IpAddr) -> u16) {
     const LOOKUPS: u32 = 4_000_000;
     let mut seed = 1u64;
@@ -33,12 +33,12 @@ fn look_up(what: &str, address: impl Fn(u64) -> IpAddr, ask: impl Fn(IpAddr) -> 
     println!("{what:<44} {:>10.1} ns", begin.elapsed().as_secs_f64() * 1e9 / f64::from(LOOKUPS));
 }
 
-/// Builds and asks one table.
+/// Builds a class table from the GeoIP table, and prints memory use and lookup times.
 fn measure(places: &PlaceTable) {
     let (v4, v6) = places.ranges();
     println!("{}: {v4} + {v6} ranges, {} places", places.edition().label, places.places().len());
     println!("{:<44} {:>10.1} MB", "  memory of places", places.memory_bytes() as f64 / 1e6);
-    // Nine classes by longitude: as far apart as regions are.
+    // Nine classes by longitude, which approximates the spacing of real regions.
     let class = |place: &Place| place.location.map_or(9, |p| (p.lon() as i16 + 180) as u16 / 40);
     let table = timed("  classes built", || ClassTable::build(places, class));
     println!("{:<44} {:>10.1} MB", "  memory of classes", table.memory_bytes() as f64 / 1e6);

@@ -9,29 +9,29 @@ use std::sync::OnceLock;
 /// An object that work is attributed to.
 #[derive(Clone, Copy)]
 pub struct Object<'a> {
-    /// The kind of object as users call it, such as `zone`.
+    /// The user-facing name of the object's kind, such as `zone`.
     pub kind: &'static str,
     /// The name of the object.
     pub name: &'a dyn Display,
 }
 
-/// What a computation reports at a checkpoint.
+/// An event that a computation reports at a checkpoint.
 #[derive(Clone, Copy)]
 pub enum Event<'a> {
     /// One more step of a loop begins.
     Step,
     /// Up to this many bytes will be allocated before the next checkpoint.
     Reserve(u64),
-    /// The work until the next such event is for these objects.
+    /// All work until the next `Begin` event is attributed to these objects.
     Begin(&'a [Object<'a>]),
 }
 
-/// Receives the events of all threads, each on the thread that reports it.
+/// A callback that receives the checkpoint events of all threads. It runs on the thread that reports the event.
 pub type Hook = fn(Event<'_>);
 
 static HOOK: OnceLock<Hook> = OnceLock::new();
 
-/// Installs the hook of the process. Later calls have no effect.
+/// Installs the process-wide checkpoint hook. Later calls have no effect.
 pub fn set_hook(hook: Hook) {
     HOOK.get_or_init(|| hook);
 }

@@ -1,37 +1,37 @@
-//! Why place data cannot be loaded.
+//! Errors from loading GeoIP databases.
 
 use std::fmt;
 use std::io;
 
-/// Why place data cannot be loaded: which file, and what is wrong with it.
+/// An error from loading a GeoIP database, with the file name and the cause.
 #[derive(Debug)]
 pub struct LoadError {
-    /// The file, as it was given.
+    /// The file name as passed by the caller.
     pub file: String,
-    /// What is wrong.
+    /// The cause of the error.
     pub fault: LoadFault,
 }
 
-/// What is wrong with a file of place data.
+/// The reason why a GeoIP database file cannot be loaded.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum LoadFault {
-    /// It cannot be read.
+    /// The file cannot be read.
     Read(io::Error),
-    /// It is larger than this many bytes.
+    /// The file exceeds the size limit, given in bytes.
     TooLarge(u64),
-    /// It is no MaxMind DB file, or cut short.
+    /// The file is not a MaxMind DB file, or is truncated.
     Format(String),
-    /// Its search tree has more networks than nodes allow: a corrupt tree.
+    /// The search tree is corrupt: it yields more networks than its node count allows.
     Tree,
     /// The record of a network cannot be decoded.
     Record {
         /// The first address of the network.
         address: std::net::IpAddr,
-        /// What the decoder says.
+        /// The decoder's error message.
         reason: String,
     },
-    /// It is sound, but says nothing of places: its type, and the names of its fields.
+    /// The file is valid but contains no locations. The string lists the database type and its field names.
     NoPlaces(String),
 }
 

@@ -1,4 +1,4 @@
-//! Address -> place -> class.
+//! Maps IP addresses to locations, and locations to classes.
 //!
 //! ```text
 //!   MaxMind DB files --load--> PlaceTable <--builtin-- data/*.gz
@@ -12,13 +12,12 @@
 //!                                         -- class_of_subnet(address, length) --> class, scope
 //! ```
 //!
-//! A [`Locator`] needs no table of its own: it returns the place and the network of a client, for callers that classify
-//! each query.
+//! A [`Locator`] needs no class table. It returns a client's location and network, for callers that classify each query
+//! themselves.
 //!
-//! A **place** is what an address maps to; a **class** is a set of places that one map treats
-//! alike, a number that the caller gives out. All address space is held as sorted runs (`runs`);
-//! look-ups never allocate. Distances are in [`distance`], the ways to name places in a rule in
-//! [`selector`].
+//! A **place** is the location that an address maps to. A **class** is a set of locations that the caller treats alike,
+//! identified by a number that the caller assigns. The whole address space is stored as sorted ranges (`runs`), and
+//! lookups never allocate. [`distance`] computes distances, and [`selector`] matches locations in rules.
 
 #![warn(missing_docs)]
 

@@ -1,4 +1,4 @@
-//! Looks clients up in tables that many maps share.
+//! Looks up clients in GeoIP and network tables that many region sets share.
 
 use crate::address::networks::NetworkTable;
 use crate::address::prefix::Prefix;
@@ -12,13 +12,13 @@ use std::cmp::Reverse;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The most locations of one client subnet that are classified; bounds the work of a query.
+/// Maximum number of locations that are classified for one client subnet. Bounds the work per query.
 const CLASSIFIED_MAX: usize = 16;
 
 /// Finds the location and the network of a client. Lookups never allocate.
 ///
-/// It follows the rules of [`ClassTable`](crate::ClassTable), but its scopes end wherever the location or the network
-/// changes, even if the class does not.
+/// A locator follows the same rules as [`ClassTable`](crate::ClassTable), but its ECS scopes end wherever the location
+/// or the network changes, even if the class stays the same.
 #[derive(Clone, Debug)]
 pub struct Locator {
     places: Arc<PlaceTable>,
@@ -36,10 +36,10 @@ pub struct Located<'l> {
     pub network: Option<Prefix>,
 }
 
-/// The values of all tables at one address. In a tie, the lowest wins, as the lowest class does in a class table.
+/// The values of all tables for one address. The lowest entry wins a tie, like the lowest class in a class table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
-    /// Private address space without a location or a network.
+    /// Whether the address is private and has neither a location nor a network.
     is_nowhere: bool,
     networks: [u32; 2],
     place: u32,
@@ -56,7 +56,7 @@ impl Locator {
     /// Combines GeoIP data with two sets of networks, which are shared independently of each other.
     #[must_use]
     pub fn new(places: Arc<PlaceTable>, networks: [Arc<NetworkTable>; 2]) -> Self {
-        // The built-in table is unpacked on first use, which must not be a query.
+        // The built-in table is unpacked on first use. Trigger that now, so that no query pays for the unpacking.
         let _ = places.ranges();
         let (private_v4, private_v6) = (Runs::of_blocks(&PRIVATE_V4), Runs::of_blocks(&PRIVATE_V6));
         Self { places, networks, private_v4, private_v6 }
@@ -75,10 +75,12 @@ impl Locator {
         self.located(entry)
     }
 
-    /// Looks up a client subnet (RFC 7871) in a query from `source`, and returns the scope of the answer too.
+    /// Looks up the client subnet (ECS, RFC 7871) of a query from `source`. Also returns the scope prefix length for
+    /// the answer.
     ///
-    /// If the subnet holds several locations, `classify` returns a number for each, and the result is of the class with
-    /// the most addresses. For private address space without a location or a network, the source counts.
+    /// If the subnet spans several locations, `classify` assigns a class to each, and the result belongs to the class
+    /// with the most addresses. If the subnet is private and has neither a location nor a network, the source address
+    /// is looked up instead.
     #[must_use]
     pub fn client(
         &self,
@@ -126,7 +128,8 @@ impl Locator {
 }
 
 impl<K: Key> Family<'_, K> {
-    /// Returns the entry of a key, and the length of an aligned block around the key that has this entry throughout.
+    /// Returns the entry for a key, and the prefix length of an aligned block around the key whose keys all have that
+    /// entry.
     fn at(&self, key: K) -> (Entry, u8) {
         let (place, length) = value_and_length(self.places, key);
         let [(first, first_length), (second, second_length)] =
@@ -140,7 +143,7 @@ impl<K: Key> Family<'_, K> {
         (Entry { is_nowhere, ..entry }, length.max(private_length))
     }
 
-    /// Returns the entry of the subnet that starts at `first`, and its scope.
+    /// Returns the entry and the ECS scope for the subnet that starts at `first`.
     fn subnet(&self, first: K, length: u8, class: impl Fn(Entry) -> Option<u64>) -> (Entry, u8) {
         let (entry, scope) = self.at(first);
         let length = length.clamp(K::BITS - SUBNET_HOST_BITS, K::BITS);
@@ -200,7 +203,7 @@ mod tests {
         let overlay = [
             ("11.0.0.0/16", "DE", "Bonn"),
             ("11.1.0.0/16", "DE", "Kiel"),
-            // France has the largest part of this /24, Germany the most addresses.
+            // France has the largest single range in this /24, but Germany has the most addresses in total.
             ("11.2.0.0/25", "FR", "Nice"),
             ("11.2.0.0/27", "DE", "Ulm"),
             ("11.2.0.128/26", "DE", "Bonn"),

@@ -1,4 +1,4 @@
-//! The operator's corrections: prefixes with places, which override a table.
+//! Overlays: operator-defined locations for prefixes, which override the GeoIP data.
 
 use crate::address::prefix::Prefix;
 use crate::address::runs::{Key, Runs, last_of_block};
@@ -14,12 +14,11 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
-/// What an operator says of the addresses of a prefix; what is not given stays as the data below
-/// has it.
+/// An operator's correction to the location of a prefix. Unset fields keep the values of the underlying data.
 ///
-/// A field that changes what is below also drops the narrower ones that are not given, as they
-/// would contradict: another country drops subdivision, city and location, another city the
-/// location.
+/// Changing a field also clears the more specific fields that the patch does not set, because they would be
+/// inconsistent. A different country clears the subdivision, city and coordinates, and a different city clears the
+/// coordinates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PlacePatch {
@@ -31,22 +30,22 @@ pub struct PlacePatch {
     pub subdivision: Option<Subdivision>,
     /// The English name of the city.
     pub city: Option<Arc<str>>,
-    /// Where distance is measured from.
+    /// The coordinates from which distances are measured.
     pub location: Option<Point>,
-    /// How far off the location may be, in km; 0 where a location is given without.
+    /// Accuracy radius of the coordinates, in km. Defaults to 0 if the patch sets coordinates.
     pub radius_km: Option<u16>,
-    /// The autonomous system.
+    /// The autonomous system number (ASN).
     pub asn: Option<u32>,
 }
 
-/// Why a prefix cannot be laid over a table.
+/// The reason why a prefix cannot be used in an overlay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OverlayError {
     /// An IPv6 prefix is longer than 64 bits.
     TooLong(Prefix),
-    /// The prefix lies in a space whose addresses stand for IPv4 hosts.
+    /// The prefix is inside an IPv6 range that embeds IPv4 addresses.
     EmbedsIpv4(Prefix),
-    /// The prefix is given twice.
+    /// The prefix is listed twice.
     Twice(Prefix),
 }
 
@@ -67,7 +66,7 @@ impl fmt::Display for OverlayError {
 impl std::error::Error for OverlayError {}
 
 impl OverlayError {
-    /// Why a prefix cannot be laid over a table; none: it can.
+    /// Returns the reason why `prefix` cannot be used in an overlay, or `None` if the prefix is supported.
     #[must_use]
     pub fn of(prefix: Prefix) -> Option<Self> {
         let IpAddr::V6(address) = prefix.address() else { return None };
@@ -83,7 +82,7 @@ impl OverlayError {
 }
 
 impl PlacePatch {
-    /// `below` as changed by this.
+    /// Returns the location `below` with this patch applied.
     #[must_use]
     pub fn apply(&self, below: &Place) -> Place {
         let mut place = below.clone();
@@ -110,7 +109,7 @@ impl PlacePatch {
     }
 }
 
-/// Sets `field` if `value` is given; whether that changed it.
+/// Sets `field` if `value` is `Some`. Returns whether the field changed.
 fn replace<T: PartialEq>(field: &mut Option<T>, value: Option<T>) -> bool {
     if value.is_none() || *field == value {
         return false;
@@ -119,20 +118,20 @@ fn replace<T: PartialEq>(field: &mut Option<T>, value: Option<T>) -> bool {
     true
 }
 
-/// Patches of nested prefixes that hold for one range, by number; number 0 is no patch.
+/// Numbered chains of patches. A chain holds the patches of all nested prefixes that cover one range. Chain 0 is empty.
 struct Chains<'a> {
-    /// The chain that this one extends, and the patch that it adds.
+    /// For each chain, the number of its parent chain and the patch that it adds.
     links: Vec<Option<(u32, &'a PlacePatch)>>,
 }
 
 impl<'a> Chains<'a> {
-    /// The number of a chain that adds `patch` over `outer`.
+    /// Creates a chain that applies `patch` after the chain `outer`, and returns the new chain's number.
     fn extend(&mut self, outer: u32, patch: &'a PlacePatch) -> u32 {
         self.links.push(Some((outer, patch)));
         self.links.len() as u32 - 1
     }
 
-    /// `place` with the patches of chain `number` applied, the widest prefix's first.
+    /// Applies the patches of chain `number` to a location, starting with the patch of the widest prefix.
     fn apply(&self, number: u32, place: &Place) -> Place {
         let mut patches = Vec::new();
         let mut at = number;
@@ -145,15 +144,15 @@ impl<'a> Chains<'a> {
 }
 
 impl PlaceTable {
-    /// This table with prefixes laid over it: the longest prefix wins, and what its patch leaves
-    /// open is taken from the next shorter one, at last from the table.
+    /// Returns a copy of this table with an overlay applied. The longest prefix wins. Fields that its patch leaves
+    /// unset come from the next shorter prefix, and finally from the table.
     ///
     /// # Errors
     ///
-    /// The first prefix that cannot be held.
+    /// Fails on the first duplicate or unsupported prefix.
     pub fn with_overlay(&self, overlay: &[(Prefix, PlacePatch)]) -> Result<Self, OverlayError> {
         let mut sorted: Vec<_> = overlay.iter().collect();
-        // Wider prefixes stand before those inside of them.
+        // A wider prefix sorts before the prefixes that it contains.
         sorted.sort_by_key(|(prefix, _)| (prefix.address(), prefix.length()));
         for pair in sorted.windows(2) {
             if let [(first, _), (second, _)] = pair
@@ -190,7 +189,7 @@ impl PlaceTable {
     }
 }
 
-/// The edition of data with an overlay; the order of the entries does not count.
+/// Returns the edition of the GeoIP data with an overlay applied. The order of the overlay entries is irrelevant.
 fn edition_over(edition: &Edition, overlay: &[(Prefix, PlacePatch)]) -> Edition {
     if overlay.is_empty() {
         return edition.clone();
@@ -207,19 +206,20 @@ fn edition_over(edition: &Edition, overlay: &[(Prefix, PlacePatch)]) -> Edition 
     }
 }
 
-/// The key at which an IPv6 prefix starts.
+/// Returns the table key of an IPv6 address, which is its top 64 bits.
 pub(crate) fn v6_key(address: Ipv6Addr) -> u64 {
     (address.to_bits() >> 64) as u64
 }
 
-/// Nested prefixes, sorted by start and then length, as runs of numbers: 0 outside of all of them, else what `number` gives
-/// a prefix that lies in that of another number.
+/// Flattens nested prefixes, sorted by start and then by length, into numbered ranges. Addresses outside all prefixes
+/// get 0. The `number` callback computes a prefix's number from the number of the enclosing prefix and the prefix's
+/// value.
 pub(crate) fn stack<K: Key, T: Copy>(
     prefixes: &[(K, u8, T)],
     mut number: impl FnMut(u32, T) -> u32,
 ) -> Runs<K, u32> {
     let mut runs = Runs::whole(0);
-    // The prefixes around the present start, the widest first: last key and number of each.
+    // The last key and the number of each prefix that contains the current start address, widest first.
     let mut open: Vec<(K, u32)> = Vec::new();
     for (start, length, of) in prefixes {
         close(&mut open, &mut runs, |last| last < *start);
@@ -232,7 +232,8 @@ pub(crate) fn stack<K: Key, T: Copy>(
     runs
 }
 
-/// Ends the innermost prefixes that are `over`; what is around each goes on behind it.
+/// Pops the innermost open prefixes for which `has_ended` is true. The enclosing prefix resumes after each popped
+/// prefix.
 fn close<K: Key>(open: &mut Vec<(K, u32)>, runs: &mut Runs<K, u32>, over: impl Fn(K) -> bool) {
     while let Some((last, _)) = open.pop_if(|(last, _)| over(*last)) {
         let outer = open.last().map_or(0, |(_, number)| *number);

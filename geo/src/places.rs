@@ -1,4 +1,4 @@
-//! The place of every address.
+//! The table that maps every IP address to a location.
 
 use crate::address::prefix::Prefix;
 use crate::address::runs::Runs;
@@ -10,12 +10,12 @@ use crate::location::country;
 use crate::location::place::{Country, Place};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The place of every address; immutable. IPv6 is told apart by the top 64 bits, and addresses of
-/// the v4-mapped, NAT64, Teredo and 6to4 spaces have the place of their IPv4 host.
+/// An immutable table that maps every IP address to a location. IPv6 addresses are distinguished by their top 64 bits.
+/// IPv4-mapped, NAT64, Teredo and 6to4 addresses have the location of the embedded IPv4 address.
 #[derive(Clone, Debug)]
 pub struct PlaceTable {
     edition: Edition,
-    /// The edition without overlays.
+    /// ID of the edition before any overlay was applied.
     pub(crate) base: EditionId,
     land: Land,
 }
@@ -23,21 +23,22 @@ pub struct PlaceTable {
 #[derive(Clone, Debug)]
 enum Land {
     Own(Places),
-    /// Unpacked when it is first asked: most nodes have files of their own, or names that do not
-    /// depend on places.
+    /// The built-in table. It is unpacked on first use, because most nodes either have their own GeoIP files or serve
+    /// no location-dependent names.
     Builtin,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Places {
-    /// Distinct places; the first is the unknown one.
+    /// The distinct locations. Index 0 is the unknown location.
     places: Vec<Place>,
     v4: Runs<u32, u32>,
     v6: Runs<u64, u32>,
 }
 
 impl Places {
-    /// Places of runs over numbered places, completed by what each country tells.
+    /// Builds the table from ranges of interned locations, filling in each location's missing fields from the country
+    /// table.
     pub(crate) fn assemble(interner: &Interner, v4: &Runs<u32, u32>, v6: &Runs<u64, u32>) -> Self {
         let mut complete = Interner::new();
         let mut numbers: Vec<Option<u32>> = Vec::new();
@@ -62,15 +63,15 @@ impl Places {
 }
 
 impl PlaceTable {
-    /// The table that knows no place.
+    /// Returns a table in which every address has the unknown location.
     #[must_use]
     pub fn empty() -> Self {
         let edition = Edition { label: "no place data".to_owned(), ..Edition::default() };
         Self::assemble(edition, &Interner::new(), &Runs::whole(0), &Runs::whole(0))
     }
 
-    /// The built-in table: for all address space the country that it is registered in, with the
-    /// country's centre.
+    /// Returns the built-in table, which maps each address to its country of registration and that country's population
+    /// centre.
     #[must_use]
     pub fn builtin() -> Self {
         let edition = builtin::edition();
@@ -93,7 +94,7 @@ impl PlaceTable {
         }
     }
 
-    /// Which data this is.
+    /// Returns the edition that identifies this table's data.
     #[must_use]
     pub fn edition(&self) -> &Edition {
         &self.edition
@@ -105,20 +106,20 @@ impl PlaceTable {
         self.base
     }
 
-    /// The distinct places; the first is the unknown one.
+    /// Returns the distinct locations. Index 0 is the unknown location.
     #[must_use]
     pub fn places(&self) -> &[Place] {
         &self.land().places
     }
 
-    /// The numbers of IPv4 and IPv6 ranges, those of the unknown place included.
+    /// Returns the number of IPv4 ranges and of IPv6 ranges, including ranges with an unknown location.
     #[must_use]
     pub fn ranges(&self) -> (usize, usize) {
         (self.land().v4.len(), self.land().v6.len())
     }
 
-    /// The place of `address`, and the widest prefix around it whose addresses all have that place
-    /// (at most /64 in IPv6, unless the address stands for an IPv4 host).
+    /// Returns the location of `address`, and the widest enclosing prefix whose addresses all have that location. An
+    /// IPv6 prefix has at most 64 bits, unless the address embeds an IPv4 address.
     #[must_use]
     pub fn place_of(&self, address: IpAddr) -> (&Place, Prefix) {
         let (number, length) = match address {
@@ -136,15 +137,16 @@ impl PlaceTable {
         (place, prefix)
     }
 
-    /// The number of the place of an IPv4 address, and the length of the prefix that has it.
+    /// Returns the location number of an IPv4 address, and the length of the widest enclosing prefix with that
+    /// location.
     fn of_v4(&self, key: u32) -> (u32, u8) {
         let v4 = self.v4();
         let run = v4.find(key);
         (v4.value(run).unwrap_or(0), v4.block_length(run, key))
     }
 
-    /// The number of the place of an IPv6 address in no special space, and the length of the prefix
-    /// that has it.
+    /// Returns the location number of an IPv6 address, and the length of the widest enclosing prefix with that
+    /// location. The address must not embed an IPv4 address.
     fn of_v6(&self, address: Ipv6Addr) -> (u32, u8) {
         let key = (address.to_bits() >> 64) as u64;
         let v6 = self.v6();
@@ -153,7 +155,8 @@ impl PlaceTable {
         (v6.value(run).unwrap_or(0), length)
     }
 
-    /// An address in a country, from the widest IPv4 range there, or the widest of IPv6 if it has none.
+    /// Returns an example address in a country, taken from the country's widest IPv4 range, or from its widest IPv6
+    /// range if it has no IPv4 range.
     #[must_use]
     pub fn example_in(&self, country: Country) -> Option<IpAddr> {
         let is_there = |number: u32| {
@@ -164,7 +167,7 @@ impl PlaceTable {
         v4.or_else(|| v6().map(|first| Ipv6Addr::from_bits(u128::from(first) << 64).into()))
     }
 
-    /// Heap bytes held, city names left out.
+    /// Returns the table's heap usage in bytes, excluding city names.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         let Places { places, v4, v6 } = self.land();

@@ -1,4 +1,4 @@
-//! The compiled classes of one map, as the data path looks them up.
+//! Compiled tables that map a client address to its class, for lookups on the data path.
 
 use crate::address::networks::NetworkTable;
 use crate::address::prefix::Prefix;
@@ -9,29 +9,29 @@ use crate::places::PlaceTable;
 use std::collections::HashMap;
 use std::net::IpAddr;
 
-/// Resolvers tell at most 24 bits of IPv4 and 56 of IPv6 of their clients (RFC 7871 11.1): both leave out the last 8
-/// bits of the key.
+/// Number of trailing key bits that a client subnet omits. Resolvers send at most 24 bits of an IPv4 address and 56
+/// bits of an IPv6 address (RFC 7871 11.1).
 pub(crate) const SUBNET_HOST_BITS: u8 = 8;
 
-/// At most this many leading bits pick a root: about one run a root, up to a million.
+/// Maximum number of leading key bits that select a root in the index. The index has about one root per run, up to a
+/// million.
 const MAX_ROOT_BITS: u8 = 20;
 
-/// Stands for the class of private address space of which no operator says anything: it tells nothing of a place.
+/// Sentinel class for private addresses to which the operator has assigned no location.
 const NOWHERE: u16 = u16::MAX;
 
-/// The class of every address, for one way to classify places; immutable, never allocates in a
-/// look-up.
+/// An immutable table that maps every address to a class, for one classification of locations. Lookups never allocate.
 #[derive(Clone, Debug)]
 pub struct ClassTable {
     source_v4: Index<u32>,
     source_v6: Index<u64>,
     subnet_v4: SplitSubnets<u32>,
     subnet_v6: SplitSubnets<u64>,
-    /// The class of the unknown place.
+    /// The class of the unknown location.
     unknown: u16,
 }
 
-/// Where a look-up begins: see [`ClassTable::home`].
+/// The position in the table at which a lookup starts. See [`ClassTable::home`].
 #[derive(Clone, Copy, Debug)]
 pub struct Home {
     at: u32,
@@ -39,18 +39,18 @@ pub struct Home {
 }
 
 impl ClassTable {
-    /// Compiles `places` by `classify`, which is called once for each distinct place, the unknown
-    /// one first, and gives numbers below 65,535.
+    /// Builds a class table from GeoIP data. `classify` is called once for each distinct location, starting with the
+    /// unknown location, and must return a number below 65,535.
     #[must_use]
     pub fn build(places: &PlaceTable, classify: impl FnMut(&Place) -> u16) -> Self {
         Self::of(places.v4(), places.v6(), places.places().iter().map(classify).collect())
     }
 
-    /// The same for classes that differ by network, too: `classify` also gets the narrowest of the `prefixes` that an
-    /// address lies in. It is called once for each place without a prefix, the unknown one first, and then for each place and
-    /// prefix that occur together.
+    /// Like `build`, but the class may also depend on the client's network. `classify` also receives the longest of
+    /// `prefixes` that contains the address. It is first called once for each location with no prefix, starting with
+    /// the unknown location, and then once for each combination of location and prefix that occurs.
     ///
-    /// Prefixes that no table can hold ([`OverlayError::of`](crate::OverlayError::of)) are left out.
+    /// Unsupported prefixes ([`OverlayError::of`](crate::OverlayError::of)) are ignored.
     #[must_use]
     pub fn build_by_network(
         places: &PlaceTable,
@@ -58,7 +58,7 @@ impl ClassTable {
         mut classify: impl FnMut(&Place, Option<Prefix>) -> u16,
     ) -> Self {
         let networks = NetworkTable::new(prefixes.iter().copied());
-        // Outside of all prefixes the numbers are those of the places.
+        // Addresses outside all prefixes use their location number as the index into `classes`.
         let mut classes: Vec<u16> = places.places().iter().map(|of| classify(of, None)).collect();
         let mut numbers = HashMap::new();
         let mut join = |place: u32, prefix: u32| {
@@ -74,10 +74,11 @@ impl ClassTable {
         Self::of(&v4, &v6, classes)
     }
 
-    /// Compiles runs of numbers, each of which has its class; number 0 is that of the unknown place.
+    /// Builds the table from ranges whose values are indexes into `classes`. Index 0 is the unknown location.
     fn of(v4: &Runs<u32, u32>, v6: &Runs<u64, u32>, classes: Vec<u16>) -> Self {
         let class = |place: u32| classes.get(place as usize).copied().unwrap_or(0);
-        // Where all are of one class it does not matter who asks, and scopes stay as wide as they can be.
+        // With a single class the client's address is irrelevant. Private ranges then need no special case, which keeps
+        // ECS scopes as wide as possible.
         let are_told_apart = classes.iter().any(|class| Some(class) != classes.first());
         let class_of = |place, is_private| {
             if are_told_apart && is_private && place == 0 { NOWHERE } else { class(place) }
@@ -93,8 +94,8 @@ impl ClassTable {
         }
     }
 
-    /// The class of a packet's source address, told apart by all 32 bits of IPv4 and the top 64 of
-    /// IPv6.
+    /// Returns the class of a packet's source address, using all 32 bits of an IPv4 address or the top 64 bits of an
+    /// IPv6 address.
     #[must_use]
     #[inline]
     pub fn class_of_source(&self, address: IpAddr) -> u16 {
@@ -108,9 +109,9 @@ impl ClassTable {
         if class == NOWHERE { self.unknown } else { class }
     }
 
-    /// The class of a query that came from `source` for a client subnet, and the scope of its answer. Private
-    /// address space tells nothing of the client's place (RFC 7871 10): there the source counts, unless the
-    /// places hold something of it.
+    /// Returns the class and the ECS scope for a query from `source` that carries a client subnet. A private subnet
+    /// does not reveal the client's location (RFC 7871 10), so the source address is used instead, unless the table has
+    /// a location for that subnet.
     #[must_use]
     #[inline]
     pub fn class_of_client(&self, address: IpAddr, source_length: u8, source: IpAddr) -> (u16, u8) {
@@ -120,16 +121,18 @@ impl ClassTable {
         }
     }
 
-    /// The class of a client subnet (RFC 7871) and the scope of an answer by it.
+    /// Returns the class of a client subnet (RFC 7871) and the ECS scope for the answer.
     ///
-    /// Bits of `address` past `source_length` count as 0; a length of 0 says nothing, so ask for
-    /// the packet's source instead. The scope is the length of the widest prefix around the address
-    /// in which the class is constant: at most 32 in IPv4 and 64 in IPv6. It may exceed
-    /// `source_length` (RFC 7871 7.2.1): then the subnet holds several classes, and gets the one that most of its /24
-    /// or /56 has. Where an IPv6 address stands for an IPv4 host it is that
-    /// host's scope moved behind the bits before it, and next to such a space it is
-    /// as long as keeps out of it (at most 97). So all scopes of a table are disjoint, and none
-    /// covers an address of another class.
+    /// Bits of `address` past `source_length` are treated as 0. A length of 0 carries no information, so the caller
+    /// should look up the packet's source address instead.
+    ///
+    /// The scope is the length of the widest prefix around the address in which the class is constant: at most 32 for
+    /// IPv4 and 64 for IPv6. It may exceed `source_length` (RFC 7871 7.2.1). In that case the subnet spans several
+    /// classes, and gets the majority class of its /24 or /56.
+    ///
+    /// For an IPv6 address that embeds an IPv4 address, the scope is the IPv4 scope plus the bit offset of the embedded
+    /// address. Near such a range, the scope is lengthened to exclude the range (to at most 97). As a result, all
+    /// scopes of a table are disjoint, and no scope covers an address of another class.
     #[must_use]
     #[inline]
     pub fn class_of_subnet(&self, address: IpAddr, source_length: u8) -> (u16, u8) {
@@ -139,7 +142,7 @@ impl ClassTable {
         }
     }
 
-    /// The same, with [`NOWHERE`] for private address space.
+    /// Like `class_of_subnet`, but returns [`UNLOCATED_PRIVATE`] for private addresses without a location.
     #[inline]
     fn find_subnet(&self, address: IpAddr, source_length: u8) -> (u16, u8) {
         match address {
@@ -174,15 +177,15 @@ impl ClassTable {
         }
     }
 
-    /// Where the search for the class of an address will begin: the first of two steps that wait
-    /// for memory. Take it for many look-ups, then [`warm`](Self::warm) all, then look them up:
-    /// so the waits overlap.
+    /// Returns the position at which the lookup of an address will start. This is the first of a lookup's two dependent
+    /// memory loads. To overlap the cache misses of a batch, call this for all addresses, then [`warm`](Self::warm) all
+    /// positions, then do the lookups.
     ///
-    /// `subnet`: whether it is that of a client subnet.
+    /// `subnet` indicates whether the address is that of a client subnet.
     #[must_use]
     #[inline]
     pub fn home(&self, address: IpAddr, subnet: bool) -> Home {
-        // Both are looked for in the same runs.
+        // Source addresses and client subnets are looked up in the same ranges.
         let _ = subnet;
         let at = match address {
             IpAddr::V4(v4) => self.source_v4.home(v4.to_bits()),
@@ -191,14 +194,15 @@ impl ClassTable {
         Home { at, v4: address.is_ipv4() }
     }
 
-    /// Reads what the look-up of that home will read. Only that it was read is of use.
+    /// Loads the memory that a lookup starting at `home` will read into the CPU cache. The return value has no meaning.
     #[must_use]
     #[inline]
     pub fn warm(&self, home: Home) -> u64 {
         if home.v4 { self.source_v4.warm(home.at) } else { self.source_v6.warm(home.at) }
     }
 
-    /// The numbers of ranges of one class: IPv4 and IPv6 at full length, IPv4 and IPv6 of subnets.
+    /// Returns the number of single-class ranges: for IPv4 and IPv6 source addresses, then for IPv4 and IPv6 client
+    /// subnets.
     #[must_use]
     pub fn ranges(&self) -> [usize; 4] {
         [
@@ -209,7 +213,7 @@ impl ClassTable {
         ]
     }
 
-    /// Heap bytes held.
+    /// Returns the table's heap usage in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         self.source_v4.memory_bytes()
@@ -219,12 +223,13 @@ impl ClassTable {
     }
 }
 
-/// The classes of subnets that hold several classes. They are few, so only the differences are stored.
+/// The majority classes of client subnets that span several classes. Such subnets are rare, so only the differences are
+/// stored.
 #[derive(Clone, Debug)]
 struct SplitSubnets<K> {
-    /// The class of most of the subnet, for keys that have another class.
+    /// The subnet's majority class, set only for keys whose own class differs.
     majority: Runs<K, Option<u16>>,
-    /// The number of ranges if every subnet has one class.
+    /// The number of ranges after each subnet is reduced to its majority class.
     ranges: usize,
 }
 
@@ -242,12 +247,11 @@ impl<K: Key> SplitSubnets<K> {
     }
 }
 
-/// The same runs with every subnet given the one class that holds most of it, the lowest of equal
-/// ones.
+/// Returns a copy of the ranges in which each client subnet has only its majority class. The lowest class wins a tie.
 fn collapse<K: Key>(runs: &Runs<K, u16>) -> Runs<K, u16> {
     let length = K::BITS - SUBNET_HOST_BITS;
     let mut out = Runs::whole(runs.value(0).unwrap_or(0));
-    // Keys by class of the subnet that several runs share.
+    // Number of keys per class in the current subnet, if several runs share that subnet.
     let mut shares: Vec<(u16, u64)> = Vec::new();
     for (first, last, class) in runs.iter() {
         let mut from = first;
@@ -276,7 +280,7 @@ fn collapse<K: Key>(runs: &Runs<K, u16>) -> Runs<K, u16> {
     out
 }
 
-/// Adds `keys` to what `class` has of a subnet.
+/// Adds `keys` to the share of the current subnet that belongs to `class`.
 fn share(shares: &mut Vec<(u16, u64)>, class: u16, keys: u64) {
     match shares.iter_mut().find(|(known, _)| *known == class) {
         Some((_, sum)) => *sum += keys,
@@ -284,18 +288,18 @@ fn share(shares: &mut Vec<(u16, u64)>, class: u16, keys: u64) {
     }
 }
 
-/// The class with the largest share, the lowest of equal ones; begins anew.
+/// Returns the class with the largest share, and clears `shares`. The lowest class wins a tie.
 fn largest(shares: &mut Vec<(u16, u64)>) -> u16 {
     let best = shares.drain(..).max_by_key(|(class, keys)| (*keys, std::cmp::Reverse(*class)));
     best.map_or(0, |(class, _)| class)
 }
 
-/// A key that has a table of roots.
+/// A key type whose leading bits can select a root in an `Index`.
 trait Rooted: Key {
-    /// The bits that the root's bits follow: none of IPv4; in IPv6 the 3 of 2000::/3, all that is
+    /// Number of leading bits that precede the root bits. It is 0 for IPv4, and 3 for IPv6, where only 2000::/3 is
     /// routed (RFC 4291 2.4).
     const SKIPPED: u8;
-    /// What the skipped bits are where a root exists.
+    /// Value of the skipped bits in the part of the key space that has roots.
     const TOP: u64;
 }
 
@@ -309,21 +313,21 @@ impl Rooted for u64 {
     const TOP: Self = 0b001;
 }
 
-/// Runs with a root for each value of their leading bits, so that a search is over the few runs
-/// below one root.
+/// Sorted ranges with a root for each value of the leading key bits. A lookup searches only the few ranges under one
+/// root.
 #[derive(Clone, Debug)]
 struct Index<K> {
     runs: Runs<K, u16>,
-    /// For each root the number of the first run that starts at or behind it, and one for the end.
+    /// For each root, the index of the first run that starts at or after the root. A final entry marks the end.
     roots: Vec<u32>,
-    /// The bits of a key behind those of its root.
+    /// Number of key bits that follow the root bits.
     shift: u8,
 }
 
 impl<K: Rooted> Index<K> {
     fn new(mut runs: Runs<K, u16>) -> Self {
         runs.shrink();
-        // About one run a root; few runs need few roots.
+        // Aim for about one run per root, so that a small table has few roots.
         let root_bits = (runs.len().max(1).ilog2() as u8).min(MAX_ROOT_BITS);
         let shift = K::BITS - K::SKIPPED - root_bits;
         let region = K::TOP.checked_shl(u32::from(K::BITS - K::SKIPPED)).unwrap_or(0);
@@ -331,7 +335,7 @@ impl<K: Rooted> Index<K> {
         let mut roots = Vec::with_capacity((1 << root_bits) + 1);
         let mut at = 0;
         for root in 0..=1u64 << root_bits {
-            // In u128: the end of IPv4 space is no u32.
+            // Use u128, because the end of the IPv4 space does not fit in a u32.
             let first = u128::from(region) + (u128::from(root) << shift);
             while starts.get(at).is_some_and(|start| u128::from(start.number()) < first) {
                 at += 1;
@@ -341,7 +345,7 @@ impl<K: Rooted> Index<K> {
         Self { runs, roots, shift }
     }
 
-    /// The number of the root of `key`, if it lies where roots are.
+    /// Returns the root index of `key`, or `None` if the key is outside the indexed part of the key space.
     #[inline]
     fn root(&self, key: K) -> Option<usize> {
         let number = key.number();
@@ -350,13 +354,13 @@ impl<K: Rooted> Index<K> {
         inside.then_some((root >> self.shift) as usize)
     }
 
-    /// The first run that a search for `key` looks at.
+    /// Returns the index of the first run that a search for `key` examines.
     #[inline]
     fn home(&self, key: K) -> u32 {
         self.root(key).and_then(|root| self.roots.get(root)).copied().unwrap_or(0)
     }
 
-    /// Reads the run of that number and its class.
+    /// Reads the start and the class of a run, to load them into the CPU cache.
     #[inline]
     fn warm(&self, run: u32) -> u64 {
         let start = self.runs.starts().get(run as usize).map_or(0, |start| start.number());
@@ -374,7 +378,7 @@ impl<K: Rooted> Index<K> {
             Some(starts) => starts.partition_point(|start| *start <= key),
             None => 0,
         };
-        // Run 0 starts at key 0, so that at least one run starts at or before any key.
+        // Run 0 starts at key 0, so at least one run starts at or before any key.
         (low + behind).saturating_sub(1)
     }
 
@@ -383,15 +387,15 @@ impl<K: Rooted> Index<K> {
         self.runs.value(self.find(key)).unwrap_or(0)
     }
 
-    /// The class of `key`, and the length of the widest aligned block around it that has that class
-    /// throughout.
+    /// Returns the class of `key`, and the prefix length of the widest aligned block around the key that has only this
+    /// class.
     #[inline]
     fn class_and_length(&self, key: K) -> (u16, u8) {
         let run = self.find(key);
         (self.runs.value(run).unwrap_or(0), self.runs.block_length(run, key))
     }
 
-    /// Heap bytes held.
+    /// Returns the heap usage of the index in bytes.
     fn memory_bytes(&self) -> usize {
         self.runs.memory_bytes() + self.roots.capacity() * size_of::<u32>()
     }

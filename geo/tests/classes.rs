@@ -1,4 +1,4 @@
-//! Compiled tables against a naive reading of the same data.
+//! Compares compiled class tables with a naive scan of the same data.
 
 #![allow(
     clippy::unwrap_used,
@@ -14,10 +14,10 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
-/// The spaces whose addresses stand for an IPv4 host.
+/// The IPv6 ranges whose addresses embed an IPv4 address.
 const SPACES: [&str; 4] = ["::ffff:0:0/96", "64:ff9b::/96", "2001::/32", "2002::/16"];
 
-/// Spaces that say nothing of a place.
+/// Private ranges, whose addresses do not reveal a location.
 const PRIVATE: [&str; 8] = [
     "10.0.0.0/8",
     "100.64.0.0/10",
@@ -38,8 +38,7 @@ fn at(address: &str) -> IpAddr {
     address.parse().unwrap()
 }
 
-/// The AS number is the class in these tests: an overlay of AS numbers makes any pattern of
-/// classes.
+/// Uses the AS number as the class, so that a test can create any pattern of classes with an overlay of AS numbers.
 fn by_asn(place: &Place) -> u16 {
     place.asn.unwrap_or(0) as u16
 }
@@ -49,7 +48,7 @@ fn overlay(entries: &[(&str, u32)]) -> Vec<(Prefix, PlacePatch)> {
     entries.iter().map(|(prefix, asn)| (prefix.parse().unwrap(), patch(*asn))).collect()
 }
 
-/// Places of these classes.
+/// Builds a GeoIP table in which each prefix has its class as AS number.
 fn places(prefixes: &BTreeMap<Prefix, u16>) -> PlaceTable {
     let patch = |class: &u16| PlacePatch { asn: Some((*class).into()), ..PlacePatch::default() };
     let entries: Vec<_> = prefixes.iter().map(|(prefix, of)| (*prefix, patch(of))).collect();
@@ -80,7 +79,7 @@ fn networks_are_told_apart_as_places_laid_over_them_are() {
         let subnet = |table: &ClassTable| table.class_of_subnet(address, length);
         assert_eq!(subnet(&by_network), subnet(&by_place), "{address}");
     }
-    // Both count where they cross.
+    // Where a location and a network overlap, both contribute to the class.
     let places = PlaceTable::empty().with_overlay(&overlay(&[("10.9.0.0/20", 7)])).unwrap();
     let class = |address: &str| told_apart(&places).class_of_source(at(address));
     assert_eq!(["10.9.0.1", "10.9.8.1", "10.9.16.1", "10.8.0.1"].map(class), [72, 73, 2, 1]);
@@ -168,8 +167,8 @@ fn the_scope_of_an_address_that_stands_for_an_ipv4_host_is_moved_behind_its_offs
     assert_eq!(table.class_of_subnet(at("2002:c000:0200::"), 56), (5, 40));
     assert_eq!(table.class_of_subnet(at("2001:0:1:2::3fff:fdff"), 128), (5, 120));
     assert_eq!(table.class_of_source(at("2001:0:1:2::3fff:fdff")), 5);
-    // A length that leaves out the host says nothing of it: 0.0.0.0 counts, and the scope tells how
-    // narrow that is.
+    // A source length that cuts off the embedded IPv4 address carries no information about it. The lookup uses 0.0.0.0,
+    // and the scope shows how narrow that match is.
     assert_eq!(table.class_of_subnet(at("::ffff:192.0.2.0"), 56).0, 0);
 }
 
@@ -232,8 +231,8 @@ fn prefixes_that_cannot_be_held_are_refused_by_name() {
     assert!(PlaceTable::empty().with_overlay(&overlay(&[("::/0", 1), ("0.0.0.0/0", 1)])).is_ok());
 }
 
-/// Prefixes that crowd into few networks, so that they nest, touch and share subnets; both ends of
-/// each family too.
+/// Generates prefixes clustered in a few networks, so that they nest, touch and share subnets. Includes both ends of
+/// each address family.
 fn prefixes() -> impl Strategy<Value = BTreeMap<Prefix, u16>> {
     let v4 = (prop::sample::select(vec![0u32, 0xC000_0000, 0xFFFF_F000]), 0u32..0x1000, 0u8..=32)
         .prop_map(|(base, low, length)| {
@@ -253,13 +252,13 @@ fn prefixes() -> impl Strategy<Value = BTreeMap<Prefix, u16>> {
     prop::collection::btree_map(any, 0u16..4, 0..24)
 }
 
-/// The class that the longest prefix around `address` has.
+/// Returns the class of the longest prefix that contains `address`.
 fn naive_class(prefixes: &BTreeMap<Prefix, u16>, address: IpAddr) -> u16 {
     let around = prefixes.iter().filter(|(prefix, _)| prefix.contains(address));
     around.max_by_key(|(prefix, _)| prefix.length()).map_or(0, |(_, class)| *class)
 }
 
-/// The class of the 256 smallest units of the subnet around `address`, by majority.
+/// Returns the majority class among the 256 keys of the client subnet that contains `address`.
 fn naive_subnet_class(prefixes: &BTreeMap<Prefix, u16>, address: IpAddr) -> u16 {
     let mut shares = [0u32; 4];
     for unit in 0..256u32 {
@@ -276,7 +275,7 @@ fn naive_subnet_class(prefixes: &BTreeMap<Prefix, u16>, address: IpAddr) -> u16 
     shares.iter().position(|share| share == most).unwrap() as u16
 }
 
-/// Both ends of a prefix and the addresses just outside of it, down to `/32` or `/64`.
+/// Returns the first and last address of a prefix and the addresses just outside it, at `/32` or `/64` granularity.
 fn edges(prefix: Prefix) -> Vec<IpAddr> {
     let host_bits = |all: u8| u32::from(all.saturating_sub(prefix.length()));
     match prefix.address() {
@@ -295,7 +294,7 @@ fn edges(prefix: Prefix) -> Vec<IpAddr> {
     }
 }
 
-/// The IPv4 host that the address is looked up as.
+/// Returns the IPv4 address embedded in `address`, or the address itself if it embeds none.
 fn host(address: IpAddr) -> IpAddr {
     let IpAddr::V6(v6) = address else { return address };
     let bits = v6.to_bits();
@@ -308,7 +307,7 @@ fn host(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Addresses worth asking: the edges of all prefixes, and some at random.
+/// Returns the addresses to test: the boundaries of all prefixes, plus some random addresses.
 fn probes(prefixes: &BTreeMap<Prefix, u16>, seeds: &[u128]) -> Vec<IpAddr> {
     let mut probes: Vec<_> = prefixes.keys().flat_map(|prefix| edges(*prefix)).collect();
     for seed in seeds {
@@ -320,7 +319,7 @@ fn probes(prefixes: &BTreeMap<Prefix, u16>, seeds: &[u128]) -> Vec<IpAddr> {
     probes
 }
 
-/// The last address of a prefix.
+/// Returns the last address of a prefix.
 fn last_of(prefix: Prefix) -> IpAddr {
     match prefix.address() {
         IpAddr::V4(v4) => {
@@ -372,7 +371,7 @@ proptest! {
         let probes = probes(&prefixes, &seeds);
         let ask = |address: IpAddr| table.class_of_subnet(address, full(address));
         let scope = |address: IpAddr| Prefix::containing(address, ask(address).1).unwrap();
-        // A class changes only at the edge of a prefix; spaces of IPv4 hosts count too, and private ones.
+        // The class changes only at the boundary of a prefix, an IPv4-embedding range or a private range.
         let mut edges_of_classes = probes.clone();
         edges_of_classes.extend(SPACES.iter().chain(&PRIVATE).map(|s| s.parse::<Prefix>().unwrap().address()));
         for address in &probes {
@@ -390,7 +389,8 @@ proptest! {
             };
             prop_assert!(length <= widest);
             if let Some(shorter) = length.checked_sub(1).and_then(|l| Prefix::containing(*address, l)) {
-                // The sibling holds another class, or is cut up, or is looked up another way.
+                // The scope cannot be wider: the sibling prefix has another class, is split, or is looked up
+                // differently.
                 let sibling = [shorter.address(), last_of(shorter)];
                 let sibling = sibling.into_iter().find(|end| !around.contains(*end)).unwrap();
                 let other = ask(sibling);
@@ -412,11 +412,11 @@ fn the_compiled_table_equals_the_place_table_on_generated_files() {
         let table = ClassTable::build(&places, number);
         let mut addresses = vec![at("0.0.0.0"), at("::")];
         let mut at_next = 0;
-        // Every range's first address, found by stepping from range to range, and its last.
+        // Step from range to range, and check the first and last address of each.
         while let Some(address) = addresses.get(at_next).copied() {
             let (place, prefix) = places.place_of(address);
             let space = SPACES.iter().map(|space| space.parse::<Prefix>().unwrap());
-            // A space of IPv4 hosts is asked once: some hold the IPv4 tree 2^64 times.
+            // Visit each IPv4-embedding range only once, because some contain 2^64 copies of the IPv4 tree.
             let last = last_of(space.into_iter().find(|s| s.contains(address)).unwrap_or(prefix));
             for end in [address, last_of(prefix)] {
                 assert_eq!(table.class_of_source(end), number(place), "{name} {end}");

@@ -161,11 +161,11 @@ fn a_file_cut_short_anywhere_or_with_any_byte_torn_never_panics() {
 #[test]
 fn a_tree_whose_nodes_lead_back_or_to_the_same_node_is_refused_in_good_time() {
     let mut bytes = std::fs::read(data("lab/lab-city.mmdb")).unwrap();
-    // Both records of the root (24 bits each) lead to the root.
+    // Make both records of the root node (24 bits each) point to the root.
     bytes[..6].fill(0);
     let error = PlaceTable::from_bytes(&[("cycle.mmdb", &bytes)]).unwrap_err();
     assert!(error.to_string().contains("cycle"), "{error}");
-    // Both records of each of the first 100 nodes lead to the next one: 2^100 ways down.
+    // Make both records of each of the first 100 nodes point to the next node, which gives 2^100 paths.
     for (node, records) in bytes.chunks_mut(6).take(100).enumerate() {
         let next = (node as u32 + 1).to_be_bytes();
         records.copy_from_slice(&[&next[1..], &next[1..]].concat());
@@ -323,7 +323,7 @@ fn the_built_in_table_covers_the_internet() {
     assert_eq!(country("10.0.0.1"), None);
     assert_eq!(country("2001:db8::1"), None);
     assert!(table.place_of(at("8.8.8.8")).0.location.is_some());
-    // The README of the data tells 238 countries; the unknown place comes on top.
+    // The data's README lists 238 countries, and the table adds the unknown location.
     assert_eq!(table.places().len(), 239);
     let (v4, v6) = table.ranges();
     assert!(v4 >= 141_702 && v6 >= 68_366, "{v4} {v6}");

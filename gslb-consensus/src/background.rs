@@ -1,7 +1,7 @@
-//! Runs blocking work off the threads of an async runtime.
+//! Runs blocking work outside the worker threads of the async runtime.
 //!
-//! On a runtime of one thread there is no other to go to: the work is done where it is asked for. That
-//! is how a simulation runs, whose clock must not move on while a file is read.
+//! On a current-thread runtime, the work runs inline. Simulations use such a runtime, because their clock must not
+//! advance while a file is read.
 
 use std::{io, thread};
 
@@ -9,7 +9,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::oneshot;
 use tokio::task::{block_in_place, spawn_blocking};
 
-/// Does work on files here, after other tasks of this thread have gone elsewhere.
+/// Runs blocking file I/O on the current thread, after moving the thread's other tasks to another worker.
 pub(crate) fn in_place<T>(work: impl FnOnce() -> T) -> T {
     if is_alone() { work() } else { block_in_place(work) }
 }
@@ -31,14 +31,15 @@ pub(crate) async fn in_low_priority<T: Send + 'static>(
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
     Normal,
-    /// Below the threads that answer queries and run Raft.
+    /// A lower priority than the threads that answer queries and run Raft.
     Low,
 }
 
-/// Runs `work` on a new thread, because a thread of a pool could not raise its priority again.
+/// Runs `work` on a new thread. A pooled thread is unsuitable, because it could not raise its priority again
+/// afterwards.
 ///
 /// # Errors
-/// No thread can be started, or `work` panics.
+/// Fails if no thread can be started, or if `work` panics.
 pub async fn on_thread<T: Send + 'static>(
     priority: Priority,
     work: impl FnOnce() -> T + Send + 'static,
@@ -55,9 +56,10 @@ pub async fn on_thread<T: Send + 'static>(
     result.await.map_err(|_| io::Error::other("a background thread panicked"))
 }
 
-/// Lowers the priority of the calling thread, and of the threads that it starts, to a tenth of a contended core.
+/// Lowers the priority of the calling thread and of the threads that it starts, so that they get about a tenth of a
+/// contended core.
 pub fn lower_priority() {
-    // On Linux, this affects only the calling thread. It fails if the priority is lower already.
+    // On Linux, `setpriority` affects only the calling thread. The call fails if the priority is already lower.
     let _ = rustix::process::setpriority_process(None, 10);
 }
 

@@ -1,4 +1,4 @@
-//! How the nodes come to agree: commands go to every node in one order, and on to observers.
+//! Replication: delivers commands to every member in the same order, and feeds the resulting state to observers.
 //!
 //! ```text
 //! background  threads for blocking work
@@ -8,8 +8,8 @@
 //! trail       all records of the audit trail, in files of this node
 //! ```
 //!
-//! What they agree on is in crates of its own: `gslb-model` (what is declared), `gslb-state` (what commands make of
-//! it), `gslb-identity` (who is who) and `gslb-backup`. Only [`raft`] imports openraft.
+//! The replicated data is defined in separate crates: `gslb-model` (the configuration), `gslb-state` (the state and the
+//! commands that change it), `gslb-identity` (certificates and keys) and `gslb-backup`. Only [`raft`] imports openraft.
 
 #![allow(
     clippy::cast_possible_truncation,

@@ -13,24 +13,24 @@ use std::thread;
 use gslb_data_path::compile::subtract::{subtracted, without};
 use gslb_data_path::compile::{Compiler, Map, MissingMap, OwnVerdicts, Published, ZoneKeys};
 
-/// The inputs from this node with which a state is compiled.
+/// The node-local inputs for compiling a state.
 #[derive(Clone, Copy)]
 pub(crate) struct LocalInputs<'a> {
     pub(crate) own: &'a OwnVerdicts,
     pub(crate) table: &'a Arc<PlaceTable>,
 }
 
-/// The compiler of a node; copies are the same one.
+/// A handle to the node's compiler. Clones share the compiler.
 #[derive(Clone)]
 pub(crate) struct Compiling {
     /// The compiler of the active serving set.
     compiler: Arc<Mutex<Compiler>>,
-    /// The compiler of the last trial, whose results the next build takes over.
+    /// The compiler of the last trial, whose results the next build reuses.
     tried: Arc<Mutex<Option<Compiler>>>,
 }
 
 impl Compiling {
-    /// With nothing built yet; `seed` guards the hash of names.
+    /// Creates an empty compiler. `seed` randomizes the hash table of names against collision attacks.
     pub(crate) fn new(seed: u64) -> Self {
         Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), tried: Arc::default() }
     }
@@ -48,10 +48,11 @@ impl Compiling {
         copy
     }
 
-    /// Whether a state that may come next can be served. What is built for that is there when it comes.
+    /// Checks that a proposed state can be compiled. Keeps the result, so that the build of that state can reuse it.
     pub(crate) fn try_next(&self, state: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
         let mut copy = self.copy();
-        // The leader reuses its trial when it builds a pending table. A trial must measure the whole cost.
+        // The leader reuses its trial when it builds a pending table. A trial itself must not reuse results, because it
+        // has to measure the whole cost.
         if !gslb_budget::is_measuring() {
             let tried = self.tried.lock().ignore_poison().clone();
             tried.into_iter().for_each(|tried| copy.take_over(tried));
@@ -61,12 +62,12 @@ impl Compiling {
         Ok(())
     }
 
-    /// Returns a copy of the compiler, which shares all that is built.
+    /// Returns a copy of the compiler. The copy shares the compiled data with the original.
     pub(crate) fn copy(&self) -> Compiler {
         self.lock().clone()
     }
 
-    /// Compiles all names together while builds go on. Returns the compiler whose names a build can take over.
+    /// Recompiles all names on a copy while other builds continue. Returns the copy, whose names a build can reuse.
     pub(crate) fn compile_all_names(&self) -> Result<Compiler, String> {
         let mut copy = self.copy();
         copy.compile_all_names().map_err(|fault| fault.to_string())?;
@@ -75,7 +76,7 @@ impl Compiling {
         Ok(copy)
     }
 
-    /// Builds what a state would be answered by, and gives the keys of that; nothing is kept of it.
+    /// Compiles a serving set for `state` with the given zone keys, without changing the node's compiler.
     pub(crate) fn aside(
         &self,
         state: &State,
@@ -87,14 +88,14 @@ impl Compiling {
         compile(&mut copy, state, table)
     }
 
-    /// Signs what would be answered if regions failed.
+    /// Pre-signs the answers that would be served if regions failed.
     pub(crate) fn sign_ahead(&self, keys: Arc<ZoneKeys>, state: &State, is_cancelled: &AtomicBool) {
         let mut copy = self.copy();
         copy.set_keys(keys);
         copy.sign_ahead(state, is_cancelled);
     }
 
-    /// Signs what a state needs with other keys; nothing is kept of it.
+    /// Compiles `state` with other keys, so that their signers see every signature that it needs. Discards the result.
     pub(crate) fn try_keys(
         &self,
         keys: Arc<ZoneKeys>,
@@ -104,11 +105,12 @@ impl Compiling {
         let mut copy = self.copy();
         copy.set_keys(keys);
         let state = without(state, &subtracted(state, own));
-        // What cannot be compiled is told when it is to be served.
+        // A compile error is reported later, when the state is compiled for serving.
         let _ = catch_unwind(AssertUnwindSafe(|| compile(&mut copy, &state, table)));
     }
 
-    /// A compiler that panicked is sound: it replaces what it keeps only once all of it is there.
+    /// Locks the compiler, ignoring poisoning. A panic leaves the compiler consistent, because it only stores complete
+    /// results.
     fn lock(&self) -> MutexGuard<'_, Compiler> {
         self.compiler.lock().ignore_poison()
     }
@@ -138,7 +140,7 @@ pub(crate) fn build_maps(
     }
 }
 
-/// Builds maps on all cores: with many regions they are most of what a node does until its first answer.
+/// Builds maps on all cores. With many regions, the maps take most of the time until a node's first answer.
 fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
     let cores = thread::available_parallelism().map_or(1, NonZero::get).min(missing.len());
     // A trial measures only its own thread.
@@ -151,7 +153,7 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
             built.lock().ignore_poison().push(map);
         }
     };
-    // This thread works too, and the others inherit its priority.
+    // The calling thread builds maps too, and the spawned threads inherit its priority.
     thread::scope(|scope| {
         (1..cores).for_each(|_| drop(scope.spawn(work)));
         work();
@@ -159,7 +161,7 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
     built.into_inner().ignore_poison()
 }
 
-/// Runs `work` on a thread of its own, with low priority.
+/// Runs `work` on a separate low-priority thread.
 pub(crate) async fn aside<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, String> {

@@ -1,6 +1,6 @@
 //! The features of a running node, for the code that spans all of them: `status`, the metrics and the leader's loop.
 //!
-//! No feature can see this list. Each holds references to the few features below it that it uses.
+//! No feature depends on this struct. Each feature holds references only to the few lower-level features that it uses.
 
 use crate::anycast::Anycast;
 use crate::audit::AuditTrail;

@@ -1,4 +1,4 @@
-//! The node.
+//! The `gslb-node` daemon.
 //!
 //! ```text
 //! QUERY   socket -> gslb-serve -> gslb-data-path -> Send | Drop | Slow

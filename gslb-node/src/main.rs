@@ -1,4 +1,4 @@
-//! `gslb-node`: see [`gslb_node::cli`].
+//! The entry point of the `gslb-node` binary. See [`gslb_node::cli`].
 
 use std::process::ExitCode;
 

@@ -1,36 +1,37 @@
-//! Files that are read again once they were replaced.
+//! Detects when files have been replaced and must be read again.
 
 use std::fs;
 use std::mem::replace;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
-/// What tells one content of a file from another without reading it; none: no file.
+/// File metadata that changes with the contents: device, inode, size and timestamps. `None` if the file is missing.
 type Mark = Option<([u64; 3], [i64; 4])>;
 
 pub(crate) struct WatchedFiles {
     pub(crate) paths: Vec<PathBuf>,
-    /// What they were when they were read.
+    /// The fingerprints of the files when they were last read.
     read: Vec<Mark>,
-    /// What they were at the last look.
+    /// The fingerprints of the files at the last poll.
     seen: Vec<Mark>,
 }
 
 impl WatchedFiles {
-    /// Files that are about to be read.
+    /// Starts watching files that the caller is about to read.
     pub(crate) fn new(paths: Vec<PathBuf>) -> Self {
         let marks = marks(&paths);
         Self { paths, read: marks.clone(), seen: marks }
     }
 
-    /// Whether they were replaced. They must be seen twice alike: one may still be written, and several are replaced one
-    /// by one.
+    /// Returns whether the files have been replaced. They must be unchanged across two polls, because a file may still
+    /// be being written and several files are replaced one at a time.
     pub(crate) fn are_new(&mut self) -> bool {
         let before = replace(&mut self.seen, marks(&self.paths));
         self.seen == before && self.seen != self.read
     }
 
-    /// Notes that they were read. False if they were written to meanwhile: the next look sees them change.
+    /// Records that the files were read. Returns false if they changed during the read, in which case the next poll
+    /// detects the change.
     pub(crate) fn note_read(&mut self) -> bool {
         let are_same = marks(&self.paths) == self.seen;
         if are_same {
@@ -43,7 +44,7 @@ impl WatchedFiles {
 fn marks(paths: &[PathBuf]) -> Vec<Mark> {
     let mark = |path: &PathBuf| {
         let of = fs::metadata(path).ok()?;
-        // The last two change with owner and mode: what could not be read may be readable by now.
+        // The ctime also changes with the owner and mode, which may have made an unreadable file readable.
         let times = [of.mtime(), of.mtime_nsec(), of.ctime(), of.ctime_nsec()];
         Some(([of.dev(), of.ino(), of.len()], times))
     };

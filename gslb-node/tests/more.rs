@@ -1,4 +1,4 @@
-//! Tells who typed `cargo test` what else there is.
+//! Prints a reminder after `cargo test` that `cargo verify` runs further checks.
 
 fn main() {
     println!(

@@ -1,4 +1,5 @@
-//! The bare responder: it moves packets, and hardly more.
+//! The bare responder: a minimal UDP server that only receives and sends packets. It is the baseline for the
+//! benchmarks.
 
 use crate::batch::{BATCH, ROOM, inbox, is_passing, slices};
 use gslb_tests::load::reply::reply;
@@ -9,10 +10,10 @@ use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd as _;
 use std::process::ExitCode;
 
-/// Receive buffer that is asked for, as the node does.
+/// Requested size of the socket receive buffer, in bytes. The node requests the same size.
 const RECEIVE_BUFFER: usize = 4 << 20;
 
-/// Answers on an address until standard input ends: then the client is gone, however it ended.
+/// Answers queries on `listen` until stdin is closed, which happens however the benchmark process exits.
 pub(crate) fn serve(listen: SocketAddr) -> ExitCode {
     assert!(listen.ip().is_loopback(), "{listen}: loopback only");
     let udp = match UdpSocket::bind(listen) {
@@ -38,7 +39,7 @@ pub(crate) fn serve(listen: SocketAddr) -> ExitCode {
         let mut kept = 0;
         for n in 0..count {
             let Some(length) = reply(&mut buffers[n], lengths[n]) else { continue };
-            // Answers move up, so that those that are sent stand together.
+            // Move the replies to the front, so that the buffers to send are contiguous.
             if kept < n {
                 buffers.swap(kept, n);
             }
@@ -49,7 +50,7 @@ pub(crate) fn serve(listen: SocketAddr) -> ExitCode {
     }
 }
 
-/// Waits for a datagram, and takes what else is there.
+/// Blocks until a datagram arrives, then reads all queued datagrams that fit into the batch. Returns their number.
 fn receive(
     udp: &UdpSocket,
     headers: &mut MultiHeaders<SockaddrIn>,
@@ -71,8 +72,8 @@ fn receive(
     }
 }
 
-/// Sends the first answers, one for each of `sources`; what the kernel does not take, the client
-/// misses.
+/// Sends one buffer to each address in `sources`. Replies that the kernel rejects are not retried, so the client counts
+/// them as lost.
 fn send(
     udp: &UdpSocket,
     headers: &mut MultiHeaders<SockaddrIn>,

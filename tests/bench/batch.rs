@@ -1,4 +1,4 @@
-//! Datagrams many at a time.
+//! Buffers and error handling for batched UDP I/O with `recvmmsg` and `sendmmsg`.
 
 use nix::errno::Errno;
 use std::io::IoSliceMut;
@@ -12,12 +12,13 @@ pub(crate) fn inbox() -> Inbox {
     Box::new([[0; ROOM]; BATCH])
 }
 
-/// The buffers as the kernel wants to be told of them.
+/// Returns the buffers as the I/O vectors that `recvmmsg` expects.
 pub(crate) fn slices(inbox: &mut Inbox) -> [[IoSliceMut<'_>; 1]; BATCH] {
     inbox.each_mut().map(|buffer| [IoSliceMut::new(buffer.as_mut_slice())])
 }
 
-/// Whether a call only has nothing to do now, or tells of a datagram that came back.
+/// Returns whether a socket error is transient: the call would block, was interrupted, ran out of buffers, or reported
+/// an ICMP error.
 pub(crate) fn is_passing(error: Errno) -> bool {
     matches!(error, Errno::EAGAIN | Errno::EINTR | Errno::ECONNREFUSED | Errno::ENOBUFS)
 }

@@ -1,4 +1,4 @@
-//! The client: one thread that asks one server, in a closed loop or at a fixed rate.
+//! The benchmark client: one thread that queries one server, in a closed loop or at a fixed rate.
 
 use crate::batch::BATCH;
 use crate::socket::Socket;
@@ -12,23 +12,23 @@ use gslb_tests::load::verdict::Expected;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
-/// A query that is not answered by then is given up.
+/// Time after which an unanswered query counts as lost.
 const GIVEN_UP: Duration = Duration::from_millis(500);
-/// A gap between two looks of the client at its sockets that is its own pause, and not the
-/// server's.
+/// A longer gap between two polls of the sockets means that the client itself was paused, so the delay is not
+/// attributed to the server.
 const PAUSE_NS: u64 = 1_000_000;
-/// Between two looks for queries to give up.
+/// Interval between two checks for timed-out queries.
 const SWEEP_NS: u64 = 50_000_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Pace {
-    /// So many queries are in flight at a time: what the server can do.
+    /// Keeps `in_flight` queries outstanding. Measures the server's throughput.
     Closed { in_flight: usize },
-    /// So many queries a second, whatever comes back: how long the server takes.
+    /// Sends `rate` queries per second, regardless of the responses. Measures the server's latency.
     Fixed { rate: u64 },
 }
 
-/// Several sockets that ask one server the queries of one scenario.
+/// A client that sends the queries of one scenario to one server, from several sockets.
 pub(crate) struct Client {
     lanes: Vec<Lane>,
     templates: Vec<Template>,
@@ -45,13 +45,13 @@ struct Lane {
 struct Run {
     tally: Tally,
     looked_ns: u64,
-    /// Queries sent before count no latency.
+    /// Latency is not recorded for queries that were sent before this time.
     timed_from_ns: u64,
     sweep_ns: u64,
 }
 
 impl Client {
-    /// Connects `sockets` sockets to `server`, from `sources` in turn.
+    /// Connects `sockets` sockets to `server`, cycling through the source addresses in `sources`.
     pub(crate) fn new(
         server: SocketAddr,
         sockets: u64,
@@ -67,7 +67,7 @@ impl Client {
         Self { lanes, templates, expected, random: Random::new(seed), start: Instant::now() }
     }
 
-    /// Asks for `length`, then waits until everything is answered or given up.
+    /// Sends queries for `duration`, then waits until every query is answered or has timed out.
     pub(crate) fn run(&mut self, pace: Pace, length: Duration) -> Tally {
         let begin = self.now();
         let end = begin + length.as_nanos() as u64;
@@ -97,8 +97,8 @@ impl Client {
             let received: usize =
                 (0..self.lanes.len()).map(|number| self.receive(number, &mut run)).sum();
             if received == 0 {
-                // The kernel may have put off deliveries to a thread of this core, and on a
-                // machine of one core the server waits for it.
+                // Yield, because the kernel may have deferred packet delivery to a thread on this core. On a
+                // single-core machine the server also needs the core.
                 std::thread::yield_now();
             }
             if now > run.sweep_ns {
@@ -110,22 +110,22 @@ impl Client {
         }
     }
 
-    /// Nanoseconds since the client was made; never 0.
+    /// Returns the nanoseconds since the client was created. The result is never 0.
     fn now(&self) -> u64 {
         self.start.elapsed().as_nanos() as u64 + 1
     }
 
-    /// Sends what is due, socket by socket in turn.
+    /// Sends the queries that are due, using the sockets round-robin.
     fn send_due(&mut self, pacer: &mut Pacer, turn: &mut usize, run: &mut Run) {
         for _ in 0..pacer.due(self.now()).min(BATCH as u64) {
             *turn = (*turn + 1) % self.lanes.len();
             self.send(*turn, 1, run);
-            // Also if the kernel refuses it: that is told, and a second try would be late.
+            // Count the query even if the kernel rejects it: the rejection is reported, and a retry would be late.
             pacer.sent(1);
         }
     }
 
-    /// Sends until every socket has its share in flight.
+    /// Sends queries until every socket has its share of `in_flight` outstanding.
     fn fill(&mut self, in_flight: usize, run: &mut Run) {
         let share = in_flight.div_ceil(self.lanes.len());
         for number in 0..self.lanes.len() {
@@ -152,7 +152,7 @@ impl Client {
         run.tally.sent += taken as u64;
     }
 
-    /// Takes what is there, and gives how many datagrams that were.
+    /// Processes the responses that are queued on one socket, and returns their number.
     fn receive(&mut self, number: usize, run: &mut Run) -> usize {
         let count = self.lanes[number].socket.receive();
         if count == 0 {
@@ -181,14 +181,14 @@ impl Client {
 }
 
 impl Run {
-    /// Looks at the clock once a turn: a long gap was the client's own, and no query in it is
-    /// timed.
+    /// Records the time of a loop iteration. A long gap since the previous iteration means that the client was paused,
+    /// so queries that span the gap are not timed.
     fn look(&mut self, now: u64, pacer: Option<&mut Pacer>) {
         let gap = now - self.looked_ns;
         if gap > PAUSE_NS {
             self.tally.pauses += 1;
             self.timed_from_ns = now;
-            // The server may have stood still as well.
+            // The server may have been paused too, so postpone the next timeout check.
             self.sweep_ns = now + GIVEN_UP.as_nanos() as u64;
             if let Some(pacer) = pacer {
                 pacer.pause(gap);

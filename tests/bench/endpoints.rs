@@ -1,4 +1,5 @@
-//! What many endpoints cost who looks at them: CPU of `gslbctl`, and of the node that it asks.
+//! Measures how the CPU time of `gslbctl health` and `gslbctl status` grows with the number of endpoints, in `gslbctl`
+//! and in the node.
 
 use crate::cpu;
 use crate::size::Figure;
@@ -7,18 +8,18 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::list;
 use std::time::Duration;
 
-/// Endpoints of the small and of the large configuration: ten times as many.
+/// Number of endpoints in the small and in the large configuration, which differ by a factor of ten.
 const COUNTS: [usize; 2] = [2_000, 20_000];
-/// Endpoints of one region in one pool, as many as may be.
+/// Number of endpoints per region in each pool. This is the largest number allowed.
 const TOGETHER: usize = 250;
-/// How much more ten times the endpoints may cost: half way between ten times, and the hundred times if each was
-/// held against all others. CPU time is counted in steps of 10 ms, which the smaller side feels.
+/// Highest accepted ratio of CPU time for ten times the endpoints: linear growth gives 10, quadratic growth 100. The
+/// margin is needed because CPU time is counted in steps of 10 ms, which makes the small measurement imprecise.
 const LINEAR: f64 = 30.0;
-/// How often each is asked; programs that are not optimised take long enough to be measured sooner.
+/// Number of runs of each command. Unoptimised binaries are slow enough to be measured with fewer runs.
 const TIMES: u64 = if cfg!(debug_assertions) { 3 } else { 20 };
 const LOOKS: [&str; 3] = ["health", "health --wide", "status"];
 
-/// The ratios of CPU, and whether each is about that of the endpoints.
+/// Returns the ratios of CPU time between the large and the small configuration, each with its limit.
 pub(crate) fn figures() -> Vec<Figure> {
     let mut cluster = Cluster::form(&Setup { nodes: 1, places: Vec::new(), ..Setup::default() });
     let [few, many] = COUNTS.map(|count| {
@@ -56,7 +57,8 @@ fn cost(cluster: &mut Cluster, look: &str, count: usize) -> Cost {
     Cost { client: client as f64, node: node as f64 }
 }
 
-/// So many endpoints on loopback where nobody listens: each is probed once, and down from then on.
+/// Builds a traffic file with `count` endpoints on a closed loopback port. Each endpoint is probed once and then stays
+/// down.
 fn traffic(count: usize) -> String {
     let mut file = TrafficFile::default();
     file.monitor("tcp", "tcp").value("port", 1).interval("1h").fall(1);

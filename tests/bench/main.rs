@@ -1,4 +1,5 @@
-//! A bounded load generator: what an answer of a node costs, beside what the kernel alone costs.
+//! A load generator with bounded duration. It compares the cost of a node's answers with the cost of the kernel's
+//! packet handling alone.
 //!
 //! ```text
 //! options    what can be typed
@@ -73,7 +74,6 @@ fn main() -> ExitCode {
     };
     print!("{table}");
     report::write(&options.json_file(), &json);
-    // Speed is told, not judged, but for what --size holds; an answer that is wrong or missing fails
-    // the run.
+    // Speed is only reported, except for the limits that `--size` enforces. A wrong or missing answer fails the run.
     if sound { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -1,4 +1,4 @@
-//! What very many sets of regions cost: each tells clients apart in a way of its own.
+//! Measures memory and startup time with many region sets, each of which partitions the clients differently.
 
 use crate::options::Options;
 use crate::size::{Figure, Kept, settled_mib};
@@ -7,7 +7,7 @@ use gslb_tests::programs;
 use serde_json::{Value, json};
 
 const POOLS: usize = 2_000;
-/// What the node may take, MiB, and how long until its first answer, s.
+/// Limit for the node's memory, in MiB. The next constant limits the time until its first answer, in seconds.
 const MOST_MIB: f64 = 300.0;
 const START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 2.0 };
 

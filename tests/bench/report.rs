@@ -1,4 +1,4 @@
-//! A table for people, JSON for programs.
+//! Formats the benchmark results as a table, and writes them as JSON.
 
 use crate::options::Options;
 use crate::rounds::Row;
@@ -23,7 +23,7 @@ pub(crate) fn settings(options: &Options) -> Value {
     })
 }
 
-/// The scenarios as tables: CPU a query, then latency at the fixed rate.
+/// Formats the scenario results as two tables: CPU time per query, and latency at the fixed rate.
 pub(crate) fn table(rows: &[Row], options: &Options) -> String {
     let mut text = format!(
         "\nclosed loop, {} in flight over {} sockets; medians [quartiles] of slices of {} ms\n\

@@ -1,4 +1,5 @@
-//! Short slices of node and bare responder in turn, and the ratios of pairs.
+//! Measures the node and the bare responder in short alternating time slices, and computes the ratio of each pair of
+//! slices.
 
 use crate::client::Pace;
 use crate::options::Options;
@@ -14,30 +15,31 @@ use gslb_tests::load::verdict::Expected;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// How long both servers are warmed up before a scenario.
+/// Warm-up time for both servers before each scenario.
 const WARM: Duration = Duration::from_millis(100);
 
 pub(crate) struct Row {
     pub(crate) scenario: Scenario,
-    /// Time of the node on the core for an answer, ns.
+    /// CPU time of the node per answer, in ns.
     pub(crate) node_ns: Quartiles,
     pub(crate) bare_ns: Quartiles,
     pub(crate) over_bare: Quartiles,
-    /// The ratio to the node's own plain hits beside.
+    /// Ratio of the node's CPU time per answer to its CPU time in the `static` scenario, measured in adjacent slices.
     pub(crate) over_static: Quartiles,
     pub(crate) node: Tally,
     pub(crate) bare: Tally,
-    /// Node and bare responder at a fixed rate, if it was asked for.
+    /// Results of the node and the bare responder at the fixed rate. `None` with `--rate 0`.
     pub(crate) paced: Option<(Tally, Tally)>,
 }
 
-/// Runs every scenario; gives the table, the JSON, and whether every answer came and was right.
+/// Runs the selected scenarios. Returns the table, the JSON, and whether every query was answered correctly.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let setup = Setup { nodes: 1, places: Vec::new(), ..Setup::default() };
     let mut servers = Servers::start(&setup, options.server_core());
     servers.cluster.apply(&world::traffic(options.names, &[]));
     let (node, bare) = (servers.node(0), servers.bare);
-    // This thread is tied to the servers' core, and what it starts now to the client's.
+    // The current thread is pinned to the servers' core, so the client runs on a new thread that is pinned to the
+    // client's core.
     let in_turn = |wanted: &[Scenario]| {
         std::thread::scope(|scope| {
             let client = scope.spawn(|| {
@@ -82,7 +84,7 @@ struct Bench {
     scenario: Scenario,
     node: Side,
     bare: Side,
-    /// The node's plain hits; none for the scenario that is just these.
+    /// Baseline that sends the `static` scenario to the node. `None` if that is the scenario being measured.
     plain: Option<Side>,
 }
 
@@ -108,7 +110,7 @@ impl Bench {
         for round in 0..rounds {
             let mut sides: Vec<&mut Side> = vec![&mut self.bare, &mut self.node];
             sides.extend(&mut self.plain);
-            // There and back: what changes steadily meanwhile does not favour one of them.
+            // Reverse the order in every other round, so that a steady drift in machine speed favours no side.
             if round % 2 == 1 {
                 sides.reverse();
             }

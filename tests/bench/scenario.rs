@@ -1,39 +1,39 @@
-//! What is asked.
+//! The query scenarios of the load benchmark.
 
 use crate::world::{STEERED, ZONE};
 use gslb_tests::load::template::Template;
 use gslb_tests::load::verdict::Expected;
 use std::net::Ipv4Addr;
 
-/// The option of a DNS cookie (RFC 7873).
+/// The EDNS option code of DNS cookies (RFC 7873).
 const COOKIE: u16 = 10;
 
-/// One kind of query. Each costs the node another part of its answer path.
+/// A kind of query. Each scenario exercises a different part of the node's answer path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Scenario {
-    /// Names with records of their own, without EDNS: the plain hit.
+    /// Names with static records, without EDNS. This is the simplest query.
     Static,
-    /// The same with EDNS.
+    /// Names with static records, with EDNS.
     Edns,
-    /// Labels that are drawn anew each time and do not exist.
+    /// Nonexistent names, with a new random label in each query.
     Nxdomain,
-    /// Labels that are drawn anew each time, below a wildcard.
+    /// Names below a wildcard, with a new random label in each query.
     Wildcard,
-    /// Names steered by place, for a client subnet that is drawn anew each time.
+    /// Names steered by location, with a new random ECS subnet in each query.
     Ecs,
-    /// The same names for the address of the client, without a subnet.
+    /// Names steered by location, without ECS, so that the source address decides.
     Source,
-    /// Names whose answer is drawn by weight.
+    /// Names whose answer is chosen at random by weight.
     Weighted,
-    /// Names with an order of regions.
+    /// Names steered by a failover order of regions.
     Failover,
-    /// Plain hits with twelve EDNS options.
+    /// Names with static records, with twelve EDNS options in each query.
     Options,
-    /// Plain hits of clients that send a DNS cookie.
+    /// Names with static records, with a DNS cookie in each query.
     Cookie,
-    /// Plain hits with their signatures.
+    /// Names with static records, with DNSSEC signatures.
     Signed,
-    /// Answers that are drawn by weight, with their signatures.
+    /// Names whose answer is chosen by weight, with DNSSEC signatures.
     SignedWeighted,
 }
 
@@ -42,7 +42,7 @@ impl Scenario {
         matches!(self, Self::Signed | Self::SignedWeighted)
     }
 
-    /// Its name, as it is typed.
+    /// Returns the scenario's name in lower case, for reports.
     pub(crate) fn name(self) -> String {
         format!("{self:?}").to_lowercase()
     }
@@ -73,7 +73,8 @@ impl Scenario {
         if self == Self::Nxdomain { Expected::NoSuchName } else { Expected::Records }
     }
 
-    /// The addresses that it is asked from: of eight places, or one of none.
+    /// Returns the source addresses for the queries: eight addresses in different locations for `Source`, otherwise one
+    /// address without a location.
     pub(crate) fn sources(self) -> Vec<Ipv4Addr> {
         match self {
             Self::Source => {
@@ -84,7 +85,7 @@ impl Scenario {
     }
 }
 
-/// Twelve options of the range for private use (RFC 6891 9), which a server skips one by one.
+/// Adds twelve EDNS options from the private-use range (RFC 6891 section 9), which the server must skip one by one.
 fn with_many_options(template: Template) -> Template {
     (65_001..65_013).fold(template, |with, code| with.option(code, b"12345678"))
 }

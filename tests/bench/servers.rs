@@ -1,4 +1,4 @@
-//! The node and the bare responder, alive side by side on one core.
+//! Starts the nodes and the bare responder together on one core.
 
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::{DNS_PORT, Node};
@@ -14,7 +14,7 @@ pub(crate) struct Server {
     pub(crate) process: u32,
 }
 
-/// Nodes and the bare responder; they end with this value.
+/// The running nodes and the bare responder. Dropping this value stops the processes.
 pub(crate) struct Servers {
     pub(crate) cluster: Cluster,
     pub(crate) bare: Server,
@@ -28,12 +28,12 @@ impl Server {
 }
 
 impl Servers {
-    /// Builds what is missing, then starts all of it on `core`, with this thread.
+    /// Builds any missing binaries, pins the current thread to `core`, and starts all servers on that core.
     pub(crate) fn start(setup: &Setup, core: usize) -> Self {
         let start = Instant::now();
         let tell = |what: &str| eprintln!("{:5.1} s  {what}", start.elapsed().as_secs_f64());
         tell("building the programs, if they are not built");
-        // Before this thread is tied to one core, and the compiler with it.
+        // Build before pinning this thread, because the compiler would inherit the affinity.
         let _ = programs::gslb_node();
         crate::cpu::pin(core);
         tell(&format!("forming a cluster of {}", setup.nodes));

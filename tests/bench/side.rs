@@ -1,4 +1,4 @@
-//! One of two servers that are asked in turn, in short slices.
+//! One side of a comparison between two servers, which are queried in short alternating time slices.
 
 use crate::client::{Client, Pace};
 use crate::cpu;
@@ -9,21 +9,21 @@ use crate::tally::Tally;
 use gslb_tests::load::verdict::Expected;
 use std::time::Duration;
 
-/// How long a server has after its last answer to go to sleep, so that its time on the core is
-/// counted.
+/// Time for the server to go to sleep after its last answer. The kernel updates the CPU time of a thread when it
+/// sleeps.
 const SETTLE: Duration = Duration::from_millis(2);
 
-/// One of the servers, and what its slices came to.
+/// A client for one server, and the results of its time slices.
 pub(crate) struct Side {
     pub(crate) client: Client,
     process: u32,
-    /// Time on the core for an answer, ns, of each slice.
+    /// CPU time per answer in each slice, in ns.
     pub(crate) ns: Vec<f64>,
     pub(crate) all: Tally,
 }
 
 impl Side {
-    /// Connects to a server whose zone has so many static `names`.
+    /// Connects to a server whose zone has `names` static names.
     pub(crate) fn new(
         options: &Options,
         scenario: Scenario,

@@ -1,4 +1,4 @@
-//! What many names cost: memory, the start, and CPU a query beside a node that has few.
+//! Measures the cost of many names: memory, startup time, and CPU time per query relative to a node with few names.
 
 use crate::client::Pace;
 use crate::options::Options;
@@ -15,31 +15,33 @@ use gslb_tests::{programs, wait};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// Static names of the small node, and of the one with many steered names.
+/// Number of static names on the small node, and on the node that measures steered names.
 const FEW: u64 = 1000;
-/// Steered names beside.
+/// Number of steered names that are added to the static names.
 const STEERED: usize = 10_000;
 
-/// What the large node may take, MiB: by itself, and for each million of its names.
+/// Memory limit of the large node, in MiB. The next constant is added for each million names.
 const LARGE_MIB: f64 = 60.0;
 const MILLION_MIB: f64 = 340.0;
-/// What the steered names may take, MiB.
+/// Limit for the additional memory of the steered names, in MiB.
 const STEERED_MIB: f64 = 100.0;
-/// How long the large node may take from its start to its first answer, s: on a quiet machine, and on any.
+/// Limit for the large node's time from start to first answer on an idle machine, in seconds. The next constant is the
+/// limit on a busy machine.
 const START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 5.0 };
 const START_SLOW_S: f64 = if cfg!(debug_assertions) { HUNG.as_secs_f64() } else { 4.0 * START_S };
-/// Unoptimised and beside other tests, a start can take ten times as long as usual.
+/// Time after which a start counts as hung. An unoptimised node that competes with other tests can take ten times as
+/// long as usual.
 const HUNG: Duration = Duration::from_secs(300);
-/// The same with 10,000 steered names whose signatures it has kept.
+/// Limit for the startup time with 10,000 steered names and cached signatures, in seconds.
 const SIGNED_START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 2.0 };
-/// How much more a query to the large node may cost.
+/// Highest accepted ratio of CPU time per query between the large and the small node.
 const FLAT: f64 = 1.5;
 
 const WARM: Duration = Duration::from_millis(500);
-/// Memory is settled when it has not fallen by more than 1 MiB in this time.
+/// Memory usage counts as settled when it has not dropped by more than 1 MiB for this long.
 const SETTLED: Duration = Duration::from_secs(2);
 
-/// Measures all of it; gives the table, the JSON, and whether every figure is within its limit.
+/// Runs all size measurements. Returns the table, the JSON, and whether every result is within its limit.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let start = Instant::now();
     let tell = |what: &str| eprintln!("{:5.1} s  {what}", start.elapsed().as_secs_f64());
@@ -96,7 +98,8 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     (format!("\nmemory is PSS; a start is to the first answer\n{table}"), json, sound && within)
 }
 
-/// The ratio of CPU a query of neighbouring slices, and whether every answer was right.
+/// Returns the ratio of CPU time per query between adjacent slices of the two nodes, and whether every answer was
+/// correct.
 fn compare(options: &Options, few: Server, many: Server) -> (Quartiles, bool) {
     let side =
         |server, names| Side::new(options, Scenario::Static, server, names, Expected::Records);
@@ -106,7 +109,7 @@ fn compare(options: &Options, few: Server, many: Server) -> (Quartiles, bool) {
     many.client.run(pace, WARM);
     for round in 0..(options.seconds * 1000 / options.slice_ms / 2).max(1) {
         let mut sides = [&mut few, &mut many];
-        // There and back: what changes steadily meanwhile does not favour one of them.
+        // Reverse the order in every other round, so that a steady drift in machine speed favours no side.
         if round % 2 == 1 {
             sides.reverse();
         }
@@ -125,7 +128,7 @@ impl Kept {
         Self(cluster)
     }
 
-    /// Ends the node and starts it again; gives the seconds to its first answer.
+    /// Restarts the node, and returns the seconds until its first answer.
     pub(crate) fn restart(&mut self) -> f64 {
         let node = &mut self.0.nodes[0];
         node.stop();
@@ -140,7 +143,7 @@ impl Kept {
         start.elapsed().as_secs_f64()
     }
 
-    /// Has its zone signed, also for the failure of a region, and waits until the signatures are kept.
+    /// Signs the zone, including the answers for a region failure, and waits until the signature cache is written.
     fn sign(&mut self) -> &mut Self {
         let line = format!("dnssec enable {} --wait --reason bench --timeout", world::ZONE);
         self.0.operator.run(&line, &[&format!("{}s", HUNG.as_secs())]);
@@ -154,7 +157,7 @@ impl Kept {
     }
 }
 
-/// The share of memory of a process once it falls no more, MiB.
+/// Waits until the PSS of a process stops dropping, and returns it in MiB.
 pub(crate) fn settled_mib(process: u32) -> f64 {
     let (mut lowest, mut since) = (pss_mib(process), Instant::now());
     while since.elapsed() < SETTLED {
@@ -192,7 +195,7 @@ pub(crate) struct Figure {
     what: String,
     seen: f64,
     limit: Option<f64>,
-    /// What is let pass over the limit, for it depends on the machine.
+    /// A higher limit that still passes, for results that depend on the machine. 0 if there is no such limit.
     let_pass: f64,
 }
 

@@ -1,4 +1,4 @@
-//! One connected socket of the client.
+//! A connected UDP socket of the benchmark client.
 
 use crate::batch::{BATCH, Inbox, inbox, is_passing, slices};
 use gslb_tests::load::template::LONGEST;
@@ -8,10 +8,10 @@ use std::io::IoSlice;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd as _;
 
-/// Receive buffer that is asked for: a pause of the client should lose nothing.
+/// Requested size of the receive buffer, in bytes. It is large so that no response is lost while the client is paused.
 const RECEIVE_BUFFER: usize = 4 << 20;
 
-/// A socket that is connected to a server, with buffers for a batch each way.
+/// A socket that is connected to a server, with buffers for one outgoing and one incoming batch.
 pub(crate) struct Socket {
     udp: UdpSocket,
     outgoing: MultiHeaders<()>,
@@ -40,13 +40,14 @@ impl Socket {
         }
     }
 
-    /// Puts a datagram into the batch as number `n`: `write` fills a buffer and gives the length.
+    /// Writes datagram `n` of the outgoing batch, and returns its bytes. `write` fills the buffer and returns the
+    /// length.
     pub(crate) fn put(&mut self, n: usize, write: impl FnOnce(&mut [u8]) -> usize) -> &[u8] {
         self.out_lengths[n] = write(&mut self.outbox[n]);
         &self.outbox[n][..self.out_lengths[n]]
     }
 
-    /// Sends the first `count` of the batch; gives how many the kernel took.
+    /// Sends the first `count` datagrams of the batch, and returns how many the kernel accepted.
     pub(crate) fn send(&mut self, count: usize) -> usize {
         let vectors: [[IoSlice<'_>; 1]; BATCH] = std::array::from_fn(|n| {
             let length = if n < count { self.out_lengths[n] } else { 0 };

@@ -1,4 +1,4 @@
-//! The tail of a node while everything happens at once, beside the bare responder's.
+//! Measures a node's tail latency during a storm of simultaneous disruptions, compared with the bare responder.
 
 use crate::client::{Client, Pace};
 use crate::options::Options;
@@ -16,24 +16,25 @@ use gslb_tests::{loopback, tree};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// A slice of one server; what happens once a second must not always fall on the same one.
+/// Duration of one server's time slice. It does not divide a second, so that periodic events do not always hit the same
+/// server.
 const SLICE: Duration = Duration::from_millis(230);
-/// The calm before the storm, which shows what the storm costs, lasts for this part of it.
+/// The undisturbed baseline before the storm lasts for the storm's duration divided by this number.
 const CALM_PART: u32 = 4;
 const WARM: Duration = Duration::from_millis(300);
 
-/// Raises the storm; gives the table, the JSON, and whether every answer came and was right.
+/// Runs the storm benchmark. Returns the table, the JSON, and whether every query was answered correctly.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let folder = tempfile::tempdir().expect("a folder can be made");
     let places = folder.path().join("places.mmdb");
     std::fs::copy(tree::data("place/lab/lab-city.mmdb"), &places).expect("place data is copied");
     let setup = Setup { places: vec![places.clone()], ..Setup::default() };
     let mut servers = Servers::start(&setup, options.server_core());
-    // From here on, so that they stay off the client's core.
+    // Start the endpoints after this thread is pinned, so that their threads stay off the client's core.
     let endpoints = [(); ENDPOINTS].map(|()| Endpoint::start(loopback::fresh()));
     let traffic = world::traffic(options.names, &endpoints.each_ref().map(Endpoint::address));
     servers.cluster.apply(&traffic);
-    // The one that is asked must outlive the leader.
+    // Query a follower, because the leader is killed during the storm.
     let leader = servers.cluster.leader();
     let asked = usize::from(leader == 0);
     let (node, bare) = (servers.node(asked), servers.bare);
@@ -106,7 +107,7 @@ impl Tallies {
     }
 }
 
-/// A half plain hits, a quarter by the subnet of the client, a quarter of endpoints that flip.
+/// Returns the query mix: half static names, a quarter steered by ECS, and a quarter with flapping endpoints.
 fn templates(names: u64) -> Vec<Template> {
     let mut all = Scenario::Ecs.templates(names);
     let flip = |n| Template::new(&format!("flip-{n}.{}", world::ZONE)).edns();
@@ -139,7 +140,7 @@ impl Pair {
         Self { node: connect(node), bare: connect(bare), pace, random }
     }
 
-    /// Asks both in turn, each pair of slices in an order that is drawn.
+    /// Queries both servers alternately, in a random order within each pair of slices.
     fn measure(&mut self, length: Duration) -> Tallies {
         let mut tallies = Tallies { node: Tally::default(), bare: Tally::default() };
         let start = Instant::now();

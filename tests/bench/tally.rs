@@ -1,4 +1,4 @@
-//! What became of the queries of a slice.
+//! Query counters and latencies of one time slice.
 
 use gslb_tests::load::histogram::Histogram;
 use serde_json::{Value, json};
@@ -7,15 +7,15 @@ use std::time::Duration;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) sent: u64,
-    /// Answers to them, right or wrong.
+    /// Number of answered queries, including wrong answers.
     pub(crate) answered: u64,
     pub(crate) unanswered: u64,
     pub(crate) wrong: u64,
-    /// Datagrams that answer no query in flight.
+    /// Number of datagrams that matched no outstanding query.
     pub(crate) stray: u64,
-    /// Pauses of the client itself over a millisecond.
+    /// Number of times that the client itself was paused for more than a millisecond.
     pub(crate) pauses: u64,
-    /// Answers whose latency was not counted, since the client paused meanwhile.
+    /// Number of answers whose latency was not recorded, because the client was paused while it waited for them.
     pub(crate) untimed: u64,
     pub(crate) latency: Histogram,
     pub(crate) lasted: Duration,

@@ -1,4 +1,5 @@
-//! What happens in a storm.
+//! The disruptions of the storm benchmark: flapping endpoints, metrics scrapes, GeoIP reloads, large changes and a
+//! killed leader.
 
 use crate::world;
 use gslb_tests::cluster::Cluster;
@@ -10,18 +11,19 @@ use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Endpoints that flip, each once a second.
+/// Number of flapping endpoints. Each endpoint changes its health once per second.
 pub(crate) const ENDPOINTS: usize = 10;
 const FLIP: Duration = Duration::from_millis(100);
 const SCRAPE: Duration = Duration::from_secs(1);
-/// Between two replacements of the place data: a node reads a file that two looks, a second apart,
-/// find alike.
+/// Interval between replacements of the GeoIP database. A node reloads the file only after two polls, one second apart,
+/// find it unchanged.
 const RELOAD: Duration = Duration::from_millis(2500);
 const TELL: Duration = Duration::from_secs(4);
 const TURN: Duration = Duration::from_millis(10);
-/// When the large zone comes, in percent of the storm: first, and with every record changed.
+/// Times at which the large zone is applied, in percent of the storm's duration. The second version changes every
+/// record.
 const APPLY: [u32; 2] = [15, 65];
-/// When the leader is killed, in percent of the storm.
+/// Time at which the leader is killed, in percent of the storm's duration.
 const KILL: u32 = 45;
 
 pub(crate) struct Weather<'a> {
@@ -39,7 +41,7 @@ pub(crate) struct Events {
     flips: usize,
     reloads: u64,
     scrapes: u64,
-    /// Serving sets that the asked node made meanwhile, by its metrics.
+    /// Number of serving sets that the queried node compiled during the storm, according to its metrics.
     rebuilds: f64,
     killed: Option<String>,
     applied: Vec<Applied>,
@@ -52,7 +54,7 @@ struct Applied {
     seconds: f64,
 }
 
-/// When something that happens again and again is due next.
+/// The schedule of a periodic event.
 struct Due {
     every: Duration,
     next: Duration,
@@ -63,7 +65,7 @@ impl Due {
         Self { every, next: every }
     }
 
-    /// Whether it is due; then the next time is a period on.
+    /// Returns whether the event is due, and if so schedules it again one period later.
     fn is_due(&mut self, now: Duration) -> bool {
         let is_due = now >= self.next;
         if is_due {
@@ -74,7 +76,7 @@ impl Due {
 }
 
 impl<'a> Weather<'a> {
-    /// Gets ready: writes both editions of the large zone, and the traffic files that name them.
+    /// Prepares the storm by writing both versions of the large zone and the traffic files that refer to them.
     pub(crate) fn new(
         cluster: &'a mut Cluster,
         asked: usize,
@@ -130,7 +132,7 @@ impl<'a> Weather<'a> {
         self.events.rebuilds = self.rebuilds() - before;
     }
 
-    /// What has happened, once the changes under way have ended.
+    /// Waits for the running `apply` commands to finish, and returns the record of all events.
     pub(crate) fn events(mut self) -> Events {
         let applied = self.applying.drain(..).map(|a| a.join().expect("a change ends well"));
         self.events.applied = applied.collect();
@@ -144,7 +146,7 @@ impl<'a> Weather<'a> {
         self.events.flips += 1;
     }
 
-    /// A new copy of the place data is renamed over the old one.
+    /// Replaces the GeoIP database by renaming a new copy over it.
     fn reload(&mut self) {
         let copy = self.places.with_extension("new");
         std::fs::copy(tree::data("place/lab/lab-city.mmdb"), &copy).expect("a copy");
@@ -152,7 +154,7 @@ impl<'a> Weather<'a> {
         self.events.reloads += 1;
     }
 
-    /// The leader dies at once, unless that is the node that is asked by now.
+    /// Kills the leader, unless the queried node has become the leader.
     fn kill(&mut self) {
         let leader = self.cluster.leader();
         let node = &mut self.cluster.nodes[leader];

@@ -1,17 +1,16 @@
-//! The traffic file and zones that the nodes serve.
+//! Builds the traffic files and zones for the load benchmark.
 
 use gslb_test_traffic::TrafficFile;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 
 pub(crate) const ZONE: &str = "load.example.";
-/// Names of each steered kind: `near-N`, `fair-N`, `first-N`, and `flip-N` where endpoints are
-/// probed.
+/// Number of steered names of each kind: `near-N`, `fair-N`, `first-N`, and `flip-N` if there are probed endpoints.
 pub(crate) const STEERED: usize = 100;
-/// Records of the large zone that a storm brings.
+/// Number of records in the large zone that is applied during the storm benchmark.
 pub(crate) const MANY: usize = 100_000;
 
-/// Regions: id, latitude, longitude, weight.
+/// The ID, latitude, longitude and weight of each region.
 const REGIONS: [(&str, f64, f64, u16); 4] = [
     ("eu", 50.11, 8.68, 50),
     ("us", 39.04, -77.49, 30),
@@ -19,7 +18,7 @@ const REGIONS: [(&str, f64, f64, u16); 4] = [
     ("sa", -23.55, -46.64, 5),
 ];
 
-/// Policies, and places for the addresses of loopback that a client asks from.
+/// The geo, weighted and failover policies of the benchmark's traffic file.
 const POLICIES: &str = r#"
 [[policies]]
 id = "near"
@@ -48,10 +47,10 @@ kind = "failover"
 order = ["eu", "us", "ap", "sa"]
 "#;
 
-/// The traffic file: `names` static names, a wildcard, and [`STEERED`] names of each kind.
+/// Builds the traffic file, with `names` static names, a wildcard, and [`STEERED`] names of each kind.
 ///
-/// `probes` stand for the endpoints of a pool of their own, whose names are `flip-N`; none: no
-/// such pool.
+/// `probes` are the probe addresses of an additional pool, which serves the names `flip-N`. If `probes` is empty, that
+/// pool is omitted.
 pub(crate) fn traffic(names: u64, probes: &[SocketAddr]) -> String {
     let mut records = head(1) + "*.wild 300 A 192.0.2.99\n";
     for n in 0..names {
@@ -85,7 +84,7 @@ pub(crate) fn traffic(names: u64, probes: &[SocketAddr]) -> String {
     file.finish()
 }
 
-/// Second bytes of the client's addresses, and their places.
+/// The second byte of each client source address, with the country and continent assigned to it.
 const PLACES: [(u8, (&str, &str)); 8] = [
     (1, ("DE", "EU")),
     (2, ("GB", "EU")),
@@ -97,15 +96,15 @@ const PLACES: [(u8, (&str, &str)); 8] = [
     (32, ("AU", "OC")),
 ];
 
-/// The large zone as one more table of the traffic file; its records are in a file beside that.
+/// Returns the traffic file entry for the large zone, whose records are in `file` in the same directory.
 pub(crate) fn large_zone(file: &str) -> String {
     let mut table = TrafficFile::default();
     table.zone("large.example.").string("file", file);
     table.finish()
 }
 
-/// So many more steered names as tables of the traffic file, a third by each policy: a pool of
-/// eight endpoints over all regions for each ten.
+/// Returns traffic file entries for `names` additional steered names, a third with each policy. Every ten names share a
+/// pool of eight endpoints across all regions.
 pub(crate) fn many_steered(names: usize) -> String {
     let mut file = TrafficFile::default();
     for pool in 0..names.div_ceil(10) {
@@ -122,7 +121,8 @@ pub(crate) fn many_steered(names: usize) -> String {
     file.finish()
 }
 
-/// So many pools by one filter, each over eight of 64 regions that no other pool has together, with a name.
+/// Returns traffic file entries for `pools` pools that use `filter`. Each pool has one name and a unique set of eight
+/// of the 64 regions.
 pub(crate) fn region_sets(pools: usize, filter: &str) -> String {
     let mut file = TrafficFile::default();
     file.policy("own");
@@ -135,7 +135,7 @@ pub(crate) fn region_sets(pools: usize, filter: &str) -> String {
         let id = format!("own-{pool}");
         file.pool(&id);
         for end in 0..8 {
-            // Each digit of the pool's number chooses among the eight regions of a column.
+            // Each octal digit of the pool's number selects one of the eight regions in a column of the grid.
             let region = end * 8 + (pool >> (end * 3)) % 8;
             let address = format!("10.{end}.{}.{}", pool / 250, pool % 250);
             file.endpoint(format!("{id}-{end}"), format!("r{region}")).address(address);
@@ -145,7 +145,7 @@ pub(crate) fn region_sets(pools: usize, filter: &str) -> String {
     file.finish()
 }
 
-/// Text of the large zone; every record differs between two editions.
+/// Returns the zone file of the large zone. Every generated record differs between versions.
 pub(crate) fn large_records(edition: u8) -> String {
     let mut text = head(u32::from(edition));
     for n in 0..MANY {

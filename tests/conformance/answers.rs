@@ -1,4 +1,4 @@
-//! Every dialogue of tests/dialogues, with one real node.
+//! Runs every dialogue in `tests/dialogues` against one real node.
 
 use crate::dialogue;
 use gslb_tests::cluster::{Cluster, Setup};

@@ -1,4 +1,4 @@
-//! Dialogues as text: what is asked, and what must come back.
+//! Parses and runs dialogues, which are text files with queries and their expected responses.
 //!
 //! ```text
 //! == what the case shows
@@ -79,7 +79,7 @@ impl Case {
         }
     }
 
-    /// Takes in one line of what must come back; none if it is no such line.
+    /// Parses one line of the expected response. Returns `None` if the line is invalid.
     fn expect(&mut self, word: &str, rest: &str) -> Option<()> {
         match word {
             "code" => {

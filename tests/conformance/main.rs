@@ -1,4 +1,5 @@
-//! What a node answers, as dialogues in text, and what a real resolver makes of it.
+//! Conformance tests: a node's answers are compared with text dialogues, and the zone file parser with BIND, NSD and
+//! Knot.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, reason = "tests")]
 

@@ -1,6 +1,6 @@
-//! Zone files are read as BIND, NSD and Knot read them.
+//! Checks that zone files are parsed the same way as by BIND, NSD and Knot.
 //!
-//! BIND writes its own binary form; NSD and Knot write text again, in their own way.
+//! BIND's result is read from its binary zone format. NSD and Knot print the zone as text, which is parsed again.
 
 use gslb_model::{DnsName, RecordRef, zone};
 use gslb_tests::process::Process;
@@ -10,7 +10,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// Owner, type, TTL and data; letters of names in the data may be of either case.
+/// A record's owner, type, TTL and RDATA. The RDATA is lowercased, because the names in it may use either case.
 type Row = (Vec<u8>, u16, u32, Vec<u8>);
 
 const APEX: &str = "example.com.";
@@ -39,14 +39,14 @@ fn read(text: &str) -> BTreeSet<Row> {
     rows.map(|r| (r.owner.to_vec(), r.rtype, r.ttl, r.rdata.to_ascii_lowercase())).collect()
 }
 
-/// What a program printed that ended well; else all that it said.
+/// Runs a program and returns its stdout, as `Ok` on success and as `Err` on failure.
 fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
     let output = Command::new(programs::find(program).unwrap()).args(arguments).output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() { Ok(printed) } else { Err(printed) }
 }
 
-/// What BIND reads, from the form in which it keeps zones.
+/// Returns the records that BIND parses from a zone file, using BIND's raw zone format.
 fn read_by_bind(file: &str) -> BTreeSet<Row> {
     let checks = ["-i", "none", "-k", "ignore", "-m", "ignore", "-r", "ignore"];
     let folder = tempfile::tempdir().unwrap();
@@ -54,11 +54,11 @@ fn read_by_bind(file: &str) -> BTreeSet<Row> {
     let out = ["-F", "raw", "-o", raw.to_str().unwrap(), APEX, file];
     run("named-compilezone", &[&checks[..], &out].concat()).unwrap();
     let bytes = fs::read(raw).unwrap();
-    // Format, version, time, flags, serial, time of the transfer.
+    // Skip the header: format, version, time, flags, serial and time of the last transfer.
     let mut rest = &bytes[24..];
     let mut rows = BTreeSet::new();
     while !rest.is_empty() {
-        // Length, class, type, covered type, TTL, count, then the owner with its length.
+        // Each RRset starts with length, class, type, covered type, TTL, record count and the length-prefixed owner.
         let _ = number(&mut rest, 6);
         let rtype = number(&mut rest, 2) as u16;
         let _ = number(&mut rest, 2);
@@ -84,7 +84,7 @@ fn piece<'b>(rest: &mut &'b [u8]) -> &'b [u8] {
     bytes
 }
 
-/// What Knot reads, from a transfer of the zone.
+/// Returns the records that Knot parses from a zone file, using a zone transfer.
 fn read_by_knot(file: &str) -> BTreeSet<Row> {
     let folder = tempfile::tempdir().unwrap();
     let (dir, address) = (folder.path().display(), loopback::fresh());

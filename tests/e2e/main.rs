@@ -1,4 +1,4 @@
-//! Real programs, from the command line to the answer.
+//! End-to-end tests that run the real binaries, from the command line to the DNS answer.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, reason = "tests")]
 

@@ -1,8 +1,8 @@
-//! Clocks that are wrong, and step.
+//! Clock faults: a system clock that is wrong and jumps.
 
 use crate::scene::Scene;
 
-/// A node starts 400 days ahead, and its clock then steps to 400 days behind.
+/// Starts a node with its clock 400 days ahead, and then steps the clock to 400 days behind.
 pub(crate) fn wrong(scene: &mut Scene<'_>) {
     let (node, (_, other)) = scene.roles();
     let (name, clock) = (scene.name(node), scene.cluster.folder().join("clock"));

@@ -1,11 +1,11 @@
-//! Faults of disks: full, slow, failing.
+//! Disk faults: a full, a slow and a failing disk.
 
 use crate::scene::Scene;
 use gslb_tests::injection::Injection;
 use std::fs::{File, remove_file};
 use std::io::Write as _;
 
-/// How long each sync of a slow disk takes, ms: longer than half of any heartbeat interval.
+/// Duration of each sync on a slow disk, in ms. It exceeds half of the heartbeat interval of every timer preset.
 const SLOW_MS: u32 = 700;
 
 pub(crate) fn full(scene: &mut Scene<'_>) {
@@ -15,7 +15,7 @@ pub(crate) fn full(scene: &mut Scene<'_>) {
     let mut file = File::create(&ballast).expect("the disk takes a file");
     let block = vec![0_u8; 256 << 10];
     while file.write_all(&block).is_ok() {}
-    // An open file would keep its room when it is removed.
+    // Close the file, because removing an open file does not free its space.
     drop(file);
     scene.changes_go_on();
     let told = format!(
@@ -36,7 +36,7 @@ pub(crate) fn slow(scene: &mut Scene<'_>) {
     drop(injection);
 }
 
-/// The disk of the leader fails whatever is asked of it.
+/// Injects I/O errors into the leader's disk operations.
 pub(crate) fn failing(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);

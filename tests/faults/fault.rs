@@ -1,10 +1,10 @@
-//! The list of faults.
+//! The list of faults that the test injects.
 
 use crate::scene::Scene;
 use crate::{clock, disk, network, nodes};
 use gslb_tests::programs;
 
-/// One fault: what is done, what is held meanwhile, and how it is taken back.
+/// A fault scenario. Its function injects the fault, checks the cluster's behaviour, and reverts the fault.
 #[derive(Debug)]
 pub(crate) struct Fault {
     pub(crate) name: &'static str,
@@ -12,7 +12,7 @@ pub(crate) struct Fault {
     needs: Needs,
 }
 
-/// What a fault needs besides hosts.
+/// The tool that a fault requires, in addition to network namespaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Needs {
     Nothing,
@@ -21,7 +21,7 @@ enum Needs {
 }
 
 impl Fault {
-    /// Why it cannot be made here; none if it can.
+    /// Returns the reason why the fault cannot be injected on this machine, or `None` if it can.
     pub(crate) fn missing(&self) -> Option<String> {
         match self.needs {
             Needs::Nothing => None,
@@ -36,7 +36,7 @@ const fn fault(name: &'static str, make: fn(&mut Scene<'_>)) -> Fault {
     Fault { name, make, needs: Needs::Nothing }
 }
 
-/// All of them, in the order in which they come.
+/// All faults, in the order in which they are injected.
 pub(crate) static ALL: [Fault; 15] = [
     fault("leader-killed", nodes::leader_killed),
     fault("quorum-lost", nodes::quorum_lost),

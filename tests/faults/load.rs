@@ -1,4 +1,4 @@
-//! Queries to all live nodes at a fixed rate, each asked once more if no answer came.
+//! Sends queries to all live nodes at a fixed rate, and retries each unanswered query once.
 
 use gslb_slowdown::scaled;
 use gslb_tests::load::pacer::Pacer;
@@ -14,23 +14,23 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// A gap between two turns that is longer is this process's own, ns.
+/// A longer gap between two loop iterations, in ns, means that the test process itself was paused.
 const STOOD_STILL_NS: u64 = 50_000_000;
 
-/// Answers that wait to be read, bytes: a burst of them is not to be lost here.
+/// Size of the socket receive buffer, in bytes. It is large so that the test does not drop a burst of responses.
 const RECEIVE_BUFFER: usize = 4 << 20;
 
-/// How long an answer is waited for, each time.
+/// Timeout for each attempt of a query.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Between two looks at what is due and what has come.
+/// Pause between two iterations of the send and receive loop.
 const TURN: Duration = Duration::from_millis(3);
-/// Between two looks for queries without an answer.
+/// Interval between two checks for timed-out queries.
 const SWEEP: Duration = Duration::from_millis(50);
-/// Wrong answers that are kept for the report.
+/// Maximum number of wrong or missing answers that are saved as examples for the report.
 const KEPT: usize = 5;
 
 const ANY: &[[u8; 4]] = &[[198, 51, 100, 1], [198, 51, 100, 2], [198, 51, 100, 3]];
-/// The address of the region that comes first.
+/// The address of the first region in the failover order.
 const FIRST: &[[u8; 4]] = &[[198, 51, 100, 1]];
 /// The address of a name that is not steered.
 const STATIC: &[[u8; 4]] = &[[192, 0, 2, 80]];
@@ -39,7 +39,7 @@ const STATIC: &[[u8; 4]] = &[[192, 0, 2, 80]];
 pub(crate) struct Tally {
     pub(crate) asked: u64,
     pub(crate) again: u64,
-    /// Not answered then either, although the node lived all the time.
+    /// Number of queries whose retry also timed out, although the node was live the whole time.
     pub(crate) unanswered: u64,
     pub(crate) wrong: u64,
     pub(crate) examples: Vec<String>,
@@ -59,7 +59,8 @@ impl Tally {
 
 struct Shared {
     ends: AtomicBool,
-    /// Of each node, how often it came to life or went: it lives while that is odd.
+    /// For each node, a counter that is incremented whenever the node goes up or down. An odd value means that the node
+    /// is live.
     lives: Vec<AtomicU64>,
     tally: Mutex<Tally>,
 }
@@ -76,7 +77,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Asks these nodes, which live, so many queries a second together.
+    /// Starts querying `nodes`, which must all be live, at a total of `rate` queries per second.
     pub(crate) fn start(nodes: &[SocketAddr], rate: u64) -> Self {
         let lives = nodes.iter().map(|_| AtomicU64::new(1)).collect();
         let (ends, tally) = (AtomicBool::new(false), Mutex::default());
@@ -86,7 +87,7 @@ impl Load {
         Self { shared, thread: Some(thread) }
     }
 
-    /// From here on nothing is expected of a node, or all again.
+    /// Sets whether a node is expected to answer queries from now on.
     pub(crate) fn set_live(&self, node: usize, live: bool) {
         let is_live = self.shared.life(node) % 2 == 1;
         if live != is_live {
@@ -157,7 +158,7 @@ impl Asker {
         let mut sweep = start + SWEEP;
         let mut last_ns = ns();
         while !self.shared.ends.load(Ordering::Relaxed) {
-            // What was due while this process stood still would come as one burst.
+            // Skip the queries that became due while this process was paused, or they would be sent as one burst.
             let gap = ns() - last_ns;
             last_ns += gap;
             if gap > STOOD_STILL_NS {
@@ -198,7 +199,7 @@ impl Asker {
         let mark = question::mark(&query[..length]).expect("a template has a question");
         let life = self.shared.life(node);
         self.pending.insert((node, id), Pending { sent: Instant::now(), life, kind, mark, again });
-        // What the kernel does not take is a query without an answer.
+        // A query that the kernel rejects times out like any other unanswered query.
         let _ = self.sockets[node].send(&query[..length]);
     }
 
@@ -225,7 +226,7 @@ impl Asker {
         }
     }
 
-    /// Asks once more what has no answer yet, or gives it up.
+    /// Retries each timed-out query once, and counts it as unanswered if the retry times out too.
     fn sweep(&mut self) {
         let late = |p: &Pending| p.sent.elapsed() > scaled(PATIENCE);
         let keys: Vec<(usize, u16)> =

@@ -1,4 +1,4 @@
-//! Real faults on real hosts, under load: what the nodes promise is held while they happen.
+//! Injects real faults into a cluster in network namespaces under load, and checks that the cluster's guarantees hold.
 //!
 //! ```text
 //! options   what can be typed
@@ -13,9 +13,12 @@
 //! report    the table
 //! ```
 //!
-//! Held are: no query to a live node unanswered after one retry and none wrong; changes accepted again
-//! in time once a majority is there; all that clients were told of changes is linearizable, so that none
-//! is lost or doubled; `gslbctl status` says what is wrong and what to do, and nothing when it is over.
+//! The test checks these guarantees:
+//!
+//! - A live node answers every query after at most one retry, and no answer is wrong.
+//! - Changes are accepted again in time once there is a majority.
+//! - The history of changes seen by clients is linearizable, so no change is lost or applied twice.
+//! - `gslbctl status` reports the problem and its remedy during a fault, and no warning afterwards.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! Faults of the ways between nodes: cut, cut one way, slow.
+//! Network faults between nodes: partition, one-way partition and slow link.
 
 use crate::scene::Scene;
 use gslb_tests::delay::Delay;
@@ -6,7 +6,7 @@ use gslb_tests::node::RAFT_PORT;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// A follower is cut off: it answers on, and says so.
+/// Isolates a follower, which must keep answering queries and report that it is cut off.
 pub(crate) fn node_cut_off(scene: &mut Scene<'_>) {
     let (node, other) = scene.followers();
     cut_off(scene, node, other);
@@ -30,7 +30,7 @@ fn cut_off(scene: &mut Scene<'_>, node: usize, other: usize) {
     scene.hosts.mend();
 }
 
-/// The leader reaches one of the others no more, which still reaches the leader.
+/// Blocks traffic from the leader to one follower, while that follower can still reach the leader.
 pub(crate) fn cut_one_way(scene: &mut Scene<'_>) {
     let (leader, (deaf, other)) = scene.roles();
     scene.hosts.cut_one_way(leader, deaf);
@@ -41,10 +41,10 @@ pub(crate) fn cut_one_way(scene: &mut Scene<'_>) {
     scene.hosts.mend();
 }
 
-/// One node is far away from the others, all of a sudden.
+/// Suddenly adds a high latency between one node and the other two.
 pub(crate) fn slow_link(scene: &mut Scene<'_>) {
     let (leader, (far, near)) = scene.roles();
-    // Each way; a round trip is twice that, and more than the timers are for.
+    // The one-way delay. The RTT is twice as long, and exceeds the RTT that the timer preset is designed for.
     let delay = Duration::from_millis(match scene.timers {
         "region" => 40,
         "global" => 200,

@@ -1,10 +1,10 @@
-//! Faults of nodes: killed, frozen, drained, restarted, without their data.
+//! Node faults: killed, frozen, drained, restarted, and started with missing or foreign data.
 
 use crate::scene::{NODES, Scene};
 use gslb_tests::wait;
 use std::path::{Path, PathBuf};
 
-/// Exit code of a node whose data may not be trusted.
+/// Exit code of a node that refuses to start because its data cannot be trusted.
 const STORAGE: i32 = 3;
 
 pub(crate) fn leader_killed(scene: &mut Scene<'_>) {
@@ -20,7 +20,7 @@ pub(crate) fn leader_killed(scene: &mut Scene<'_>) {
     scene.start(leader);
 }
 
-/// Two nodes of three die; the third one answers on.
+/// Kills two of the three nodes. The remaining node must keep answering queries.
 pub(crate) fn quorum_lost(scene: &mut Scene<'_>) {
     let (leader, (left, other)) = scene.roles();
     scene.kill(leader);
@@ -33,7 +33,7 @@ pub(crate) fn quorum_lost(scene: &mut Scene<'_>) {
     scene.start(leader);
 }
 
-/// The leader stands still, with all its connections open.
+/// Freezes the leader with SIGSTOP, so that its connections stay open.
 pub(crate) fn leader_frozen(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
@@ -66,9 +66,11 @@ pub(crate) fn rolling_restart(scene: &mut Scene<'_>) {
     }
 }
 
-/// A node comes back without its data: it runs, but is not what joined the cluster.
+/// Restarts a node with an empty data directory. The node runs, but the cluster no longer accepts it as the same
+/// member.
 pub(crate) fn data_gone(scene: &mut Scene<'_>) {
-    // The founder would not even start: to begin the cluster again would be worse than to be away.
+    // Avoid the founding node. It refuses to start without its data, because founding the cluster again would be worse
+    // than staying down.
     let (node, other) = match scene.followers() {
         (0, second) => (second, 0),
         others => others,
@@ -84,7 +86,7 @@ pub(crate) fn data_gone(scene: &mut Scene<'_>) {
     aside.put_back(scene, node);
 }
 
-/// A node comes back with the data of another one.
+/// Restarts a node with a copy of another node's data.
 pub(crate) fn data_foreign(scene: &mut Scene<'_>) {
     let (node, other) = scene.followers();
     let theirs = data(scene, other);
@@ -108,8 +110,8 @@ pub(crate) fn data_foreign(scene: &mut Scene<'_>) {
     aside.put_back(scene, node);
 }
 
-/// The data of a node that is put aside; its folder is a file system of its own, so that what is in it
-/// moves, one by one.
+/// A temporary directory that holds a node's data during a fault. The data directory is a mount point, so its files are
+/// moved individually.
 struct Aside(PathBuf);
 
 impl Aside {
@@ -121,7 +123,7 @@ impl Aside {
         Self(aside)
     }
 
-    /// Kills the node again, gives it back what it had, and starts it.
+    /// Kills the node again, restores its original data, and starts it.
     fn put_back(self, scene: &mut Scene<'_>, node: usize) {
         let data = data(scene, node);
         scene.kill(node);
@@ -147,7 +149,7 @@ fn remove(path: &Path) {
     done.expect("the data of a node that does not run can be removed");
 }
 
-/// Moves all that is in one folder to another file system.
+/// Moves the contents of a directory to another directory, which may be on a different file system.
 fn carry(from: &Path, to: &Path) {
     for file in files(from) {
         let status = std::process::Command::new("mv").arg(&file).arg(to).status();

@@ -1,14 +1,14 @@
-//! What can be typed.
+//! Command-line options of the fault injection test.
 
 use crate::fault::{ALL, Fault};
 use clap::Parser;
 use gslb_tests::standalone::Passed;
 use std::time::Duration;
 
-/// Makes real faults on real hosts while queries and changes go on, and holds what the nodes promise.
+/// Injects real faults into a cluster under continuous queries and changes, and checks the cluster's guarantees.
 ///
-/// Root only: the nodes run in network namespaces on a bridge. Without --minutes each fault comes
-/// once, which takes about two minutes. Exit code 1: a promise was broken.
+/// Requires root, because the nodes run in network namespaces on a bridge. Without --minutes, each fault is injected
+/// once, which takes about two minutes. Exits with code 1 if a guarantee was violated.
 #[derive(Debug, Parser)]
 #[command(name = "faults", max_term_width = 100)]
 #[command(bin_name = "cargo test -p gslb-tests --test faults --")]
@@ -19,16 +19,16 @@ Examples (each after `cargo test -p gslb-tests --test faults --`):
   disk- slow-link          those whose names hold one of these
   --timers region          with the timers of a cluster within one region")]
 pub(crate) struct Options {
-    /// Only the faults whose names hold one of these [default: all].
+    /// Inject only the faults whose name contains one of these strings [default: all].
     #[arg(value_name = "NAME")]
     names: Vec<String>,
-    /// Go on for so long, 1 to 120; the list is begun again when it is through.
+    /// Repeat the list of faults for this many minutes, 1 to 120.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=120))]
     minutes: Option<u64>,
-    /// Queries a second over all live nodes, 100 to 10,000.
+    /// Queries per second across all live nodes, 100 to 10,000.
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(100..=10_000))]
     pub(crate) rate: u64,
-    /// The patience of the nodes with each other: region, continent or global.
+    /// The Raft timer preset of the nodes: region, continent or global.
     #[arg(long, default_value = "continent", value_parser = ["region", "continent", "global"])]
     timers: String,
     #[command(flatten)]
@@ -43,7 +43,7 @@ impl Options {
         ALL.iter().filter(wanted).collect()
     }
 
-    /// How long the list is begun again.
+    /// Returns the time for which the list of faults is repeated.
     pub(crate) fn length(&self) -> Duration {
         Duration::from_secs(self.minutes.unwrap_or(0) * 60)
     }
@@ -56,7 +56,7 @@ impl Options {
         }
     }
 
-    /// Within how long of a majority changes are to be accepted again.
+    /// Returns the time within which changes must be accepted again once there is a majority.
     pub(crate) fn resume(&self) -> Duration {
         Duration::from_secs(match self.timers() {
             "region" => 3,

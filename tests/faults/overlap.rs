@@ -1,6 +1,8 @@
-//! Clients that share one id, as the tabs of a console did: their requests overlap, and their numbers come out of order.
+//! Simulates clients that share one client ID, like several tabs of a console. Their requests overlap, and their
+//! sequence numbers arrive out of order.
 //!
-//! Each change is a token of its own, so that one that was confirmed and never made is missing at the end.
+//! Each change creates a separate API token, so a change that was confirmed but never applied shows up as a missing
+//! token at the end.
 
 use crate::api::Api;
 use gslb_sync::IgnorePoison;
@@ -13,11 +15,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
-/// Connections with the same id.
+/// Number of connections that use the same client ID.
 pub(crate) const LANES: usize = 3;
-/// A cluster takes 1,000 tokens. Longer runs end with these clients idle.
+/// Maximum number of tokens to create, because a cluster is limited to 1,000. In longer runs the clients go idle
+/// afterwards.
 const TOKENS: u64 = 900;
-/// Between two changes of one connection.
+/// Interval between two changes on one connection.
 const STEP: Duration = Duration::from_millis(500);
 
 pub(crate) struct Overlap {
@@ -40,11 +43,12 @@ impl Overlap {
         Self { _runtime: runtime, apis, next: AtomicU64::new(1), confirmed: Mutex::default() }
     }
 
-    /// One connection's changes, until the end.
+    /// Sends changes on one connection until the test ends.
     pub(crate) fn run(&self, lane: usize, has_ended: impl Fn() -> bool) {
         while !has_ended() {
             let next = Instant::now() + STEP;
-            // Taken in turn by all, and sent later by some: a larger number overtakes a smaller one.
+            // All connections share one sequence counter, but each delays its request differently, so higher numbers
+            // overtake lower ones.
             let seq = self.next.fetch_add(1, Ordering::Relaxed);
             if seq > TOKENS {
                 return;
@@ -55,7 +59,7 @@ impl Overlap {
         }
     }
 
-    /// Sends one change, to another node after each failure, until it is known what became of it.
+    /// Sends one change, and retries on the next node after each failure until the outcome is known.
     fn change(&self, lane: usize, seq: u64, has_ended: &impl Fn() -> bool) {
         let name = format!("overlap-{seq}");
         let body =
@@ -76,7 +80,7 @@ impl Overlap {
         }
     }
 
-    /// Whether all that was confirmed is there; gives how much that is.
+    /// Checks that every confirmed change was applied, and returns the number of confirmed changes.
     pub(crate) fn check(&self) -> Result<usize, String> {
         let known = self.apis[0].get("/v1/tokens?consistency=linearizable")?;
         let listed = known["tokens"].as_array().into_iter().flatten();

@@ -1,4 +1,4 @@
-//! The table.
+//! The table of results of the fault injection test.
 
 use crate::load::Tally;
 use std::fmt;
@@ -8,9 +8,9 @@ use std::time::Duration;
 pub(crate) struct Row {
     pub(crate) fault: &'static str,
     pub(crate) queries: Tally,
-    /// The longest time without an acknowledged change since there was a majority.
+    /// The longest time without an acknowledged change while there was a majority.
     pub(crate) gap: Duration,
-    /// Whether that is far more than was promised.
+    /// Whether `gap` far exceeds the guaranteed recovery time.
     pub(crate) too_late: bool,
     pub(crate) took: Duration,
     pub(crate) said: Vec<String>,
@@ -37,11 +37,12 @@ impl Row {
 #[derive(Debug)]
 pub(crate) struct Report {
     pub(crate) rows: Vec<Row>,
-    /// Within how long of a majority changes are promised.
+    /// The guaranteed time within which changes are accepted again once there is a majority.
     pub(crate) resume: Duration,
     pub(crate) told: Result<(), String>,
     pub(crate) writes: usize,
-    /// Changes that were confirmed to clients whose requests overlap, if all of them were made.
+    /// Number of changes confirmed to the clients that share one ID, or an error that lists confirmed changes that were
+    /// not applied.
     pub(crate) overlapping: Result<usize, String>,
 }
 

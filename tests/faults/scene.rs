@@ -1,4 +1,4 @@
-//! Three nodes on hosts of their own, queries and changes that never cease, and what status says.
+//! The test environment: three nodes on separate hosts, continuous queries and changes, and checks of `gslbctl status`.
 
 use crate::fault::Fault;
 use crate::load::Load;
@@ -18,18 +18,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 pub(crate) const NODES: usize = 3;
-/// The disk of each node's data, MiB; its steps are at 16, 10 and 5.
+/// Size of each node's data disk, in MiB. The node's thresholds for free space are at 16, 10 and 5 MiB.
 const DISK_MIB: u32 = 40;
-/// Clients that change and read weights; two begin with each node.
+/// Number of clients that change and read weights. Each node is the first choice of two clients.
 const CLIENTS: usize = 2 * NODES;
-/// Between two steps of one client: over ten minutes there are enough weights for all.
+/// Interval between two operations of one client. At this rate, the unique weight values last for a ten-minute run.
 const STEP: Duration = Duration::from_millis(400);
-/// So many times later than promised is too late on a machine that is busy with other things.
+/// Factor by which recovery may exceed its guaranteed time before the test fails. It allows for a busy machine.
 const LENIENCE: u32 = 3;
-/// A fault of which this is still told is over: it is told for a minute.
+/// A warning that is ignored when waiting for recovery, because it remains for a minute after the fault has ended.
 const LINGERS: &str = "its disk is slow";
 
-/// What the traffic file declares: weights that never take a region out.
+/// The weights that the clients change. All are declared in the traffic file, and no written value disables a region.
 const REGISTERS: [Register; 6] = [
     Register::region("fra"),
     Register::region("iad"),
@@ -46,12 +46,12 @@ pub(crate) struct Scene<'a> {
     load: Load,
     registers: &'a Registers,
     operators: Vec<Operator>,
-    /// Since when there is a majority, on the clock of the registers.
+    /// Time since which the cluster has had a majority, on the clock of `Registers`.
     majority: u64,
     said: Vec<String>,
 }
 
-/// Ends the clients, also if a fault panics.
+/// A guard that stops the client threads, even if a fault scenario panics.
 struct StopOnDrop<'a>(&'a AtomicBool);
 
 impl Drop for StopOnDrop<'_> {
@@ -60,7 +60,7 @@ impl Drop for StopOnDrop<'_> {
     }
 }
 
-/// Makes the faults one after the other, and again until the time is over; gives what came of it.
+/// Injects the faults in order, repeats them until the time is up, and returns the report.
 pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
     let hosts = Arc::new(Hosts::new(NODES));
     let setup = Setup {
@@ -71,7 +71,8 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
     };
     let cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
-    // Until all nodes have said that they can, they do not tell repeated requests by their content.
+    // Nodes recognise repeated requests by their content only after all nodes have announced support for the newest
+    // format.
     cluster.operator.until("the cluster to write the newest formats", "status", |status| {
         status["generation"] == Generation::NEWEST.number()
     });
@@ -123,7 +124,7 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
 }
 
 impl Scene<'_> {
-    /// Makes the faults until the time is over, each once at least.
+    /// Injects every fault at least once, and repeats the list until the time is up.
     fn all(&mut self, options: &Options, faults: &[&'static Fault]) -> Vec<Row> {
         let begin = Instant::now();
         let mut rows = Vec::new();
@@ -145,7 +146,7 @@ impl Scene<'_> {
         rows
     }
 
-    /// Makes one fault, waits until nothing is left of it, and counts what happened meanwhile.
+    /// Injects one fault, waits for full recovery, and returns the statistics for that period.
     fn one(&mut self, fault: &Fault, resume: Duration) -> Row {
         let (before, begin) = (self.load.tally(), Instant::now());
         self.said.clear();
@@ -170,13 +171,13 @@ impl Scene<'_> {
         self.cluster.leader()
     }
 
-    /// The node that leads, and the two that do not.
+    /// Returns the indexes of the leader and of the two followers.
     pub(crate) fn roles(&self) -> (usize, (usize, usize)) {
         let leader = self.leader();
         (leader, ((leader + 1) % NODES, (leader + 2) % NODES))
     }
 
-    /// A node that does not lead, and the third one.
+    /// Returns the indexes of the two followers.
     pub(crate) fn followers(&self) -> (usize, usize) {
         self.roles().1
     }
@@ -185,12 +186,12 @@ impl Scene<'_> {
         self.cluster.nodes[node].name.clone()
     }
 
-    /// From here on nothing is expected of a node, or all again.
+    /// Sets whether a node is expected to answer queries from now on.
     pub(crate) fn set_live(&self, node: usize, live: bool) {
         self.load.set_live(node, live);
     }
 
-    /// Starts a node, and expects answers of it once it has given one.
+    /// Starts a node, waits for its first answer, and then marks it as live.
     pub(crate) fn start(&mut self, node: usize) {
         self.cluster.nodes[node].start();
         let query = gslb_tests::client::Query::new("www-static.shop.example.", "A");
@@ -209,14 +210,14 @@ impl Scene<'_> {
         assert_eq!(code, Some(0), "{}", self.cluster.nodes[node].log());
     }
 
-    /// There is a majority from here on: changes are to be accepted soon.
+    /// Records that the cluster has a majority from now on, so changes must be accepted again soon.
     pub(crate) fn majority(&mut self) {
         self.majority = self.registers.now();
     }
 
     pub(crate) fn changes_go_on(&self) {
         let before = self.registers.writes();
-        // Two: the first may have been on its way back before.
+        // Wait for two changes, because the first may have been committed before this call.
         wait::until_true("changes to be accepted", || self.registers.writes() > before + 1);
     }
 
@@ -224,7 +225,8 @@ impl Scene<'_> {
         &self.operators[node]
     }
 
-    /// Waits until status, asked of a node, says one line with all these words; the line is reported.
+    /// Waits until `gslbctl status` on a node prints a warning that contains all `words`, and saves that warning for
+    /// the report.
     pub(crate) fn says(&mut self, asked: usize, words: &[&str]) {
         let line = wait::until(&format!("status of node {asked} to say {words:?}"), || {
             let lines = self.warnings(asked)?;
@@ -236,7 +238,7 @@ impl Scene<'_> {
         }
     }
 
-    /// What status, asked of a node, tells to look at.
+    /// Returns the warnings that `gslbctl status` prints for a node, or its stderr if the command fails.
     fn warnings(&self, asked: usize) -> Result<Vec<String>, Vec<String>> {
         let said = self.operators[asked].attempt("status", &[]);
         if said.code != 0 {
@@ -246,7 +248,7 @@ impl Scene<'_> {
         Ok(lines.map(str::to_owned).collect())
     }
 
-    /// Waits until every node says that all is well, and changes go on.
+    /// Waits until no node reports a warning and changes are accepted.
     fn settle(&mut self) {
         for node in 0..NODES {
             wait::until("status to have nothing to say", || {

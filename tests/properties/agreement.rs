@@ -1,4 +1,5 @@
-//! The same log gives the same bytes on every node, whenever each takes or installs a snapshot.
+//! Checks that applying the same log gives the same state bytes on every node, regardless of when a node takes or
+//! installs a snapshot.
 
 use crate::configs;
 use crate::tape::{Tape, tape};
@@ -102,7 +103,8 @@ fn grant(tape: &mut Tape) -> Grant {
     grant
 }
 
-/// A node, somebody with a certificate or a token, or an entry of the first format.
+/// Generates a caller: a node, an admin, a user or a token. `None` represents a log entry in the first format, which
+/// has no caller.
 pub(crate) fn caller(tape: &mut Tape) -> Option<Caller> {
     let proofs = [Proof::Node, Proof::AdminCertificate, Proof::UserCertificate, Proof::Token];
     let proof = *tape.pick(&proofs);
@@ -161,7 +163,7 @@ proptest! {
         let mut other = one.clone();
         let mut clock = 1_000_000;
         for index in 1..=60 {
-            // The leader's clock mostly runs on, and at times steps back.
+            // The leader's clock usually advances, but sometimes steps back.
             clock = if tape.one_in(8) { clock - tape.number(2_000) } else { clock + tape.number(900) };
             let envelope = Envelope {
                 client: u128::from(tape.number(3)),

@@ -1,4 +1,4 @@
-//! What is answered follows from the state alone, and is explained as it is.
+//! Checks that answers depend only on the state, and that `explain` matches the actual answers.
 
 use crate::agreement::command;
 use crate::configs;
@@ -16,7 +16,8 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-/// A state with a configuration, what operators and probes said since, and measured round trips; and one before it.
+/// Generates two states. The first has only a configuration; the second adds operator commands, health reports and RTT
+/// measurements.
 fn states(tape: &mut Tape) -> [State; 2] {
     let config = Arc::new(configs::config(tape));
     let first = State { generation: Generation::NEWEST, ..State::default() };
@@ -40,7 +41,8 @@ fn states(tape: &mut Tape) -> [State; 2] {
     [first, state]
 }
 
-/// The share of each region in the answers to a client, in ten thousandths, and the class and scope of its subnet.
+/// Returns each region's share of the answers to a client, in units of 1/10,000, and the class and ECS scope of the
+/// client's subnet.
 fn given(
     published: &Published,
     number: usize,
@@ -56,7 +58,8 @@ fn given(
     (shares.filter(|(_, share)| *share > 0).collect(), class)
 }
 
-/// What explain says of the same, for those who ask for both families; none: no region is up for them.
+/// Returns each region's share according to `explain`, averaged over IPv4 and IPv6, in units of 1/10,000. Returns
+/// `None` if all regions are down for the client.
 fn explained(
     state: &State,
     places: &Arc<PlaceTable>,
@@ -92,7 +95,7 @@ proptest! {
     fn all_nodes_answer_alike_as_explained_and_scopes_hold_for_all_within(mut tape in tape(900)) {
         let [first, state] = states(&mut tape);
         let places = Arc::new(PlaceTable::empty());
-        // One node has just started, the other has followed.
+        // One compiler starts from scratch, while the other has already compiled the earlier state.
         let (mut new, mut old) = (Compiler::new(1), Compiler::new(2));
         old.compile(&first, &places).unwrap();
         let (one, other) = (new.compile(&state, &places).unwrap(), old.compile(&state, &places).unwrap());

@@ -1,4 +1,4 @@
-//! Configurations that come in chunks, beside the same ones at once.
+//! Checks that a configuration sent in chunks has the same effect as one sent in a single command.
 
 use crate::configs::config;
 use crate::tape::tape;
@@ -33,7 +33,7 @@ proptest! {
                 let staged = apply(&mut cut, stage);
                 prop_assert!(matches!(staged, Reply::Done { .. }), "{:?}", staged);
             }
-            // A snapshot on the way has all of it.
+            // A snapshot taken between staging and commit must contain all staged chunks.
             cut = State::decode(&cut.encode()).unwrap();
             (once.index, once.time_ms) = (cut.index, cut.time_ms);
             let mut missing = pieces.put.clone();

@@ -1,4 +1,4 @@
-//! Any valid configuration, small.
+//! Generates small, arbitrary, valid configurations.
 
 use crate::tape::Tape;
 use geo::{Continent, Point, Prefix, Selector};
@@ -26,7 +26,7 @@ fn id<T: std::str::FromStr<Err: std::fmt::Debug>>(kind: &str, number: usize) -> 
     format!("{kind}-{number}").parse().unwrap()
 }
 
-/// Draws a configuration that keeps every rule.
+/// Generates a configuration that passes validation.
 pub(crate) fn config(tape: &mut Tape) -> Config {
     let mut config = Config::default();
     let regions: Vec<RegionId> = (0..tape.count(1, 4)).map(|n| id("r", n)).collect();
@@ -130,7 +130,7 @@ fn check(tape: &mut Tape, number: usize) -> Check {
         }
         8 => Check::Agent(AgentCheck { port, send: text(tape) }),
         5 => Check::Push,
-        // The first monitor sees for itself, so that there is one to look at.
+        // The first monitor is never a calculated one, so that later calculated monitors can refer to it.
         6 if number > 0 => {
             let need = *tape.pick(&[Need::All, Need::Any, Need::Count(1)]);
             Check::Calculated(Calculated { of: vec![id("m", 0)], need })
@@ -184,7 +184,7 @@ fn pool(tape: &mut Tape, number: usize, regions: &[RegionId], monitors: usize) -
             for family in families {
                 let bits = tape.number(u64::from(u32::MAX)) as u32;
                 let target = match *family {
-                    // Link-local addresses would be refused: few monitors allow them.
+                    // Use 10.0.0.0/8 to avoid link-local addresses, which most monitors do not allow.
                     "4" => Target::Address(IpAddr::V4(Ipv4Addr::from_bits(10 << 24 | bits >> 8))),
                     "6" => Target::Address(IpAddr::V6(Ipv6Addr::from_bits(u128::from(bits) << 64))),
                     _ => Target::Alias(format!("h{copy}.{region}.example.net.").parse().unwrap()),
@@ -276,7 +276,7 @@ fn policy(tape: &mut Tape, number: usize, regions: &[RegionId]) -> Policy {
     policy
 }
 
-/// Values for some clients and each region.
+/// Generates a value for each region, for one country and for one client prefix.
 pub(crate) fn by_clients<V: Copy>(
     tape: &mut Tape,
     regions: &[RegionId],
@@ -293,7 +293,8 @@ pub(crate) fn by_clients<V: Copy>(
     ByClients::new(regions.to_vec(), rows)
 }
 
-/// Lets the tiers of the only failover filter share what is asked, unless `weighted` stands before it.
+/// Randomises how the tiers of a failover filter share traffic. Applies only if the policy has exactly one failover
+/// filter, and no filter that distributes traffic precedes it.
 fn sharing(tape: &mut Tape, filters: &mut [Filter]) {
     let is_failover = |filter: &&Filter| matches!(filter, Filter::Failover(_));
     if filters.iter().filter(is_failover).count() != 1 {
@@ -321,7 +322,8 @@ fn sharing(tape: &mut Tape, filters: &mut [Filter]) {
     }
 }
 
-/// A fallback to a pool or to addresses fits only the names whose pools have the same types.
+/// Generates an all-down action. A fallback pool or fallback addresses suit only names whose pool has the same record
+/// types.
 fn all_down(tape: &mut Tape) -> AllDown {
     let v4 = || IpAddr::V4(Ipv4Addr::new(192, 0, 2, 77));
     let v6 = || IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0x77));
@@ -336,7 +338,7 @@ fn all_down(tape: &mut Tape) -> AllDown {
     }
 }
 
-/// Whether a policy gives names of a pool the types that they have, when all is down too.
+/// Returns whether the policy's all-down fallback provides the same record types as `pool`.
 fn fits(config: &Config, policy: &Policy, pool: &Pool) -> bool {
     let families = match &policy.all_down {
         AllDown::Fallback(Fallback::Addresses(addresses)) => families_of(addresses),

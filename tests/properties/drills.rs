@@ -1,4 +1,5 @@
-//! Drills and safety rules among all else that happens: equal on every node, never overdue, never half done.
+//! Checks drills and safety rules mixed with all other commands. The state must be equal on every node, and no drill
+//! step may be overdue or half applied.
 
 use crate::agreement::{caller, command, name};
 use crate::configs;
@@ -98,7 +99,7 @@ proptest! {
             envelope.proposal.override_safety = tape.one_in(9).then(|| "why".to_owned());
             if tape.one_in(3) {
                 envelope.actor = name(&mut tape);
-                // What is from before there were callers has no drills.
+                // Always keep a caller, because the old log format without callers has no drill commands.
                 envelope.caller = caller(&mut tape).or(envelope.caller);
             }
             let read = Envelope::decode(&envelope.encode());
@@ -129,7 +130,7 @@ fn command_of(configs: &[Arc<Config>]) -> Command {
     Command::PutConfig(gslb_state::command::PutConfig::new(config))
 }
 
-/// An entry of an admin, the only one of its sender.
+/// Wraps a command in an envelope from an admin, with a client ID that no other entry uses.
 fn admin(index: u64, stamp_ms: u64, command: Command) -> Envelope {
     let caller = gslb_state::Caller { proof: Proof::AdminCertificate, ..Default::default() };
     let (client, seq, actor) = (u128::from(index), 1, "root".to_owned());

@@ -1,4 +1,4 @@
-//! The canonical text of a configuration.
+//! Checks the export of a configuration as canonical text.
 
 use crate::configs::config;
 use crate::tape::tape;

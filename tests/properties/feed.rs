@@ -1,4 +1,5 @@
-//! What an observer is told: deltas one by one, a full at the end, and the voter's own state agree.
+//! Checks the observer feed. A sequence of deltas and one full transfer must both give the state that the voter answers
+//! from.
 
 use crate::agreement::{caller, command, name};
 use crate::configs;
@@ -9,13 +10,13 @@ use gslb_state::{Command, Envelope, Generation, ObserverRecord, State};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-/// An observer that is recorded; others are removed as nodes are.
+/// Generates a command that adds an observer. The generated `RemoveNode` commands also remove observers.
 fn observer(tape: &mut Tape) -> Command {
     let name = format!("edge-{}", tape.number(9));
     Command::AddObserver(ObserverRecord { name, ..ObserverRecord::default() })
 }
 
-/// Sends frames over a stream of bytes, and gives the state that they lead to.
+/// Encodes frames, decodes them again in pieces of 1,000 bytes, and returns the last state that they produce.
 fn send(assembly: &mut Assembly, frames: &[Frame]) -> Option<Arc<State>> {
     let mut cutter = Frames::default();
     let mut last = None;
@@ -30,7 +31,7 @@ fn send(assembly: &mut Assembly, frames: &[Frame]) -> Option<Arc<State>> {
     last
 }
 
-/// Whatever answers follow from is the same on both.
+/// Checks that the voter and the observer agree on all state that affects answers.
 fn same_answers(voter: &State, observer: &State) -> Result<(), TestCaseError> {
     prop_assert_eq!(voter.revision(), observer.revision());
     prop_assert_eq!(voter.time_ms, observer.time_ms);
@@ -62,7 +63,7 @@ proptest! {
         let mut sent = voter.clone();
         let mut sum = Sum::default();
         let mut assembly = Assembly::default();
-        // A stream begins with all that there is.
+        // A stream starts with a full transfer, here of the empty state.
         send(&mut assembly, &Difference::default().frames(Frame::Begin { from: None }, Serving::of(&voter).mark()));
         let mut clock = 1_000_000;
         for index in 1..=40 {
@@ -77,7 +78,7 @@ proptest! {
             };
             voter.apply(index, &envelope);
             if tape.one_in(4) {
-                // Changes that come together are told together.
+                // Skip this delta, so that several changes are sent together in the next one.
                 continue;
             }
             let change = Difference::between(&sent, &voter, &mut sum);
@@ -87,7 +88,7 @@ proptest! {
             let state = send(&mut assembly, &change.frames(begin, mark)).unwrap();
             sent = voter.clone();
             same_answers(&voter, &state)?;
-            // The same objects give the same bytes again.
+            // The observer's state must equal the voter's serving state, and give the same checksum.
             let serving = Serving::of(&voter);
             prop_assert_eq!(&*state, serving.state());
             prop_assert_eq!(Serving::of(&state).mark(), mark);

@@ -1,4 +1,4 @@
-//! The quorum of probing nodes.
+//! Checks how the votes of probing nodes decide an endpoint's health.
 
 use crate::states::Trial;
 use gslb_state::command::{ExpireProbingNode, RemoveNode};

@@ -1,4 +1,4 @@
-//! Applied configurations, taken back and restored.
+//! Checks that applied configurations can be undone and restored.
 
 use crate::configs::config;
 use crate::tape::tape;
@@ -22,7 +22,7 @@ fn done(state: &mut State, command: Command) -> Revision {
 }
 
 fn revert(to: Past) -> Command {
-    // What such a change leaves of a pool is not what this is about.
+    // Bypass the safety rules, which are not under test here.
     let (expect, reason, overrules) = (None, "x".to_owned(), true);
     Command::Revert(Revert { to, expect, reason, overrules })
 }

@@ -1,4 +1,4 @@
-//! What holds for every configuration and every order of commands.
+//! Property tests that hold for every configuration and every sequence of commands.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, reason = "tests")]
 

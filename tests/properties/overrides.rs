@@ -1,4 +1,4 @@
-//! Overrides end by agreed time, and by nothing else.
+//! Checks the validation and precedence of overrides, and that they expire by cluster time only.
 
 use crate::states::{TRAFFIC, Trial};
 use gslb_state::command::{ClearOverride, PassTime, SetOverride};

@@ -1,4 +1,4 @@
-//! A retry does not apply twice.
+//! Checks that a retried command is not applied twice.
 
 use crate::states::Trial;
 use gslb_state::command::SetWeight;

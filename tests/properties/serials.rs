@@ -1,4 +1,4 @@
-//! SOA serials move with their zone only, and only forward (RFC 1982).
+//! Checks that an SOA serial changes only when its zone changes, and only increases (RFC 1982).
 
 use crate::states::{TRAFFIC, Trial};
 
@@ -26,7 +26,8 @@ fn a_serial_is_the_files_or_one_more_whichever_is_later() {
         let mut trial = Trial::new(0);
         trial.put(&with_serial(old, "192.0.2.1"));
         let first = serial(&trial);
-        // The first file came with serial 10, so that `old` may lie behind it.
+        // Set the serial directly: the initial file has serial 10, and `old` may be earlier than that in serial
+        // arithmetic.
         trial.state.serials =
             std::sync::Arc::new([("example.org.".parse().unwrap(), old)].into_iter().collect());
         assert!(first == old || first == 11);

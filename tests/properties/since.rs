@@ -1,4 +1,4 @@
-//! A configuration is logged only once all members know each word of it.
+//! Checks that a configuration is logged only when all members support every field and kind that it uses.
 
 use crate::configs::config;
 use crate::tape::tape;
@@ -8,8 +8,8 @@ use gslb_state::{Command, Generation, Proposal};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-/// What members of generation 13 know: the tables of the traffic file with their fields,
-/// and the kinds. What comes new needs no line here but its generation in `gslb_model::check::since`.
+/// The traffic file tables, fields and kinds that members of generation 13 support. Do not add new ones here; declare
+/// their generation in `gslb_model::check::since`.
 const KNOWN: [&str; 10] = [
     "zones name file records",
     "regions id weight location bias capacity clients_per_answer",
@@ -25,7 +25,7 @@ const KNOWN: [&str; 10] = [
     "kind http https tcp tls dns grpc grpcs icmp push calculated geo proximity failover weighted asn",
 ];
 
-/// The first word of a value that no such member knows.
+/// Returns the first field or kind in `value` that generation 13 does not support.
 fn unknown(table: &str, value: &toml::Value) -> Option<String> {
     let known = KNOWN.iter().find_map(|line| line.strip_prefix(table)?.strip_prefix(' '))?;
     let is_known = |word: &str| known.split(' ').any(|known| known == word);

@@ -1,11 +1,11 @@
-//! A small agreed state to try things on.
+//! A small replicated state as a test fixture.
 
 use gslb_model::{Config, document};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Envelope, NodeRecord, Reply, State};
 use std::sync::Arc;
 
-/// Two regions with an endpoint each, one pool with a monitor, one name.
+/// A traffic file with two regions of one endpoint each, one monitored pool and one steered name.
 pub(crate) const TRAFFIC: &str = r#"
 [[zones]]
 name = "example.org."
@@ -46,7 +46,7 @@ name = "www.example.org."
 pool = "web"
 "#;
 
-/// Reads a traffic file that names no other file.
+/// Parses a traffic file that refers to no other file.
 pub(crate) fn config(text: &str) -> Config {
     document::read(text, None, &|path| Err(path.to_owned())).unwrap_or_else(|f| panic!("{f}"))
 }
@@ -58,7 +58,7 @@ pub(crate) struct Trial {
 }
 
 impl Trial {
-    /// `TRAFFIC` applied, and so many nodes added.
+    /// Creates a state with `TRAFFIC` applied and `nodes` nodes added.
     pub(crate) fn new(nodes: u64) -> Self {
         let mut trial = Self { state: State::default(), now_ms: 1_000_000, index: 0 };
         trial.put(TRAFFIC);
@@ -73,7 +73,7 @@ impl Trial {
         trial
     }
 
-    /// Applies a command from a sender of its own.
+    /// Applies a command with a new client ID, so that it is never treated as a retry.
     pub(crate) fn apply(&mut self, command: Command) -> Reply {
         let client = u128::from(self.index) + 1;
         let (seq, actor, stamp_ms) = (1, "ann".to_owned(), self.now_ms);

@@ -1,8 +1,9 @@
-//! Choices drawn from bytes: a shorter or smaller tape makes a simpler case, so failures shrink.
+//! Derives random choices from a byte string, the tape. Shorter tapes and smaller bytes give simpler cases, so proptest
+//! can shrink failures.
 
 use proptest::prelude::*;
 
-/// Bytes that stand for choices; past their end every choice is the first one.
+/// A byte string that encodes a sequence of choices. After the last byte, every choice is the first alternative.
 #[derive(Clone, Debug)]
 pub(crate) struct Tape {
     bytes: Vec<u8>,
@@ -25,7 +26,7 @@ impl Tape {
         wide % (most + 1)
     }
 
-    /// A count from `least` to `most`, in one byte.
+    /// Consumes one byte, and returns a number from `min` to `max` inclusive.
     pub(crate) fn count(&mut self, least: usize, most: usize) -> usize {
         least + usize::from(self.byte()) % (most - least + 1)
     }

@@ -1,4 +1,4 @@
-//! Runtime weights beside the file's.
+//! Checks how weights set at runtime interact with the weights in the traffic file.
 
 use crate::states::{TRAFFIC, Trial};
 use gslb_state::command::SetWeight;

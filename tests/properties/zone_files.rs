@@ -1,4 +1,4 @@
-//! Zone files: what is written is read again as the same, whatever octets records hold.
+//! Checks that writing and reparsing a zone file gives the same records, for arbitrary octets in the records.
 
 use crate::tape::{Tape, tape};
 use gslb_model::{DnsName, Record, Zone, zone};
@@ -8,7 +8,7 @@ use proptest::strategy::ValueTree;
 use std::fmt::Write as _;
 use std::sync::LazyLock;
 
-/// Records of every type that has a text.
+/// Sample records of every type that has a presentation format.
 static SEEDS: LazyLock<Vec<Record>> = LazyLock::new(|| {
     let mut seeds = Vec::new();
     for file in tree::files("tests/data/zones", ".zone") {
@@ -26,7 +26,8 @@ fn read(text: &str) -> Result<Zone, String> {
     zone::read::read(&apex, text).map_err(|faults| faults.to_string())
 }
 
-/// A record with some octets of its data changed, added or gone, in the form that any type has.
+/// Generates a zone file line for a sample record with some RDATA octets changed, inserted or removed, in the generic
+/// format of RFC 3597.
 fn line(tape: &mut Tape) -> String {
     let seed = &SEEDS[tape.number(SEEDS.len() as u64 - 1) as usize];
     let mut rdata = seed.rdata.clone();
@@ -44,7 +45,7 @@ fn line(tape: &mut Tape) -> String {
     line
 }
 
-/// What zone files are made of, in an order that none may have.
+/// Generates text from zone file tokens in a random and usually invalid order.
 fn scrap(tape: &mut Tape) -> String {
     const PIECES: [&str; 40] = [
         "a",

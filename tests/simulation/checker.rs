@@ -1,4 +1,4 @@
-//! Looks at all nodes, again and again, and has every invariant judge what it sees.
+//! Samples all nodes periodically, and checks every invariant against each sample.
 
 use crate::clock::pass;
 use crate::invariants::{self, Invariant};
@@ -14,12 +14,13 @@ use tokio::task::JoinSet;
 
 const ROUND: Duration = Duration::from_millis(50);
 
-/// Every so many looks whole logs are read; in between only what is not known to be committed.
+/// Number of samples between two reads of the complete Raft logs. The other samples read only entries that are not yet
+/// known to be committed.
 const WHOLE: u64 = 40;
 
 pub(crate) struct Seen {
     pub(crate) start: u64,
-    /// What its Raft holds; none: Raft does not run.
+    /// The node's Raft state, or `None` if Raft is not running on the node.
     pub(crate) sight: Option<Sight>,
 }
 
@@ -32,7 +33,7 @@ pub(crate) struct Published<'a> {
     pub(crate) at_ms: u64,
     pub(crate) node: u64,
     pub(crate) start: u64,
-    /// Whether it follows the feed: then the state has only what answers follow from.
+    /// Whether the node is an observer. An observer's state has only the parts that affect answers.
     pub(crate) is_observer: bool,
     pub(crate) state: &'a State,
 }
@@ -45,16 +46,16 @@ pub(crate) struct Checker {
 
 #[derive(Default)]
 struct Past {
-    /// How far each node had committed, the start that it was in, and whether Raft ran.
+    /// For each node: its start number, its commit index, and whether Raft was running.
     nodes: BTreeMap<u64, (u64, u64, bool)>,
-    /// Under which vote somebody led last.
+    /// The Raft vote (term and node) of the most recent leader.
     led: Option<(u64, u64)>,
-    /// Who voted, as the last that led told.
+    /// The set of voters, according to the most recent leader.
     voters: BTreeSet<u64>,
     purged: u64,
-    /// Whether it showed that a node lost what it had confirmed.
+    /// Whether any node has reported that a member lost acknowledged log entries.
     noticed: bool,
-    /// Whom the observer followed last, and how often it had asked for all anew.
+    /// The observer's most recent upstream node.
     followed: Option<String>,
     resyncs: u64,
 }
@@ -65,7 +66,7 @@ impl Checker {
         Arc::new(Self { lab: Arc::clone(lab), judges, past: Mutex::default() })
     }
 
-    /// Looks until the tasks are dropped.
+    /// Spawns the checker's tasks, which run until `tasks` is dropped.
     pub(crate) fn start(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
         for node in self.lab.all() {
             tasks.spawn(Arc::clone(self).follow(Arc::clone(node)));
@@ -87,7 +88,7 @@ impl Checker {
         for (id, node) in &self.lab.nodes {
             let Some((start, cluster)) = node.running() else { continue };
             let before = past.nodes.get(id).filter(|(known, ..)| *known == start).copied();
-            // From where the last look ended, so that no entry is committed unseen.
+            // Continue from the previous sample's commit index, so that every committed entry is seen.
             let from = before.map_or(0, |(_, committed, _)| committed.saturating_sub(1));
             let mut sight = look(&cluster, if whole { 0 } else { from });
             let runs = sight.is_some();
@@ -113,7 +114,7 @@ impl Checker {
         self.judge(|judge| judge.look(&moment));
     }
 
-    /// Counts what happens to the cluster, as far as it shows.
+    /// Counts the cluster events that are visible in a sample, such as new leaders and voter changes.
     fn count(&self, nodes: &BTreeMap<u64, Seen>, past: &mut Past) {
         let tally = &self.lab.tally;
         let sights = || nodes.values().filter_map(|seen| seen.sight.as_ref());
@@ -123,7 +124,7 @@ impl Checker {
                 self.lab.journal.tell(format_args!("node {node} leads in term {term}"));
                 tally.note("new leader");
             }
-            // While a change is under way it is not known yet what comes of it.
+            // Skip joint configurations, because the outcome of a membership change is not known yet.
             if let [voters] = leader.voters.as_slice()
                 && *voters != past.voters
             {
@@ -166,7 +167,7 @@ impl Checker {
         }
     }
 
-    /// Shows every state that a node publishes, through all of its starts.
+    /// Checks the invariants against every state that a node publishes, across all its restarts.
     async fn follow(self: Arc<Self>, node: Arc<Node>) {
         let mut watch = node.watch();
         loop {
@@ -195,7 +196,7 @@ impl Checker {
         }
     }
 
-    /// Has all judge at the end, when the nodes agree.
+    /// Runs the final check of every invariant, after the nodes have converged.
     pub(crate) fn finish(&self) {
         self.look(true);
         let lab = Arc::clone(&self.lab);

@@ -1,4 +1,5 @@
-//! A client: it sets, compares and reads registers at any node, and tries again until it knows.
+//! A simulated client. It reads, writes and compare-and-swaps registers on random nodes, and retries writes whose
+//! outcome is unknown.
 
 use crate::clock::pass_ms;
 use crate::lab::{Lab, REGIONS, held};
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// How often a write is tried again whose fate is not known.
+/// Maximum number of attempts for a write whose outcome is unknown.
 const TRIES: usize = 6;
 
 pub(crate) struct Client {
@@ -26,7 +27,7 @@ pub(crate) struct Client {
     seen: [(Held, Option<Revision>); REGIONS.len()],
 }
 
-/// What one attempt at a node gave; none: the node is gone.
+/// The result of one attempt on a node, or `None` if the node stopped during the attempt.
 type Attempt = Option<Result<Reply, ProposeError>>;
 
 impl Client {
@@ -84,7 +85,7 @@ impl Client {
         }
     }
 
-    /// Writes a register if it is as this client saw it last.
+    /// Writes a register only if it is unchanged since this client last read it (compare-and-swap).
     async fn swap(&mut self) {
         let register = self.random.below(REGIONS.len());
         let value = self.lab.ledger.fresh(register);
@@ -120,7 +121,7 @@ impl Client {
         self.lab.ledger.record(register, operation);
     }
 
-    /// Proposes a command, at one node after the other, until its fate is known or hope is given up.
+    /// Proposes a command on random nodes until its outcome is known or the attempts are used up.
     async fn propose(&mut self, proposal: impl Into<Proposal>) -> (Fate, Option<RefusalCode>) {
         let proposal = proposal.into();
         self.seq += 1;
@@ -140,7 +141,7 @@ impl Client {
             let asked = propose((&self.lab, node.id), cluster, proposal.clone(), origin.clone());
             let mut attempt: Attempt = while_it_runs(&node, start, asked).await;
             if renumbers && !unknown {
-                // Whether an answer is lost by itself is up to chance.
+                // Drop the first reply deliberately, because random loss might never trigger the planted fault.
                 attempt = None;
             }
             match attempt {
@@ -150,7 +151,8 @@ impl Client {
                     self.lab.tally.note("answer that never came");
                     unknown = true;
                 }
-                // It says that nothing has changed: by this attempt, that is.
+                // Any other error means that this attempt changed nothing. An earlier attempt may still have been
+                // applied.
                 Some(Err(_)) => {}
             }
             if fate != Fate::Nothing
@@ -173,7 +175,7 @@ fn attempt_is_clear(attempt: &Attempt) -> bool {
     matches!(attempt, Some(Err(error)) if !matches!(error, ProposeError::Unknown { .. }))
 }
 
-/// Proposes a command at a node, which may stand still for a while.
+/// Proposes a command on a node, and waits before and after the call if the node is frozen.
 async fn propose(
     (lab, node): (&Lab, u64),
     cluster: Cluster,
@@ -186,7 +188,7 @@ async fn propose(
     reply
 }
 
-/// What work on a node gives, as long as this start of the node runs.
+/// Runs `work` and returns its result, or `None` if this start of the node ends first.
 pub(crate) async fn while_it_runs<T>(
     node: &Node,
     start: u64,

@@ -1,8 +1,8 @@
-//! Simulated time: it passes at once, when nobody has anything to do.
+//! Simulated time, which jumps ahead whenever all tasks are idle.
 
 use std::time::Duration;
 
-/// Lets simulated time pass; nobody waits for it in earnest.
+/// Sleeps in simulated time, without any delay in real time.
 pub(crate) async fn pass(time: Duration) {
     tokio::time::sleep(time).await;
 }

@@ -1,4 +1,5 @@
-//! All is mended: within a bound the nodes must agree again, and take writes.
+//! The final phase of a run. After all faults are repaired, the nodes must converge and accept writes within a time
+//! limit.
 
 use crate::endpoints::Act;
 use crate::lab::Lab;
@@ -9,15 +10,16 @@ use std::time::Duration;
 
 const BOUND: Duration = Duration::from_secs(60);
 
-/// How long verdicts of before may stand: held down, or of a node that fell silent.
+/// Time for which an outdated health verdict may persist, because of a hold-down or the vote of a silent node.
 const HELD: Duration = Duration::from_secs(40);
 
-/// How long an endpoint that is down for everybody may be given out.
+/// Time within which an endpoint that fails for all nodes must be marked down.
 const FALLEN: Duration = Duration::from_secs(6);
 
-/// Mends everything and waits until all nodes agree.
+/// Repairs all faults, and waits until all nodes have converged.
 ///
-/// A node that refuses its data folder stays out: only one whose disk lied may do so.
+/// A node that refuses to open its data directory stays down. That is allowed only for the node whose disk ignored
+/// syncs.
 pub(crate) async fn converge(lab: &Lab) -> Result<(), String> {
     lab.network.calm();
     for node in lab.all() {
@@ -32,7 +34,7 @@ pub(crate) async fn converge(lab: &Lab) -> Result<(), String> {
         }
     }
     lab.until("one leads", BOUND, || lab.leader().is_some()).await?;
-    // So that the leader knows who was removed, and who never came to be added.
+    // Commit an entry, so that the leader's state shows which nodes were removed or never added.
     lab.operate(Command::PassTime(PassTime {})).await?;
     for id in lab.nodes.keys() {
         lab.part_with(*id).await;
@@ -64,10 +66,11 @@ async fn write_everywhere(lab: &Lab) -> Result<(), String> {
     Ok(())
 }
 
-/// Waits until agreed health is what the endpoints are; then one more falls, which must soon be agreed.
+/// Waits until the committed health matches the endpoints' real health. Then fails one more endpoint, whose failure
+/// must be committed promptly.
 pub(crate) async fn follow_endpoints(lab: &Lab) {
     let what = "health is what the endpoints are";
-    // No node was silent there, and what is planted is to be noticed soon.
+    // Runs with a planted fault have no silent nodes, so a shorter timeout is enough and detects the fault sooner.
     let held = if lab.plan.plant.is_some() { HELD / 3 } else { HELD };
     for (promise, within) in [("true health", held), ("prompt fall", FALLEN)] {
         if lab.until(what, within, || misjudged(lab).is_none()).await.is_err() {
@@ -78,8 +81,8 @@ pub(crate) async fn follow_endpoints(lab: &Lab) {
     }
 }
 
-/// An endpoint of which the leader has not agreed what is true, or that a node judges wrongly that is to
-/// probe it; none: all is well.
+/// Describes the first mismatch between the endpoints' real health and the committed health or a probing node's vote.
+/// Returns `None` if there is no mismatch.
 fn misjudged(lab: &Lab) -> Option<String> {
     let Some((_, leader)) = lab.leader() else { return Some("nobody leads".to_owned()) };
     let (state, act) = (leader.state(), lab.act());
@@ -106,7 +109,8 @@ fn misjudged(lab: &Lab) -> Option<String> {
     left_out.map(|node| format!("node {node} runs and does not count as one that probes"))
 }
 
-/// Whether all members that run follow one leader and have applied all that it has, and the observer too.
+/// Returns whether all running members follow one leader, and whether they and the observer have applied the leader's
+/// whole log.
 pub(crate) fn agree(lab: &Lab) -> bool {
     let status: Vec<_> = lab.clusters().map(|(_, cluster)| cluster.status()).collect();
     let leaders = status.iter().filter(|status| status.role == Role::Leader).count();

@@ -1,4 +1,5 @@
-//! The disk of one node: it knows what was synced, and can lose, delay, fail and lie.
+//! The simulated disk of one node. It tracks which writes were synced, and can lose writes, be slow, fail, or ignore
+//! syncs.
 
 use gslb_consensus::raft::simulation::Disk;
 use gslb_tests::load::random::Random;
@@ -12,13 +13,13 @@ pub(crate) struct SimDisk(Arc<Mutex<Platter>>);
 
 #[derive(Debug)]
 struct Platter {
-    /// What a loss of power leaves for sure.
+    /// The content that is guaranteed to survive a power loss.
     synced: Vec<u8>,
     now: Vec<u8>,
-    /// Changes since the last sync, in order; a length that was set is one without bytes.
+    /// Writes since the last sync, in order, as offset and bytes. An entry without bytes sets the file length.
     unsynced: Vec<(u64, Vec<u8>)>,
     random: Random,
-    /// The start that may use it; whoever is from before the last crash may not.
+    /// The node start that may use the disk. Handles from before the last crash get I/O errors.
     start: u64,
     delay_ms: (u64, u64),
     slower_ms: u64,
@@ -34,7 +35,7 @@ struct Handle {
 }
 
 impl SimDisk {
-    /// An empty disk on which a commit takes so long, ms.
+    /// Creates an empty disk whose commits take a random time within the range `delay_ms`.
     pub(crate) fn new(seed: u64, delay_ms: (u64, u64)) -> Self {
         Self(Arc::new(Mutex::new(Platter {
             synced: Vec::new(),
@@ -58,9 +59,9 @@ impl SimDisk {
         Arc::new(Handle { disk: self.clone(), start: self.lock().start })
     }
 
-    /// Loses power: of what was not synced some is there, some is not, and one write is torn.
+    /// Simulates a power loss. Each unsynced write is kept, lost or torn at random.
     ///
-    /// A disk that lied kept what it had in order, as one with a cache does, and loses the end of it.
+    /// A disk that ignores syncs behaves like an ordered write cache: it keeps the older writes and loses the newest.
     pub(crate) fn crash(&self) {
         let mut guard = self.lock();
         let platter = &mut *guard;
@@ -83,7 +84,7 @@ impl SimDisk {
         platter.now = platter.synced.clone();
     }
 
-    /// Has each commit take so much longer, ms.
+    /// Adds `ms` to the duration of each commit.
     pub(crate) fn set_slower(&self, ms: u64) {
         self.lock().slower_ms = ms;
     }
@@ -96,7 +97,7 @@ impl SimDisk {
         self.lock().still_until = Some(Instant::now() + time);
     }
 
-    /// What it holds, as the node reads it.
+    /// Returns the disk's current content, including unsynced writes.
     pub(crate) fn copy(&self) -> Vec<u8> {
         self.lock().now.clone()
     }
@@ -108,13 +109,13 @@ impl SimDisk {
         platter.now = content;
     }
 
-    /// Has it say from now on that it synced, and not do so.
+    /// Makes the disk report success for all later syncs without performing them.
     pub(crate) fn set_lies(&self) {
         self.lock().lies = true;
     }
 }
 
-/// Writes bytes at a place; none: sets the length to it.
+/// Writes `bytes` at offset `at`. If `bytes` is empty, sets the length to `at` instead.
 fn change(content: &mut Vec<u8>, at: u64, bytes: &[u8]) {
     let at = at as usize;
     if bytes.is_empty() {
@@ -128,7 +129,7 @@ fn change(content: &mut Vec<u8>, at: u64, bytes: &[u8]) {
 }
 
 impl Handle {
-    /// The disk, if it is there for this start and does not fail.
+    /// Locks the disk. Returns an I/O error if this handle predates a crash, or for a write to a failing disk.
     fn get(&self, writes: bool) -> io::Result<MutexGuard<'_, Platter>> {
         let platter = self.disk.lock();
         if platter.start != self.start || (writes && platter.fails) {

@@ -1,4 +1,4 @@
-//! Endpoints of code: whom one answers at a moment follows from the seed.
+//! Simulated endpoints. The seed determines which nodes can reach each endpoint at each moment.
 //!
 //! ```text
 //!            faults                          mended               last
@@ -13,40 +13,40 @@ use gslb_tests::load::random::Random;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lot {
-    /// It answers, and falls at the very end.
+    /// The endpoint is up until the last phase of the run, and then fails.
     Steady,
     Falls,
     Flaps,
-    /// The way from one node to it is broken.
+    /// The endpoint is up, but unreachable from one node.
     Hidden,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
-    /// Things fail, so many ms since the first could.
+    /// Faults are being injected. The value is the time since this phase began, in ms.
     Faults(u64),
     Mended,
-    /// The endpoint that was steady until then has fallen.
+    /// The last phase, in which the previously steady endpoint is down.
     Last,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Endpoints {
     lots: [Lot; REGIONS.len()],
-    /// When the first one falls, and is there again, ms.
+    /// Times at which the `Falls` endpoint goes down and comes back up, in ms since the fault phase began.
     falls_ms: (u64, u64),
-    /// How long the one that flaps stays as it is, ms.
+    /// Time between two health changes of the flapping endpoint, in ms.
     flaps_ms: u64,
-    /// The node that misses one, and since when, ms.
+    /// The node that cannot reach the `Hidden` endpoint, and the time at which that begins, in ms.
     misses: (u64, u64),
-    /// What becomes of the one that fell and of the one that flapped.
+    /// Whether the `Falls` and the `Flaps` endpoint are up after the fault phase.
     ends_up: (bool, bool),
-    /// How many nodes are to probe each; none: all.
+    /// Number of nodes that probe each endpoint. `None` means all nodes.
     pub(crate) asked: Option<u64>,
 }
 
 impl Endpoints {
-    /// Those of a seed, in a cluster of so many members.
+    /// Generates the endpoints for a seed, in a cluster with `members` members.
     pub(crate) fn draw(seed: u64, members: u64) -> Self {
         let mut random = Random::new(seed << 8 | 250);
         let mut draw = |limit: u64| random.below(limit as usize) as u64;
@@ -63,7 +63,8 @@ impl Endpoints {
         }
     }
 
-    /// The same for a planted fault: all have their part within seconds, and come back.
+    /// Adapts the endpoints for a run with a planted fault: flapping is fast, all nodes probe, and the failed endpoints
+    /// recover.
     pub(crate) fn for_a_plant(self) -> Self {
         Self { flaps_ms: 400, ends_up: (true, true), asked: None, ..self }
     }
@@ -85,7 +86,7 @@ impl Endpoints {
         }
     }
 
-    /// Whether a node alone does not reach an endpoint, though that is up.
+    /// Returns whether an endpoint that is up is unreachable from `node`.
     pub(crate) fn is_missed(&self, endpoint: &str, node: u64, act: Act) -> bool {
         let (who, since) = self.misses;
         let misses = matches!(act, Act::Faults(ms) if ms >= since);

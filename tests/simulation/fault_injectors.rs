@@ -1,14 +1,14 @@
-//! What breaks the agreed state of a node, once the node has got so far.
+//! Fault injectors that corrupt a node's replicated state once the node reaches a given log index.
 
 use gslb_consensus::raft::simulation::FaultInjector;
 use gslb_state::{Override, OverrideTarget, State};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-/// The entry from which on something is wrong: by then all nodes vote and clients work.
+/// The log index at which the corruption starts. By then all voters have joined and the clients are running.
 const FROM: u64 = 40;
 
-/// Has the state go back to what it was some entries before, and stay there.
+/// A fault injector that reverts the state to the one from ten entries earlier, and keeps it there.
 #[derive(Default)]
 pub(crate) struct GoesBack(Mutex<Option<State>>);
 
@@ -23,7 +23,7 @@ impl FaultInjector for GoesBack {
     }
 }
 
-/// Counts what this node alone has seen, and puts that into the state.
+/// A fault injector that adds a node-local counter to the state, which makes `apply` non-deterministic.
 #[derive(Default)]
 pub(crate) struct LocalApply(Mutex<u64>);
 
@@ -37,7 +37,7 @@ impl FaultInjector for LocalApply {
     }
 }
 
-/// Keeps every override that there ever was.
+/// A fault injector that restores every override after it has expired or been cleared.
 #[derive(Default)]
 pub(crate) struct EndlessOverride(Mutex<BTreeMap<OverrideTarget, Override>>);
 
@@ -52,7 +52,7 @@ impl FaultInjector for EndlessOverride {
     }
 }
 
-/// Calls every endpoint up, or else down, whatever the votes say.
+/// A fault injector that marks all endpoints up and down alternately, regardless of the votes.
 pub(crate) struct HealthWithoutVotes;
 
 impl FaultInjector for HealthWithoutVotes {

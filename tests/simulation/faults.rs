@@ -1,4 +1,4 @@
-//! Has happen what the plan says, and takes it back.
+//! Injects the faults of a plan, and reverts them.
 
 use crate::clock::pass_ms;
 use crate::converge::agree;
@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// How long the nodes may take to agree between two rounds of faults.
+/// Timeout for the nodes to converge between two rounds of faults.
 const SETTLED: Duration = Duration::from_secs(60);
 
-/// Runs all faults of the plan; when this returns each has been taken back.
+/// Runs all faults of the plan. Every fault has been reverted when this function returns.
 pub(crate) async fn run(lab: &Arc<Lab>) -> Result<(), String> {
     if let Some(liar) = lab.plan.liar {
         lab.nodes[&liar].disk.set_lies();
@@ -45,7 +45,8 @@ async fn run_round(lab: &Arc<Lab>, events: &[Event]) {
             lab.journal.tell(format_args!("is over: {fault:?}"));
         });
     }
-    // Alone it ends when it ends; otherwise clients and probing nodes go on.
+    // A round with a single fault ends with that fault. Other rounds last for the whole phase, so that clients and
+    // probes keep running.
     if events.len() != 1 {
         pass_ms(lab.plan.phase_ms).await;
     }
@@ -142,7 +143,7 @@ async fn end(lab: &Lab, fault: &Fault) {
         Fault::DeadDisk(id) => node(id).disk.set_fails(false),
         Fault::Skew(id, _) => node(id).set_ahead(0),
         Fault::Lead(_) | Fault::Add(_) => {}
-        // Who was replaced and stood by then votes again too.
+        // A voter that was replaced, and so became a learner, also gets its vote back.
         Fault::Demote(id) | Fault::Replace(id, _) => {
             lab.ask(seat(*id, Some(false), None, None)).await;
         }

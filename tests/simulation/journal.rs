@@ -1,18 +1,19 @@
-//! What happened in a run, in the order in which it did.
+//! The chronological event log of a simulation run.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The last lines are what explains a failure.
+/// Number of final journal lines that are printed to explain a failure.
 const SHOWN: usize = 120;
 
-/// What happened in a run, and the first thing that should not have.
+/// The events of a run, and the first invariant violation.
 pub(crate) struct Journal {
     start: Instant,
     prints: bool,
-    /// The invariant that is to be broken; none: none is, and the first that is ends the run.
+    /// The invariant that a planted fault is expected to violate. If `None`, the first violation of any invariant ends
+    /// the run.
     wanted: Option<&'static str>,
     lines: Mutex<Vec<String>>,
     broken: watch::Sender<Option<String>>,
@@ -39,7 +40,8 @@ impl Journal {
         self.lines.lock().unwrap().push(line);
     }
 
-    /// Takes down that an invariant is broken; the first one, or the one that is to be, is the verdict.
+    /// Records that an invariant is violated. The run's result is the first violation, or the expected one if a fault
+    /// is planted.
     pub(crate) fn break_with(&self, invariant: &'static str, why: &str) {
         if !self.told.lock().unwrap().insert(invariant) {
             return;

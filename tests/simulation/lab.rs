@@ -1,4 +1,4 @@
-//! All nodes of a run, and what is around them.
+//! The simulated environment of one run: all nodes, the network, the journal and the clients' ledger.
 
 use crate::clock::pass;
 use crate::endpoints::Act;
@@ -22,17 +22,17 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// How often something that is waited for is looked at.
+/// Interval at which a wait checks its condition.
 const LOOK: Duration = Duration::from_millis(100);
 
 const FORMED: Duration = Duration::from_secs(60);
 
-/// The regions whose weights clients set and read.
+/// The regions whose weights serve as the registers that clients write and read.
 pub(crate) const REGIONS: [&str; 4] = ["r1", "r2", "r3", "r4"];
 
 pub(crate) struct Lab {
     pub(crate) plan: Plan,
-    /// The members, and who may become one.
+    /// The members, and the node that may be added later, by ID.
     pub(crate) nodes: BTreeMap<u64, Arc<Node>>,
     pub(crate) observer: Arc<Node>,
     pub(crate) tally: Arc<Tally>,
@@ -40,14 +40,14 @@ pub(crate) struct Lab {
     pub(crate) journal: Arc<Journal>,
     pub(crate) ledger: Ledger,
     pub(crate) over: watch::Sender<bool>,
-    /// What the run has come to, and since when, simulated ms.
+    /// The current phase of the run, and its start time in simulated ms.
     act: Mutex<(Act, u64)>,
     _dir: TempDir,
 }
 
 impl Lab {
     pub(crate) fn new(plan: Plan, journal: &Arc<Journal>) -> Arc<Self> {
-        // In memory where there is such a place: marks and snapshots are synced files.
+        // Use a RAM disk if available, because marker files and snapshots are real files that get synced.
         let memory = std::path::Path::new("/dev/shm");
         let dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
         let dir = dir.unwrap();
@@ -73,7 +73,8 @@ impl Lab {
         })
     }
 
-    /// Starts all nodes and has the first ones vote; then declares regions and endpoints.
+    /// Starts all nodes and waits until the initial voters have joined. Also adds the observer, and applies the regions
+    /// and endpoints.
     pub(crate) async fn form(&self) -> Result<(), String> {
         for node in self.nodes.values() {
             node.start().await;
@@ -117,7 +118,7 @@ impl Lab {
         }
     }
 
-    /// All nodes, the observer last.
+    /// Returns all nodes, with the observer last.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<Node>> {
         self.nodes.values().chain([&self.observer])
     }
@@ -134,8 +135,8 @@ impl Lab {
         self.clusters().find(|(_, cluster)| cluster.status().role == Role::Leader)
     }
 
-    /// Has a command applied that every run needs, by whichever node takes it; gives the number that a
-    /// new node got.
+    /// Applies a command that the run depends on, retrying until a node accepts it. Returns the ID that the command
+    /// assigned to a new node, if any.
     pub(crate) async fn operate(&self, command: Command) -> Result<Option<u64>, String> {
         let origin = Origin::new("lab");
         let mut last = "no node runs".to_owned();
@@ -154,7 +155,7 @@ impl Lab {
         Err(format!("{} is not done: {last}", command.summary()))
     }
 
-    /// Asks for a change once, as an operator does; whether it was taken, as far as can be told.
+    /// Proposes a change once, as an operator would. Returns whether the change was acknowledged.
     pub(crate) async fn ask(&self, command: Command) -> bool {
         let Some((id, cluster)) = self.leader().or_else(|| self.clusters().next()) else {
             return false;
@@ -173,7 +174,7 @@ impl Lab {
         done
     }
 
-    /// Stops a node for good if it is a member no more, as the operator does who removed it.
+    /// Stops a node permanently if it is no longer a member, as an operator would after removing it.
     pub(crate) async fn part_with(&self, id: u64) {
         let Some((_, leader)) = self.leader() else { return };
         if !leader.state().nodes.contains_key(&id) {
@@ -238,7 +239,7 @@ pub(crate) fn seat(
     })
 }
 
-/// The regions, each with an endpoint in one pool.
+/// Builds the configuration: four regions, each with one endpoint in a single pool.
 fn config(plan: &Plan) -> Config {
     let mut file = TrafficFile::default();
     for region in REGIONS {
@@ -256,7 +257,7 @@ fn config(plan: &Plan) -> Config {
     document::read(&text, None, &|path| Err(path.to_owned())).unwrap_or_else(|f| panic!("{f}"))
 }
 
-/// What a state holds of a register: its weight, and the change that set it.
+/// Returns the value of a register in a state: the region's weight, and the revision that set it.
 pub(crate) fn held(state: &State, region: &str) -> Option<(u64, gslb_state::Revision)> {
     let weight = state.weights.regions.get(region)?;
     Some((u64::from(weight.weight), weight.changed))

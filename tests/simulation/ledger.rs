@@ -1,4 +1,4 @@
-//! What clients were told: every write with its fate, and the history of each register.
+//! Records the results that clients received: the outcome of every write, and the history of each register.
 
 use crate::lab::REGIONS;
 use gslb_tests::history::{Ask, Operation};
@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It applied at this log index.
+    /// The write was applied at this log index.
     Done(u64),
-    /// It was refused, or never got anywhere: nothing has changed.
+    /// The write was refused or never reached a node, so nothing changed.
     Nothing,
     Unknown,
 }
@@ -18,7 +18,7 @@ pub(crate) enum Fate {
 #[derive(Default)]
 pub(crate) struct Ledger {
     clock: AtomicU64,
-    /// Fates by the name under which the write was made, which no other write has.
+    /// The outcome of each write, by the write's unique name.
     writes: Mutex<BTreeMap<String, Fate>>,
     histories: Mutex<BTreeMap<usize, Vec<Operation>>>,
     fresh: [AtomicU64; REGIONS.len()],
@@ -26,7 +26,7 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// A moment; each is later than the ones before.
+    /// Returns a logical timestamp that is later than all previous ones.
     pub(crate) fn moment(&self) -> u64 {
         self.clock.fetch_add(1, Ordering::Relaxed)
     }
@@ -40,7 +40,7 @@ impl Ledger {
         assert_eq!(before, None, "two writes of one name");
     }
 
-    /// Takes down an operation on a register; without an end nobody can tell what became of it.
+    /// Records an operation on a register. An operation without an end time has an unknown outcome.
     pub(crate) fn record(&self, register: usize, operation: Operation) {
         if matches!(operation.ask, Ask::Read(_)) {
             self.reads.fetch_add(1, Ordering::Relaxed);
@@ -56,7 +56,7 @@ impl Ledger {
         self.histories.lock().unwrap().clone()
     }
 
-    /// How many writes were acknowledged, how many are unknown, and how many reads were answered.
+    /// Returns the numbers of acknowledged writes, writes with an unknown outcome, and answered reads.
     pub(crate) fn counts(&self) -> (usize, usize, u64) {
         let writes = self.writes();
         let count = |wanted: fn(&Fate) -> bool| writes.values().filter(|fate| wanted(fate)).count();

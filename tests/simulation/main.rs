@@ -1,4 +1,4 @@
-//! The cluster in one process, on a network, disks and clocks that fail by a plan.
+//! Simulates a cluster in one process, with a network, disks and clocks that fail according to a seeded plan.
 //!
 //! ```text
 //! seed --> plan (nodes, weather, faults) --> lab: real nodes on a network, disks and clocks of code
@@ -8,13 +8,13 @@
 //!   checker: looks at all nodes, and every invariant judges; then all is mended, and they must agree
 //! ```
 //!
-//! What runs is the product: log, state machine, snapshots, supervisor, the leader's tasks, clocks,
-//! proposals and their way through encoded messages to the routes of another node, and its probes with
-//! their verdicts and reports. Only the wire, the bytes of the log, the clocks and what endpoints answer
-//! are replaced, and time is paused: it moves on when nobody has anything to do. Each invariant is also
-//! seen to fail: `plant` breaks what it stands for. A seed gives the same plan each time. Its trace is
-//! close to the same: openraft draws election timeouts from the system, tokio the order in which it
-//! polls, and ids are random.
+//! The simulation runs the product's own code: log, state machine, snapshots, supervisor, leader tasks, clock handling,
+//! proposals with their encoded messages and routes, and probes with their verdicts and reports. Only the network, the
+//! log's storage, the clocks and the endpoints are simulated. Time is paused and advances when all tasks are idle.
+//!
+//! Every invariant is also shown to be able to fail: `plant` violates each one on purpose. A seed always gives the same
+//! plan, but only a similar trace, because openraft's election timeouts, tokio's polling order and generated IDs are
+//! random.
 
 #![allow(
     clippy::unwrap_used,
@@ -52,7 +52,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-/// All that must happen at least once in the seeds that are run if nothing else is said.
+/// Events that must each occur at least once across the default seeds.
 const WANTED: [&str; 38] = [
     "cut",
     "refused",
@@ -138,7 +138,7 @@ fn passes(case: Case, options: &Options, tally: &Tally) -> bool {
     let plan = case.plant.map_or_else(|| Plan::draw(case.seed), |p| Plan::planted(case.seed, p));
     let (outcome, seen) = run::run(&plan, options);
     let took = begun.elapsed().as_secs_f64();
-    // What happened to a cluster that was broken on purpose shows nothing of one that was not.
+    // Events in a run with a planted fault prove nothing about a correct cluster, so do not count them.
     if case.plant.is_none() {
         tally.take_in(&seen);
     }

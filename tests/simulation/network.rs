@@ -1,4 +1,5 @@
-//! The network: it delays, loses, doubles and reorders calls, and is cut one way or both.
+//! The simulated network. It delays, drops, duplicates and reorders calls, and can be partitioned in one or both
+//! directions.
 
 use crate::clock::{pass, pass_ms};
 use futures::{Stream, StreamExt as _};
@@ -15,23 +16,23 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-/// How often a stream looks whether its way is open again.
+/// Interval at which a blocked stream checks whether its link is open again.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// How long a call waits whose answer never comes, if its sender is more patient than this: its connection is
-/// given up by then. Of all keep-alives that of snapshots is the longest.
+/// Time after which a call without a response fails, unless the caller times out earlier. A real connection is closed
+/// by then, even with the longest keep-alive timeout, which is the one for snapshots.
 const GIVEN_UP: Duration = Duration::from_secs(21);
 
-/// Pieces of a stream that are on their way at once.
+/// Maximum number of chunks of a stream that are in flight at once.
 const WINDOW: usize = 8;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Weather {
-    /// How long a call or an answer is on its way, ms.
+    /// Minimum and maximum one-way delay of a call or a response, in ms.
     pub(crate) delay_ms: (u64, u64),
-    /// Of 1,000 calls so many never arrive, and as many answers.
+    /// Number of calls per 1,000 that are dropped. Responses are dropped at the same rate.
     pub(crate) lost: u64,
-    /// Of 1,000 calls so many arrive once more, later.
+    /// Number of calls per 1,000 that are delivered a second time, later.
     pub(crate) doubled: u64,
 }
 
@@ -39,21 +40,21 @@ pub(crate) struct Network {
     state: Mutex<State>,
     still: watch::Sender<BTreeSet<u64>>,
     tally: Arc<Tally>,
-    /// Log entries that reach this node are not what was sent.
+    /// The node for which log entries are corrupted in transit, if any.
     alters_for: Option<u64>,
 }
 
 struct State {
     seed: u64,
     weather: Weather,
-    /// The start of each node that may speak.
+    /// The start number of each running node. Only that start of the node may send.
     starts: BTreeMap<u64, u64>,
     doors: BTreeMap<u64, (u64, Routes)>,
-    /// Ways that are cut, and how often; true: what is sent there is refused, not lost.
+    /// The cut links, each with its number of active cuts. The flag is true if calls are refused rather than dropped.
     cuts: BTreeMap<(u64, u64), (usize, bool)>,
     slower_ms: u64,
     lossier: u64,
-    /// Calls so far, by way: what becomes of each depends on these and the seed alone.
+    /// Number of calls so far on each link. The outcome of a call depends only on this number and the seed.
     count: BTreeMap<(u64, u64), u64>,
 }
 
@@ -65,7 +66,7 @@ struct Fate {
     again_ms: Option<u64>,
 }
 
-/// The network as one start of one node sees it.
+/// The connection of one start of one node to the network.
 struct Line {
     network: Arc<Network>,
     node: u64,
@@ -100,7 +101,7 @@ impl Network {
         self.state.lock().unwrap()
     }
 
-    /// Lets a node that starts speak; who is from an earlier start speaks no more.
+    /// Connects a starting node to the network. Earlier starts of that node can no longer send.
     pub(crate) fn attach(self: &Arc<Self>, node: u64, start: u64) -> Arc<dyn Post> {
         self.lock().starts.insert(node, start);
         Arc::new(Line { network: Arc::clone(self), node, start })
@@ -116,7 +117,7 @@ impl Network {
         state.doors.remove(&node);
     }
 
-    /// Cuts one way; `refuses`: the sender is told at once.
+    /// Cuts a link in one direction. With `refuses`, the sender gets an immediate error instead of a timeout.
     pub(crate) fn cut(&self, from: u64, to: u64, refuses: bool) {
         let mut state = self.lock();
         let cut = state.cuts.entry((from, to)).or_insert((0, refuses));
@@ -133,7 +134,7 @@ impl Network {
         }
     }
 
-    /// Has what is on its way from and to a node wait.
+    /// Holds back all traffic from and to a node until the node is thawed.
     pub(crate) fn freeze(&self, node: u64) {
         self.still.send_modify(|still| {
             still.insert(node);
@@ -148,16 +149,16 @@ impl Network {
 
     pub(crate) async fn thawed(&self, node: u64) {
         let mut still = self.still.subscribe();
-        // The network outlives all that wait on it.
+        // The wait cannot fail, because the network outlives all tasks that wait on it.
         let _ = still.wait_for(|still| !still.contains(&node)).await;
     }
 
-    /// Has everything take so much longer, ms.
+    /// Adds `ms` to the delay of every message.
     pub(crate) fn set_slower(&self, ms: u64) {
         self.lock().slower_ms = ms;
     }
 
-    /// Has so many more of 1,000 be lost.
+    /// Drops an additional `lost` calls per 1,000.
     pub(crate) fn set_lossier(&self, lost: u64) {
         self.lock().lossier = lost;
     }
@@ -171,7 +172,7 @@ impl Network {
         self.still.send_replace(BTreeSet::new());
     }
 
-    /// Whether a call gets from one node to another: lost on the way, or refused.
+    /// Checks whether the link from one node to another is open. The error shows whether calls are dropped or refused.
     fn passes(&self, from: u64, to: u64) -> Result<(), Lost> {
         match self.lock().cuts.get(&(from, to)) {
             None => Ok(()),
@@ -198,7 +199,7 @@ impl Network {
         if self.alters_for == Some(to) && call.path == "/raft/v1/append" {
             call.body = altered(&call.body).into();
         }
-        // Of its own: the node goes on with what it was asked, though nobody waits any more.
+        // Use a separate task, because a real node finishes a request even if the caller has stopped waiting.
         let answered = tokio::spawn(async move { routes.answer(from, call).await }).await;
         if self.lock().doors.get(&to).map(|(start, _)| *start) != Some(opened) {
             return Err(Lost::Broken);
@@ -212,7 +213,7 @@ impl Network {
         answered
     }
 
-    /// Brings a call to its node's routes, and gives the start that it reached and its answer.
+    /// Opens a stream through the target node's routes. Returns the start number of that node, and its response.
     async fn connect(&self, from: u64, start: u64, call: Call) -> Result<(u64, Opened), Lost> {
         let to = call.to;
         self.thawed(to).await;
@@ -225,7 +226,7 @@ impl Network {
         Ok((opened, routes.open(from, call).await?))
     }
 
-    /// Waits until a piece of a stream can get through; an error: its sender is gone.
+    /// Waits until a stream chunk can be delivered. Returns an error if the sender has stopped or restarted.
     async fn through(&self, (from, to): (u64, u64), opened: u64) -> Result<(), Lost> {
         loop {
             self.thawed(from).await;
@@ -233,7 +234,7 @@ impl Network {
             if self.lock().doors.get(&from).map(|(start, _)| *start) != Some(opened) {
                 return Err(Lost::Broken);
             }
-            // What is lost is sent again, as TCP does: both ways must be open.
+            // TCP retransmits lost segments and needs acknowledgements, so both directions must be open.
             if self.passes(from, to).is_ok() && self.passes(to, from).is_ok() {
                 return Ok(());
             }
@@ -241,7 +242,7 @@ impl Network {
         }
     }
 
-    /// The pieces as they arrive: each a while after it was sent, in their order.
+    /// Returns a stream that delivers the chunks in order, each after the link's delay.
     fn carry(self: Arc<Self>, way: (u64, u64), opened: u64, mut pieces: Pieces) -> Pieces {
         let (sender, receiver) = mpsc::channel(WINDOW);
         let network = Arc::clone(&self);
@@ -252,7 +253,7 @@ impl Network {
                     () = sender.closed() => return,
                 };
                 let Some(piece) = piece else { return };
-                // A stream that skips something is one of a node with a fault: that is found out too.
+                // Drop some chunks, as a faulty node might. The receiver must detect the gap.
                 if network.skips(way) {
                     continue;
                 }
@@ -288,12 +289,12 @@ async fn silence() -> Answer {
     Err(Lost::Broken)
 }
 
-/// The status of an answer, and its body in pieces.
+/// The status of a response, and its body as a stream of chunks.
 type Opened = (StatusCode, Pieces);
 
 type Piece = <Pieces as Stream>::Item;
 
-/// Log entries of which one is not what was sent, if one of them has a reason.
+/// Corrupts an append request by changing the first reason text `plan` in it, if there is one.
 fn altered(body: &[u8]) -> Vec<u8> {
     let mut bytes = body.to_vec();
     if let Some(at) = bytes.windows(4).position(|four| four == b"plan") {

@@ -1,4 +1,4 @@
-//! One node through all of its starts.
+//! A simulated node, which persists across crashes and restarts.
 
 use crate::disk::SimDisk;
 use crate::journal::Journal;
@@ -16,16 +16,16 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
-/// What all clocks show when a run begins, ms since 1970.
+/// The time on all clocks at the start of a run, in ms since the Unix epoch.
 pub(crate) const EPOCH_MS: u64 = 1_800_000_000_000;
 
-/// A node that runs, and which of its starts this is.
+/// The start number and cluster handle of a running node. `None` while the node is down.
 pub(crate) type Running = Option<(u64, Cluster)>;
 
-/// All that a node has on its disks at a moment.
+/// A copy of all of a node's stored data at one moment.
 pub(crate) struct Copy {
     log: Vec<u8>,
-    /// The other files, by their path in the data folder.
+    /// The files other than the log, by their path in the data directory.
     files: Vec<(PathBuf, Vec<u8>)>,
 }
 
@@ -38,22 +38,22 @@ pub(crate) struct Node {
     ahead_ms: Arc<AtomicI64>,
     starts: AtomicU64,
     running: watch::Sender<Running>,
-    /// Whether it is to run at all: not before it is added, and never again once it was removed.
+    /// Whether the node should run. False before the node is added, and after it is removed.
     belongs: AtomicBool,
-    /// Whom an observer follows, best first; none: a member.
+    /// An observer's upstream nodes, in order of preference. `None` for a member.
     from: Option<Vec<String>>,
     log_entries: u64,
     fault_injector: Option<Arc<dyn FaultInjector>>,
-    /// One change of whether it runs at a time.
+    /// Lock that serialises starting, stopping and crashing the node.
     turn: tokio::sync::Mutex<()>,
-    /// Why it refuses to start for good, if it does.
+    /// The reason why the node permanently refuses to start, if any.
     shut_out: Mutex<Option<String>>,
     network: Arc<Network>,
     journal: Arc<Journal>,
 }
 
 impl Node {
-    /// A node of a plan that does not run yet.
+    /// Creates a node for a plan, without starting it.
     pub(crate) fn new(
         id: u64,
         (dir, authority): (&Path, &Authority),
@@ -67,7 +67,7 @@ impl Node {
             false => authority.issue_node(id, &name, id == 1, &[]),
         };
         files.unwrap().save(&identity).unwrap();
-        // Each seed has it begin elsewhere.
+        // Rotate the upstream list by the seed, so that the observer's first choice varies.
         let first =
             |at: u64| format!("n{}.sim.gslb.internal:8054", 1 + (plan.seed + at) % plan.voters);
         let from = is_observer.then(|| (0..plan.voters).map(first).collect());
@@ -107,7 +107,7 @@ impl Node {
         self.belongs.store(belongs, Ordering::Relaxed);
     }
 
-    /// The node, if it runs, and which start this is.
+    /// Returns the node's start number and cluster handle, or `None` if the node is down.
     pub(crate) fn running(&self) -> Running {
         self.running.borrow().clone()
     }
@@ -179,13 +179,13 @@ impl Node {
     fn refuse(&self, error: &StartError) {
         self.network.detach(self.id);
         self.journal.tell(format_args!("node {} does not start: {error}", self.id));
-        // What the disk refuses just now it may do later; a folder that is not trusted stays so.
+        // A file error may be temporary. Any other error, such as an untrusted data directory, is permanent.
         if !matches!(error, StartError::Open(OpenError::File { .. })) {
             *self.shut_out.lock().unwrap() = Some(error.to_string());
         }
     }
 
-    /// Cuts its power: from this moment on it neither speaks nor writes.
+    /// Simulates a power loss. The node immediately stops sending messages and writing to disk.
     pub(crate) async fn crash(&self) {
         let _turn = self.turn.lock().await;
         let Some((number, cluster)) = self.running.send_replace(None) else { return };
@@ -204,7 +204,7 @@ impl Node {
         self.running.send_replace(None);
     }
 
-    /// All that it has on its disks, while it does not run.
+    /// Copies all of the node's stored data. The node must be stopped.
     pub(crate) fn copy(&self) -> Copy {
         let mut files = Vec::new();
         for folder in [PathBuf::new(), PathBuf::from("snapshots")] {
@@ -219,7 +219,7 @@ impl Node {
         Copy { log: self.disk.copy(), files }
     }
 
-    /// Has its disks hold what they did once, while it does not run.
+    /// Replaces the node's stored data with an earlier copy. The node must be stopped.
     pub(crate) fn paste(&self, copy: Copy) {
         fs::remove_dir_all(&self.data).unwrap();
         fs::create_dir_all(self.data.join("snapshots")).unwrap();

@@ -1,13 +1,13 @@
-//! What can be typed behind `cargo test -p gslb-tests --test simulation --`.
+//! Command-line options of `cargo test -p gslb-tests --test simulation --`.
 
 use crate::plant::Plant;
 use clap::{Parser, ValueEnum as _};
 use std::fmt;
 
-/// How many seeds are tried if nothing is said.
+/// Number of seeds that are run by default.
 const SEEDS: u64 = 50;
 
-/// Over how many seeds each planted fault is run.
+/// Number of seeds with which each planted fault is run.
 const PLANTED_SEEDS: u64 = 1;
 
 #[derive(Clone, Copy, Debug)]
@@ -25,51 +25,51 @@ impl fmt::Display for Case {
     }
 }
 
-/// Runs the cluster in simulation, one test a seed.
+/// Runs the cluster simulation, with one test per seed.
 #[derive(Parser)]
 #[command(name = "simulation")]
 pub(crate) struct Options {
     /// Run this seed only.
     #[arg(long)]
     pub(crate) seed: Option<u64>,
-    /// Run so many seeds, from 0 on (50 unless told).
+    /// Number of consecutive seeds to run [default: 50].
     #[arg(long)]
     seeds: Option<u64>,
-    /// Begin with this seed.
+    /// The first seed to run.
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// Run this planted fault only: an invariant must notice it.
+    /// Run only this planted fault, which an invariant must detect.
     #[arg(long, value_enum)]
     planted: Option<Plant>,
-    /// Print what happens as it happens.
+    /// Print each event as it happens.
     #[arg(long)]
     pub(crate) trace: bool,
-    /// Run so many seeds at once.
+    /// Number of seeds to run in parallel.
     #[arg(long, visible_alias = "test-threads")]
     threads: Option<usize>,
-    /// List the tests and run none.
+    /// List the tests without running them.
     #[arg(long)]
     pub(crate) list: bool,
-    /// Run tests whose name (`simulation::seed_7`) has one of these in it.
+    /// Run only the tests whose name (such as `simulation::seed_7`) contains one of these strings.
     filter: Vec<String>,
-    /// Taken for the sake of cargo's other tests.
+    /// Ignored flag, accepted for compatibility with the standard test harness.
     #[arg(long, short, hide = true)]
     quiet: bool,
-    /// As above.
+    /// Ignored flag, accepted for compatibility with the standard test harness.
     #[arg(long, hide = true)]
     nocapture: bool,
-    /// As above.
+    /// Ignored flag, accepted for compatibility with the standard test harness.
     #[arg(long, hide = true)]
     exact: bool,
-    /// As above.
+    /// Ignored flag, accepted for compatibility with the standard test harness.
     #[arg(long, hide = true)]
     include_ignored: bool,
 }
 
 impl Options {
-    /// The seeds to run, and what is planted in each.
+    /// Returns the cases to run, each with a seed and an optional planted fault.
     ///
-    /// Without a word of which, all planted faults are among them.
+    /// All planted faults are included, unless `--planted` or `--seed` is given.
     pub(crate) fn cases(&self) -> Vec<Case> {
         let plants: &[Plant] = match &self.planted {
             Some(plant) => std::slice::from_ref(plant),
@@ -93,7 +93,7 @@ impl Options {
         planted.chain(seeds).filter(wanted).collect()
     }
 
-    /// Whether all that is on the list must happen: if all seeds are run that are run as a rule.
+    /// Returns whether all default seeds are run, in which case every required event must occur.
     pub(crate) fn wants_all(&self) -> bool {
         let all = self.from == 0 && self.seeds.is_none_or(|seeds| seeds >= SEEDS);
         all && self.seed.is_none() && self.planted.is_none() && self.filter.is_empty()

@@ -1,4 +1,4 @@
-//! Panics of the product: tokio catches them in a task, so that nobody would hear of them.
+//! Records panics in the product's code, which would go unnoticed because tokio catches panics in tasks.
 
 use std::cell::RefCell;
 
@@ -6,14 +6,14 @@ thread_local! {
     static SEEN: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Has every panic of a thread taken down instead of printed.
+/// Installs a panic hook that records each panic in a thread-local list instead of printing it.
 pub(crate) fn keep_count() {
     std::panic::set_hook(Box::new(|info| {
         SEEN.with_borrow_mut(|seen| seen.push(info.to_string()));
     }));
 }
 
-/// The panics of this thread since this was asked last; a seed has one thread.
+/// Returns the panics on this thread since the previous call. Each seed runs on a single thread.
 pub(crate) fn take() -> Vec<String> {
     SEEN.take()
 }

@@ -1,4 +1,4 @@
-//! What a seed has happen.
+//! Generates the plan of a run from a seed: the cluster's shape, the network conditions and the faults.
 
 use crate::endpoints::Endpoints;
 use crate::network::Weather;
@@ -7,52 +7,52 @@ use gslb_consensus::raft::Timers;
 use gslb_tests::load::random::Random;
 use std::fmt;
 
-/// How long faults may begin, simulated ms.
+/// Length of the period in which faults may begin, in simulated ms.
 const PHASE_MS: u64 = 20_000;
 
-/// How long they may begin between two crashes of a node whose disk lies.
+/// Length of the period in which faults may begin between two crashes of a node whose disk ignores syncs, in ms.
 const BETWEEN_MS: u64 = 6_000;
 
-/// How long clients work if a fault is planted.
+/// Duration of the client workload in a run with a planted fault, in ms.
 const PLANTED_MS: u64 = 12_000;
 
-/// Something that begins, and ends a while later.
+/// A fault that is injected, and reverted some time later.
 #[derive(Clone, Debug)]
 pub(crate) enum Fault {
-    /// What the first sends to the second is lost, or refused.
+    /// Messages from the first node to the second are dropped, or refused if the flag is true.
     Cut(u64, u64, bool),
     Isolate(u64),
-    /// Those are cut off from all others.
+    /// The listed nodes are partitioned from all other nodes.
     Split(Vec<u64>),
-    /// Of 1,000 calls so many more are lost.
+    /// This many additional calls per 1,000 are dropped.
     Lossy(u64),
-    /// Every way takes so much longer, ms.
+    /// Every link has this additional delay, in ms.
     Slow(u64),
-    /// A node loses power; it starts again at the end.
+    /// A node loses power, and restarts when the fault ends.
     Crash(u64),
     Blackout,
     Stop(u64),
-    /// Commits of a node take so much longer, ms.
+    /// Each disk commit of a node takes this much longer, in ms.
     SlowDisk(u64, u64),
     DeadDisk(u64),
-    /// A node's clock is so far ahead, ms.
+    /// A node's clock is ahead by this many ms, or behind if negative.
     Skew(u64, i64),
     Lead(u64),
-    /// A node gives up its vote, and gets it back.
+    /// A voter is demoted to a learner, and promoted again when the fault ends.
     Demote(u64),
-    /// The second takes the vote of the first, which stands by then.
+    /// The second node replaces the first as a voter, and the first becomes a learner.
     Replace(u64, u64),
     Drain(u64),
-    /// What comes to a node and from it waits, and so does its disk; its clock goes on.
+    /// A node's network traffic and disk are paused, while its clock keeps running.
     Freeze(u64),
-    /// A node is removed for good, if the others allow it.
+    /// A node is removed permanently, unless the cluster refuses the removal.
     Remove(u64),
-    /// A node is added; it votes once it has caught up.
+    /// A node is added, and becomes a voter once it has caught up.
     Add(u64),
 }
 
 impl Fault {
-    /// What it is counted as, for a cluster with this observer.
+    /// Returns the name under which the fault is counted. `observer` is the ID of the cluster's observer.
     pub(crate) fn name(&self, observer: u64) -> &'static str {
         match self {
             Self::Isolate(id) if *id == observer => "observer cut off",
@@ -80,7 +80,7 @@ impl Fault {
     }
 }
 
-/// A fault, when it begins after its round did, and how long it lasts, ms.
+/// A scheduled fault, with its start time relative to the round and its duration, both in ms.
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
     pub(crate) at_ms: u64,
@@ -91,19 +91,19 @@ pub(crate) struct Event {
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
-    /// Nodes 1 to this one vote at first; one more stands by.
+    /// Number of initial voters, which have the IDs 1 to `voters`. One more node starts as a learner.
     pub(crate) voters: u64,
     pub(crate) timers: Timers,
     pub(crate) weather: Weather,
-    /// How long a commit takes, ms.
+    /// Minimum and maximum duration of a disk commit, in ms.
     pub(crate) disk_ms: (u64, u64),
-    /// This node's disk says that it synced, and did not.
+    /// The node whose disk reports syncs as successful without performing them, if any.
     pub(crate) liar: Option<u64>,
-    /// Entries after which a snapshot is made; so many are kept for nodes that lag.
+    /// Number of log entries between snapshots. The same number of entries is retained for lagging nodes.
     pub(crate) log_entries: u64,
-    /// Faults by rounds. The nodes must agree again between two of them.
+    /// The faults, grouped into rounds. The nodes must converge between two rounds.
     pub(crate) rounds: Vec<Vec<Event>>,
-    /// For how long faults may begin in a round that has more than one, ms.
+    /// Length of the period in which faults may begin in a round with several faults, in ms.
     pub(crate) phase_ms: u64,
     pub(crate) endpoints: Endpoints,
     pub(crate) plant: Option<Plant>,
@@ -145,8 +145,8 @@ impl Plan {
         };
         match liar {
             None => plan.rounds.push(plan.round(&mut draw)),
-            // Raft promises nothing if two things fail at once and one of them lies. As long as it has
-            // its power it only says that it synced: anything else may fail meanwhile.
+            // Raft guarantees nothing if a node loses synced data while another fault is active, so that node crashes
+            // in a separate round. Ignored syncs are harmless until the crash, so any other fault may occur in between.
             Some(liar) => {
                 for _ in 0..3 {
                     plan.rounds.push(plan.round(&mut draw));
@@ -158,7 +158,7 @@ impl Plan {
         plan
     }
 
-    /// A plan in which something is broken on purpose.
+    /// Builds a plan with a planted fault, which violates an invariant on purpose.
     pub(crate) fn planted(seed: u64, plant: Plant) -> Self {
         let plan = Self { liar: None, plant: Some(plant), ..Self::draw(seed) };
         let weather = Weather { lost: 0, doubled: 0, delay_ms: (1, 4) };
@@ -175,7 +175,7 @@ impl Plan {
         }
     }
 
-    /// Who is a member from the beginning: the voters, and one more that stands by.
+    /// Returns the IDs of the initial members: the voters and one learner.
     pub(crate) fn first_members(&self) -> std::ops::RangeInclusive<u64> {
         1..=self.voters + 1
     }
@@ -203,7 +203,7 @@ impl Plan {
         events
     }
 
-    /// Whether a fault is one of which the nodes promise something, beside those that are planned already.
+    /// Returns whether the cluster's guarantees still apply if this fault is added to the faults already planned.
     fn fits(&self, fault: &Fault, (at_ms, for_ms): (u64, u64), events: &[Event]) -> bool {
         let planned = |is: fn(&Fault) -> bool| {
             let rounds = self.rounds.iter().flatten();
@@ -217,10 +217,11 @@ impl Plan {
         match fault {
             Fault::Crash(id) => self.liar != Some(*id),
             Fault::Blackout => self.liar.is_none(),
-            // One that was removed never comes back, and no second one stands by.
+            // Plan at most one removal and one addition, because a removed node never returns and there is only one
+            // spare node.
             Fault::Remove(_) => !planned(|f| matches!(f, Fault::Remove(_))),
             Fault::Add(_) => !planned(|f| matches!(f, Fault::Add(_))),
-            // Most clocks are right.
+            // Skew only one clock at a time, so that most clocks stay correct.
             Fault::Skew(..) => !meets(|f| matches!(f, Fault::Skew(..))),
             _ => true,
         }

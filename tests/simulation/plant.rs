@@ -1,8 +1,8 @@
-//! Faults that are planted: what the nodes promise is broken on purpose, and the invariant that stands for
-//! the promise must say so.
+//! Planted faults, which violate one of the cluster's guarantees on purpose. The invariant for that guarantee must
+//! detect the violation.
 //!
-//! An invariant that was never seen to fail may be one that cannot. Each of these is run over a few seeds
-//! with every run of the simulation; the product has no part in it but the seam of `World`.
+//! An invariant that has never failed might be unable to fail. Every default run of the simulation therefore includes
+//! each planted fault. The product supports them only through the hooks in `World`.
 
 use crate::clock::pass_ms;
 use crate::fault_injectors::{EndlessOverride, GoesBack, HealthWithoutVotes, LocalApply};
@@ -13,56 +13,56 @@ use gslb_test_traffic::{Monitor, Table, TrafficFile};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A fault that is planted.
+/// A fault that is planted to prove that an invariant detects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Plant {
-    /// A voter loses all that it wrote since a while, its vote too, and starts again as if nothing was.
+    /// A voter loses its recent writes, including its vote, and restarts without noticing.
     OldVoter,
-    /// An entry is changed on its way to one node.
+    /// A log entry is corrupted on its way to one node.
     AlteredEntry,
-    /// A majority loses all that it wrote since a while.
+    /// A majority of the voters loses its recent writes.
     OldMajority,
-    /// A node shows a committed index of a moment ago.
+    /// A node reports an outdated commit index.
     CommitBack,
-    /// The state of a node goes back to an earlier one.
+    /// A node's state reverts to an earlier state.
     StateBack,
-    /// A node applies an entry to something that only it has.
+    /// A node mixes local data into its replicated state.
     LocalApply,
     /// A node publishes an earlier revision.
     RevisionBack,
-    /// A node keeps overrides beyond their end.
+    /// A node keeps overrides after they have expired.
     EndlessOverride,
-    /// A node changes agreed health though nobody voted.
+    /// A node changes the committed health without any vote.
     HealthWithoutVotes,
-    /// Voters are changed though too few of the new ones were heard.
+    /// The voters are changed although too few of the new voters are reachable.
     ForcedVoters,
-    /// Most clocks are wrong.
+    /// The clocks of all members jump one minute ahead.
     FastClocks,
-    /// The first answer to each write is lost, and the client tries again under a new number.
+    /// The first reply to each write is lost, and the client retries with a new sequence number.
     NewNumbers,
-    /// A client reads what a node happens to have.
+    /// A client reads a node's local state instead of making a linearizable read.
     StaleReads,
-    /// An observer goes back to an earlier state.
+    /// An observer's state reverts to an earlier state.
     ObserverBack,
-    /// An observer puts something together that no member ever had.
+    /// An observer builds a state that no member ever had.
     ObserverDiffers,
-    /// What was down once is held there for an hour.
+    /// An endpoint that has failed is held down for an hour.
     LongHold,
-    /// Endpoints are hardly ever probed.
+    /// Endpoints are probed only every ten minutes.
     RareProbes,
-    /// One probing node is enough for an endpoint to be down.
+    /// A single probing node can mark an endpoint down.
     OneDecides,
-    /// Each probe is a verdict, and nothing is held down.
+    /// Every probe result changes the verdict immediately, without a hold-down.
     NoThresholds,
 }
 
 impl Plant {
-    /// As it is typed.
+    /// Returns the fault's name on the command line.
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
     }
 
-    /// The invariant that must notice it.
+    /// Returns the name of the invariant that must detect this fault.
     pub(crate) const fn caught_by(self) -> &'static str {
         match self {
             Self::OldVoter => "election safety",
@@ -83,7 +83,7 @@ impl Plant {
         }
     }
 
-    /// The monitor of all endpoints, which some of them declare in another way.
+    /// Returns the monitor declaration for all endpoints. Some planted faults work by changing its settings.
     pub(crate) fn monitor(plant: Option<Self>, file: &mut TrafficFile) -> Table<'_, Monitor> {
         let (interval, recheck, cooldown, hold, more) = match plant {
             Some(Self::LongHold) => ("2s", "200ms", "1h", "1h", ""),
@@ -101,7 +101,8 @@ impl Plant {
             .raw(more)
     }
 
-    /// What breaks a node with it: node 2, or the observer.
+    /// Returns the fault injector that this planted fault needs on a node, if any. Only node 2 or the observer is
+    /// affected.
     pub(crate) fn fault_injector(
         self,
         node: u64,
@@ -120,7 +121,7 @@ impl Plant {
         }
     }
 
-    /// Does what it takes, while the clients work.
+    /// Performs the actions of this planted fault while the clients are running.
     pub(crate) async fn act(self, lab: &Arc<Lab>) {
         match self {
             Self::OldVoter => old(lab, &[2]).await,
@@ -142,7 +143,7 @@ impl Plant {
     }
 }
 
-/// Has some of three voters lose what they wrote for some seconds, while the third is cut off.
+/// Rolls the disks of the voters in `which` back by several seconds, and partitions them from all other nodes.
 async fn old(lab: &Arc<Lab>, which: &[u64]) {
     pass_ms(1_000).await;
     let mut copies = Vec::new();
@@ -154,7 +155,7 @@ async fn old(lab: &Arc<Lab>, which: &[u64]) {
     }
     pass_ms(3_000).await;
     for id in [1, 3, 1, 3] {
-        // So that there are votes in between that are lost.
+        // Transfer leadership several times, so that the rollback loses some votes.
         if let Some((_, cluster)) = lab.leader() {
             let _ = cluster.transfer_leader(id).await;
         }
@@ -175,7 +176,7 @@ async fn old(lab: &Arc<Lab>, which: &[u64]) {
     }
 }
 
-/// Has the leader give the vote of all others to a node that has been gone for long.
+/// Forces the leader to replace all other voters with a node that has been down for a long time.
 async fn forced_voters(lab: &Arc<Lab>) {
     let gone = lab.plan.voters + 1;
     lab.nodes[&gone].crash().await;

@@ -1,4 +1,4 @@
-//! A node as a probing node: the product's probes, board and reporter, over endpoints of code.
+//! Runs the product's probe scheduler, board and reporter on a simulated node, against simulated endpoints.
 
 use crate::lab::Lab;
 use crate::node::Node;
@@ -11,7 +11,7 @@ use gslb_node::telemetry::Metrics;
 use std::future::pending;
 use std::sync::Arc;
 
-/// Probes and reports as a node does, through all of its starts, until it is dropped.
+/// Probes endpoints and reports the results across all restarts of a node, until the future is dropped.
 pub(crate) async fn run(lab: Arc<Lab>, node: Arc<Node>) {
     let mut watch = node.watch();
     loop {
@@ -40,8 +40,8 @@ async fn probe(lab: &Arc<Lab>, node: &Node, cluster: &Cluster) {
     };
     let scheduler = Scheduler::simulated(node.id, outlets, checker(lab, node.id));
     let sink = report_sink(cluster, &Metrics::default());
-    // As the product does it: by a clock that may be wrong.
-    // Nobody's own network fails alone there: what is cut off says nothing at all.
+    // As in the product, the reporter starts from the node's wall clock, which may be wrong. The reference checks
+    // always succeed, because a simulated node that loses its network cannot report anything anyway.
     let references: References = Arc::new(|| Box::pin(async { Some(true) }));
     let hears: Hears = Arc::new(|_| Box::pin(async { false }));
     let states = cluster.watch();
@@ -57,7 +57,7 @@ fn checker(lab: &Arc<Lab>, node: u64) -> Checker {
         let is_missed = endpoints.is_missed(target.endpoint.as_str(), node, act);
         Box::pin(async move {
             if is_missed {
-                // Nobody answers: the probe is given up.
+                // The endpoint never responds, so the probe times out.
                 pending::<()>().await;
             }
             let refused = Failure { reason: "refused".to_owned(), evidence: Evidence::Refusal };

@@ -1,4 +1,4 @@
-//! One run: a seed from its plan to its verdict.
+//! Runs the plan of one seed, and determines the result.
 
 use crate::checker::Checker;
 use crate::client::Client;
@@ -21,10 +21,10 @@ use tokio::task::JoinSet;
 
 const CLIENTS: usize = 4;
 
-/// A run in which fewer writes were acknowledged has shown little.
+/// Minimum number of acknowledged writes. A run with fewer writes fails, because it has tested too little.
 const LEAST: usize = 10;
 
-/// Runs a plan on a runtime of its own, whose clock is paused; gives what happened, and how often.
+/// Runs a plan on its own runtime with a paused clock. Returns a summary or the failure, and the event counts.
 pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Arc<Tally>) {
     drop(panics::take());
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
@@ -60,7 +60,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Ar
     (outcome, Arc::clone(&lab.tally))
 }
 
-/// Whether the invariant that must notice what was planted has done so.
+/// Checks that the expected invariant has detected the planted fault.
 fn caught(
     plant: Plant,
     journal: &Journal,
@@ -76,7 +76,7 @@ fn caught(
     })
 }
 
-/// Form, fault, mend, judge.
+/// Forms the cluster, injects the faults, repairs them, and runs the final checks.
 async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
     let checker = Checker::new(lab);
     let mut watching = JoinSet::new();
@@ -97,7 +97,7 @@ async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
     while busy.join_next().await.is_some() {}
     converge(lab).await?;
     follow_endpoints(lab).await;
-    // However long that took: agreed time moves with changes only.
+    // Cluster time advances only with log entries, so commit one after the wait above.
     lab.operate(Command::PassTime(PassTime {})).await?;
     lab.until("the nodes stay in agreement", Duration::from_secs(30), || agree(lab)).await?;
     checker.finish();

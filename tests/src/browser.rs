@@ -1,4 +1,4 @@
-//! Chromium, driven as a person would (WebDriver).
+//! Controls Chromium through WebDriver, to test pages as a user sees them.
 
 use crate::process::Process;
 use crate::wait;
@@ -8,18 +8,18 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
-/// How an element is named in WebDriver's answers.
+/// The JSON key of an element's ID in WebDriver responses.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
 #[derive(Debug)]
 pub struct Browser {
     driver: Process,
-    /// Of the driver, then of its session.
+    /// The base URL for requests: first that of the driver, and then that of the session once it exists.
     address: String,
 }
 
 impl Browser {
-    /// Starts one with an empty profile.
+    /// Starts a browser with an empty profile.
     pub fn start(folder: &Path) -> Self {
         let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
         let port = free.expect("loopback has a free port").port();
@@ -44,10 +44,10 @@ impl Browser {
         ];
         let id = Command::new("id").arg("-u").output().expect("id can be started");
         if id.stdout.trim_ascii() == b"0" {
-            // Chromium does not start as root otherwise.
+            // Chromium refuses to run as root with its sandbox enabled.
             arguments.push("--no-sandbox");
         }
-        // Certificates of tests are signed by nobody.
+        // Accept the test certificates, which no trusted CA has signed.
         let options = json!({
             "acceptInsecureCerts": true,
             "goog:chromeOptions": { "args": arguments },
@@ -100,7 +100,7 @@ impl Browser {
         found[ELEMENT].as_str().expect("an element has an id").to_owned()
     }
 
-    /// Clicks an element. A part of the page that was renewed meanwhile is looked for again.
+    /// Clicks an element. Looks the element up again if the page has replaced it in the meantime.
     pub fn click(&self, selector: &str) {
         wait::until(&format!("{selector} to be clicked"), || {
             let path = format!("/element/{}/click", self.element(selector));
@@ -111,7 +111,7 @@ impl Browser {
         });
     }
 
-    /// Types into an element; `\u{e007}` is Enter.
+    /// Types text into an element. `\u{e007}` is the Enter key.
     pub fn type_into(&self, selector: &str, text: &str) {
         let path = format!("/element/{}/value", self.element(selector));
         self.ask("POST", &path, &json!({ "text": text }));
@@ -120,7 +120,7 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // Ends Chromium; the driver ends with its process.
+        // Deleting the session closes Chromium. The driver stops when its `Process` is dropped.
         let _ = self.try_ask("DELETE", "", &Value::Null);
     }
 }

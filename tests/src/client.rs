@@ -29,27 +29,27 @@ pub struct Query {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
-    /// RCODE, as `NOERROR`, `NXDOMAIN`, `SERVFAIL`, `REFUSED`, `FORMERR`, `NOTIMP` or `BADVERS`.
+    /// The RCODE, such as `NOERROR`, `NXDOMAIN`, `SERVFAIL`, `REFUSED`, `FORMERR`, `NOTIMP` or `BADVERS`.
     pub rcode: String,
     pub authoritative: bool,
     pub truncated: bool,
-    /// Answer section, each as `OWNER TTL TYPE RDATA`.
+    /// The records of the answer section, each formatted as `OWNER TTL TYPE RDATA`.
     pub answers: Vec<String>,
     pub authorities: Vec<String>,
-    /// Additional section, without OPT.
+    /// The records of the additional section, without the OPT record.
     pub additionals: Vec<String>,
-    /// The UDP size that the server's OPT tells; none: it sent no OPT.
+    /// The UDP payload size in the server's OPT record, or `None` if the response has no OPT record.
     pub edns: Option<u16>,
-    /// The client subnet in the answer, as `ADDRESS/SOURCE/SCOPE`.
+    /// The ECS option of the response, formatted as `ADDRESS/SOURCE/SCOPE`.
     pub subnet: Option<String>,
-    /// The extended error (RFC 8914), if any.
+    /// The extended DNS error code (RFC 8914), if any.
     pub extended_error: Option<u16>,
     pub extended_text: String,
     pub length: usize,
 }
 
 impl Query {
-    /// Asks for `name` and a type such as `A`, over UDP with EDNS of 1232 bytes.
+    /// Creates a query for `name` and a type such as `A`. By default it uses UDP and an EDNS size of 1232 bytes.
     pub fn new(name: &str, rtype: &str) -> Self {
         let rtype = RecordType::from_str(rtype).unwrap_or_else(|_| {
             let number = rtype.strip_prefix("TYPE").and_then(|n| n.parse::<u16>().ok());
@@ -73,7 +73,7 @@ impl Query {
         self
     }
 
-    /// With another EDNS size; none: without EDNS.
+    /// Sets the EDNS payload size. `None` disables EDNS.
     pub fn edns(mut self, size: Option<u16>) -> Self {
         self.edns = size;
         self
@@ -84,13 +84,13 @@ impl Query {
         self
     }
 
-    /// With the RD bit, as a stub resolver asks.
+    /// Sets the RD bit, as a stub resolver does.
     pub fn recursive(mut self) -> Self {
         self.recursive = true;
         self
     }
 
-    /// On behalf of the clients in a prefix, as `10.1.0.0/16`.
+    /// Adds an ECS option for a client prefix such as `10.1.0.0/16`.
     pub fn subnet(mut self, prefix: &str) -> Self {
         let (address, length) = prefix.split_once('/').expect("ADDRESS/LENGTH");
         let address = address.parse().expect("an address");
@@ -103,7 +103,7 @@ impl Query {
         self
     }
 
-    /// Waiting so long for the answer; else five seconds.
+    /// Sets the response timeout. The default is five seconds.
     pub fn within(mut self, patience: Duration) -> Self {
         self.patience = patience;
         self
@@ -122,14 +122,14 @@ impl Query {
         Ok(Response::of(&message, reply.len()))
     }
 
-    /// Asks, and once more if no answer came.
+    /// Sends the query, and retries once on failure. Panics if both attempts fail.
     pub fn ask(&self, server: SocketAddr) -> Response {
         self.send(server)
             .or_else(|_| self.send(server))
             .unwrap_or_else(|e| panic!("{server} did not answer {} {}: {e}", self.name, self.rtype))
     }
 
-    /// Asks until an answer `fits`.
+    /// Repeats the query until the response satisfies `predicate`, and returns that response.
     #[track_caller]
     pub fn until(&self, server: SocketAddr, fits: impl Fn(&Response) -> bool) -> Response {
         wait::until(&format!("{server} to answer as expected: {self:?}"), || {
@@ -212,7 +212,7 @@ impl Response {
         }
     }
 
-    /// The RDATA of the answers, sorted.
+    /// Returns the RDATA of the records in the answer section, sorted.
     pub fn data(&self) -> Vec<String> {
         let mut data: Vec<String> = self
             .answers
@@ -240,7 +240,7 @@ fn rcode(code: ResponseCode) -> String {
 
 fn text(record: &Record) -> String {
     let (owner, ttl) = (record.name.to_string().to_ascii_lowercase(), record.ttl);
-    // The library keeps DNAME as bytes.
+    // Hickory does not decode DNAME records, so decode the target name here.
     if let RData::Unknown { code, rdata } = &record.data
         && u16::from(*code) == 39
         && let Ok(target) = Name::from_bytes(&rdata.anything)

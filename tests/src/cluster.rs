@@ -1,4 +1,4 @@
-//! Real nodes that agree, formed as an operator forms them.
+//! A cluster of real nodes, set up with `gslbctl` as an operator would do it.
 
 use crate::client::{Query, Response};
 use crate::hosts::Hosts;
@@ -25,19 +25,20 @@ pub struct Cluster {
 pub struct Setup {
     pub nodes: usize,
     pub dns_port: u16,
-    /// MiB of a file system of its own for each node's data; none: that of the folder.
+    /// Size of a separate file system for each node's data, in MiB. If `None`, the data is stored in the test's
+    /// directory.
     pub disk_mib: Option<u32>,
-    /// Their place databases; none: the built-in table.
+    /// The nodes' GeoIP databases. If empty, the nodes use the built-in table.
     pub places: Vec<PathBuf>,
-    /// Hosts of their own; none: this one.
+    /// Separate network namespaces for the nodes. If `None`, the nodes run on loopback addresses.
     pub hosts: Option<Arc<Hosts>>,
-    /// Their patience with each other, as `[raft] timers`.
+    /// The nodes' Raft timer preset, as in `[raft] timers`.
     pub timers: &'static str,
     pub programs: Programs,
 }
 
 impl Default for Setup {
-    /// Three nodes with the lab's places.
+    /// Returns a setup of three nodes with the lab GeoIP database.
     fn default() -> Self {
         let places = vec![tree::data("place/lab/lab-city.mmdb")];
         Self {
@@ -53,7 +54,7 @@ impl Default for Setup {
 }
 
 impl Setup {
-    /// A node that does not run yet, whose folder will be in this one.
+    /// Creates a node whose directory is below `parent`, without starting it.
     fn node(&self, name: &str, within: &Path, place: usize) -> Node {
         let hosts = self.hosts.as_ref();
         let address = hosts.map_or_else(loopback::fresh, |hosts| hosts.address(place));
@@ -65,7 +66,7 @@ impl Setup {
         node
     }
 
-    /// Writes the file of a node whose identity is there, and mounts its disk if that is to outlive it.
+    /// Writes `node.toml` for a node whose identity exists, and mounts its data disk if the disk must survive restarts.
     fn prepare(&self, node: &Node) {
         node.write_config(&self.places);
         if let (Some(mib), Some(_)) = (self.disk_mib, &self.hosts) {
@@ -83,7 +84,7 @@ impl Cluster {
         cluster
     }
 
-    /// Makes the folders of a cluster, and starts nothing.
+    /// Creates the directories of a cluster with `gslbctl cluster init`, without starting any node.
     pub fn init(names: &[impl AsRef<str>], setup: &Setup) -> Self {
         let folder = tempfile::tempdir().expect("a folder can be made");
         let dir = folder.path().join("cluster");
@@ -102,13 +103,13 @@ impl Cluster {
         Self { nodes, operator, folder }
     }
 
-    /// Starts all nodes at once, and waits until every one is a voter.
+    /// Starts all nodes at once, and waits until every node is a voter.
     pub fn start(&mut self) {
         self.nodes.iter_mut().for_each(Node::start);
         self.wait_for_voters();
     }
 
-    /// Invites a node by a token and starts it with that; gives the file.
+    /// Creates a join token for a new node, and starts the node with it. Returns the path of the token file.
     pub fn invite(&mut self, name: &str) -> PathBuf {
         let node = Node::new(name, self.folder().join(name), loopback::fresh(), DNS_PORT);
         let token = self.token(&node, "1h");
@@ -116,7 +117,7 @@ impl Cluster {
         token
     }
 
-    /// Starts a node that joins by this token.
+    /// Starts a node that joins the cluster with the given token file.
     pub fn start_with(&mut self, mut node: Node, token: PathBuf) {
         std::fs::create_dir_all(&node.folder).expect("the folder can be made");
         node.write_config(&[]);
@@ -134,7 +135,7 @@ impl Cluster {
         out
     }
 
-    /// Adds a node, starts it, and waits until its API answers.
+    /// Adds a node, starts it, and waits until the cluster has a leader.
     pub fn add(&mut self, name: &str, setup: &Setup) {
         let mut node = setup.node(name, self.folder(), self.nodes.len());
         let out = node.folder.display().to_string();
@@ -146,8 +147,8 @@ impl Cluster {
         self.operator.until("the cluster to have a leader", "status", |of| !of["leader"].is_null());
     }
 
-    /// Adds an observer that follows these (`host:port`), and starts it; it is none of `nodes`, and has the host
-    /// behind theirs.
+    /// Adds and starts an observer with the upstream nodes `from` (`host:port`). The observer is not added to `nodes`.
+    /// With separate hosts, it uses the host after the last node's.
     pub fn add_observer(
         &mut self,
         name: &str,
@@ -171,12 +172,12 @@ impl Cluster {
         });
     }
 
-    /// A folder for files of the test.
+    /// Returns a temporary directory for the test's files.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Writes a file of the test; gives its path as it is typed.
+    /// Writes a file into the test's directory, and returns its path as a command-line argument.
     pub fn write(&self, name: &str, text: impl AsRef<[u8]>) -> String {
         let file = self.folder().join(name);
         std::fs::write(&file, text).expect("the folder can be written");
@@ -188,14 +189,14 @@ impl Cluster {
         self.apply_within(traffic, Duration::from_secs(30))
     }
 
-    /// The same for a large file.
+    /// Applies a traffic file, and waits up to `timeout` until every node serves it. Intended for large files.
     pub fn apply_within(&self, traffic: &str, time: Duration) -> Value {
         let asked = format!("apply --wait --timeout {}s --json -f", time.as_secs());
         self.operator.run(&asked, &[&self.write("traffic.toml", traffic)]).json()
     }
 
     pub fn apply_dry(&self, traffic: &str) -> Value {
-        // It ends with 1 if the file would be refused.
+        // Do not check the exit code, which is 1 if the file would be refused.
         self.operator
             .attempt("apply --dry-run --json -f", &[&self.write("dry.toml", traffic)])
             .json()
@@ -222,7 +223,7 @@ impl Cluster {
         }
     }
 
-    /// What every node logged, for a failure.
+    /// Returns the logs of all nodes, for failure messages.
     pub fn logs(&self) -> String {
         let log = |node: &Node| format!("----- {}\n{}\n", node.name, node.log());
         self.nodes.iter().map(log).collect()

@@ -1,4 +1,4 @@
-//! A TCP proxy that holds everything up: the slow link that the kernel here cannot make.
+//! A TCP proxy that delays all data. It simulates a slow link without needing kernel support for traffic shaping.
 //!
 //! ```text
 //!  client --- bytes ---> [ read | wait out the delay | write ] --- bytes ---> target
@@ -13,7 +13,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// A proxy that passes everything on to one address, later; it ends with this value.
+/// A proxy that forwards all connections to one address with a delay. Dropping this value stops the proxy.
 #[derive(Debug)]
 pub struct Delay {
     address: SocketAddr,
@@ -22,7 +22,7 @@ pub struct Delay {
 }
 
 impl Delay {
-    /// Listens on a free port of `listen` and passes everything on to `target`, each way so much later.
+    /// Listens on a free port of `listen`, and forwards connections to `target` with `delay` added in each direction.
     pub fn start(listen: std::net::IpAddr, target: SocketAddr, delay: Duration) -> Self {
         let listener = TcpListener::bind((listen, 0)).expect("an address of this host");
         let address = listener.local_addr().expect("a bound socket has an address");
@@ -33,7 +33,7 @@ impl Delay {
                 if ended.load(Ordering::Relaxed) {
                     return;
                 }
-                // A target that is away is the client's business: its connection ends.
+                // If the target is unreachable, just close the client's connection.
                 let _ = client.and_then(|client| join(client, target, delay, &streams));
             }
         });
@@ -46,7 +46,7 @@ impl Delay {
 }
 
 impl Drop for Delay {
-    /// Ends the connections too: who had them makes new ones, past the proxy.
+    /// Stops the proxy and closes its connections, so that the clients reconnect directly.
     fn drop(&mut self) {
         self.ended.store(true, Ordering::Relaxed);
         let _ = TcpStream::connect(self.address);
@@ -56,7 +56,7 @@ impl Drop for Delay {
     }
 }
 
-/// Connects on behalf of a client, and moves bytes both ways until one end closes.
+/// Connects to the target for a client, and spawns threads that copy bytes in both directions until one side closes.
 fn join(
     client: TcpStream,
     target: SocketAddr,
@@ -75,11 +75,11 @@ fn join(
     Ok(())
 }
 
-/// Takes what comes, and notes when it is due at the other end.
+/// Reads from a stream, and queues each chunk with the time at which it is due at the other end.
 fn read(mut from: TcpStream, to: &Sender<(Instant, Vec<u8>)>, delay: Duration) {
     let mut buffer = vec![0; 64 << 10];
     loop {
-        // Nothing read is the end of the stream; it is due later too.
+        // An empty read marks the end of the stream, which is delayed too.
         let count = from.read(&mut buffer).unwrap_or(0);
         let bytes = buffer[..count].to_vec();
         if to.send((Instant::now() + delay, bytes)).is_err() || count == 0 {
@@ -88,7 +88,7 @@ fn read(mut from: TcpStream, to: &Sender<(Instant, Vec<u8>)>, delay: Duration) {
     }
 }
 
-/// Gives out what is due.
+/// Writes each queued chunk when it is due.
 fn write(mut to: TcpStream, from: &Receiver<(Instant, Vec<u8>)>) {
     for (due, bytes) in from {
         let mut left = due.saturating_duration_since(Instant::now());

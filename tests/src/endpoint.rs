@@ -1,4 +1,4 @@
-//! An endpoint of a region: a small HTTP server with a switch.
+//! A mock endpoint for health probes: a small HTTP server whose response status can be changed.
 
 use gslb_slowdown::scaled;
 use gslb_sync::IgnorePoison;
@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// An HTTP server that answers every request with one status, until it is switched.
+/// An HTTP server that answers every request with the same configurable status.
 #[derive(Debug)]
 pub struct Endpoint {
     address: SocketAddr,
@@ -24,7 +24,7 @@ struct Shared {
 }
 
 impl Endpoint {
-    /// Starts one on a free port of `address`; it answers 200.
+    /// Starts a server on a free port of `address`. It initially answers with status 200.
     pub fn start(address: IpAddr) -> Self {
         Self::start_at(SocketAddr::new(address, 0))
     }
@@ -55,12 +55,12 @@ impl Endpoint {
         self.address
     }
 
-    /// Answers with this status from now on; 0: closes connections without an answer.
+    /// Sets the status of all later responses. With 0, the server closes connections without responding.
     pub fn answer_with(&self, status: u16) {
         self.shared.status.store(status, Ordering::Relaxed);
     }
 
-    /// When it closed a connection without an answer, each time so far.
+    /// Returns the times at which the server closed a connection without responding.
     pub fn failed_at(&self) -> Vec<Instant> {
         self.shared.failed.lock().ignore_poison().clone()
     }
@@ -92,7 +92,7 @@ impl Shared {
 impl Drop for Endpoint {
     fn drop(&mut self) {
         self.shared.ended.store(true, Ordering::Relaxed);
-        // The acceptor waits for one more connection before it looks.
+        // Connect once to wake the accept loop, which checks the stop flag only after accepting a connection.
         let _ = TcpStream::connect(self.address);
     }
 }

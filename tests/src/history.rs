@@ -1,34 +1,35 @@
-//! Whether what concurrent clients saw of one register could have happened one at a time.
+//! Checks whether the history of concurrent operations on one register is linearizable.
 //!
 //! ```text
 //! operations (from .. to, what came back) -> search for an order in which each takes effect at one
 //!                                            moment between its two -> linearizable, or who cannot fit
 //! ```
 //!
-//! The search is Wing and Gong's with the cache of Lowe ("Testing for linearizability", 2016): an
-//! order is tried step by step, a step that does not fit is taken back, and no set of steps that led
-//! to the same value is tried twice. An operation whose outcome is unknown may take effect at any
-//! time after it began, or never. It is given a place only where the next operation would not fit
-//! without it: one that nobody can tell of might as well never have happened, and to try all such
-//! would take forever.
+//! The search is the algorithm of Wing and Gong with Lowe's cache ("Testing for linearizability", 2016). It builds an
+//! order step by step, backtracks when a step does not fit, and never retries a set of steps that led to the same
+//! value.
+//!
+//! An operation with an unknown outcome may take effect at any time after its start, or never. It is placed only where
+//! the next operation would not fit without it. An unobserved operation is equivalent to one that never happened, and
+//! trying all positions would take too long.
 
 use std::collections::HashSet;
 
-/// What a register holds; `None`: nothing was set.
+/// The value of a register. `None` if it was never set.
 pub type Held = Option<u64>;
 
-/// What a client asked, and what came back.
+/// A client's request to a register, together with its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ask {
     Read(Held),
-    /// It wrote this, whatever was there.
+    /// An unconditional write of this value.
     Write(Held),
-    /// It wrote `new` if `seen` was there.
+    /// A compare-and-swap that writes `new` if the register holds `seen`.
     Swap {
-        /// What the client took to be there.
+        /// The value that the client expected the register to hold.
         seen: Held,
         new: Held,
-        /// Whether it was told that it wrote; `None`: it was told nothing.
+        /// Whether the swap succeeded. `None` if the client got no reply.
         took: Option<bool>,
     },
 }
@@ -36,15 +37,16 @@ pub enum Ask {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation {
     pub client: usize,
-    /// When it began, on the clock of the whole history.
+    /// The start time, on the clock that the whole history shares.
     pub from: u64,
-    /// When its answer came; `None`: none came, it may take effect later or never.
+    /// The time of the reply. `None` if no reply came, in which case the operation may take effect later or never.
     pub to: Option<u64>,
     pub ask: Ask,
 }
 
 impl Ask {
-    /// What the register holds after this, if it fits what it held before and had an effect.
+    /// Returns the register's value after this operation, or `None` if the operation's result is impossible with the
+    /// previous value.
     fn step(self, held: Held) -> Option<Held> {
         match self {
             Self::Read(seen) => (seen == held).then_some(held),
@@ -74,8 +76,8 @@ impl Bits {
     }
 }
 
-/// A moment of the history: an operation begins or ends. The moments form a list from which what has
-/// found its place is taken out.
+/// The start or the end of an operation. These events form a doubly linked list, from which an operation's events are
+/// removed when it is placed in the order.
 struct Moment {
     operation: usize,
     begins: bool,
@@ -83,10 +85,10 @@ struct Moment {
     after: usize,
 }
 
-/// The moments in order, between two that stand for the ends of the list.
+/// The events in time order, between two sentinels that mark the ends of the list.
 struct Moments {
     all: Vec<Moment>,
-    /// Where each operation begins, and where it ends if it does.
+    /// For each operation, the index of its start event, and of its end event if it has one.
     of: Vec<(usize, Option<usize>)>,
 }
 
@@ -99,7 +101,7 @@ impl Moments {
             order.push((operation.from, false, number));
             order.extend(operation.to.map(|to| (to, true, number)));
         }
-        // What begins at the moment at which another ends is concurrent with it.
+        // Starts sort before ends, so an operation that starts at the instant when another ends is concurrent with it.
         order.sort_unstable();
         let mut all = vec![Moment { operation: 0, begins: false, before: HEAD, after: 1 }];
         let mut of = vec![(0, None); operations.len()];
@@ -134,7 +136,7 @@ impl Moments {
         }
     }
 
-    /// Puts it back where it was; in the opposite order of taking.
+    /// Reinserts an operation's events. Operations must be reinserted in the reverse order of their removal.
     fn put_back(&mut self, operation: usize) {
         let (begins, ends) = self.of[operation];
         for at in [ends, Some(begins)].into_iter().flatten() {
@@ -145,17 +147,17 @@ impl Moments {
     }
 }
 
-/// Looks for an order of the operations on one register that is empty at first.
+/// Searches for a linearization of the operations on one initially empty register.
 ///
 /// # Errors
-/// There is none: the operation that fits in no order, behind the longest part that has one.
+/// If no linearization exists, describes the operation that cannot follow the longest valid prefix.
 pub fn check(operations: &[Operation]) -> Result<(), String> {
     let mut moments = Moments::new(operations);
     let mut left = operations.iter().filter(|operation| !operation.is_lost()).count();
     let mut placed = Bits::none_of(operations.len());
     let mut tried = HashSet::new();
     let mut held: Held = None;
-    // Operations in the order that is tried, with what the register held before each.
+    // The order being tried, with the register's value before each operation.
     let mut order: Vec<(usize, Held)> = Vec::new();
     let mut longest: (usize, usize) = (0, 0);
     let mut at = moments.first();
@@ -164,12 +166,13 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
         let operation = moment.operation;
         if moment.begins {
             let (ask, lost) = (operations[operation].ask, operations[operation].is_lost());
-            // What is behind a lost operation must be what could not be without it.
+            // An operation may follow one with an unknown outcome only if it would not fit without that operation.
             let behind = order.last().filter(|(last, _)| operations[*last].is_lost());
             let tells = behind.is_none_or(|(_, before)| ask.step(*before).is_none());
             let next = ask.step(held).filter(|_| tells).filter(|next| {
                 placed.flip(operation);
-                // What the register held before a lost one decides what may be next.
+                // Include the value before an operation with an unknown outcome, because it decides which operations
+                // may follow.
                 let key = (placed.clone(), *next, lost.then_some(held));
                 placed.flip(operation);
                 tried.insert(key)
@@ -185,7 +188,7 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
             }
             continue;
         }
-        // This one ended before any other could begin: the order so far leaves it no place.
+        // This event is the end of an operation that has not been placed, so the current order is invalid. Backtrack.
         if order.len() >= longest.0 {
             longest = (order.len(), operation);
         }
@@ -245,23 +248,23 @@ mod tests {
                 done(0, 3, 4, Write(Some(1))),
                 done(1, 5, 6, Read(Some(1))),
             ],
-            // Reads beside a write see either side of it, but never go back.
+            // Reads that overlap a write may see the old or the new value, but never the old one after the new one.
             &[
                 done(0, 1, 10, Write(Some(1))),
                 done(1, 2, 3, Read(None)),
                 done(1, 4, 5, Read(Some(1))),
                 done(2, 6, 7, Read(Some(1))),
             ],
-            // One of two swaps from the same value takes.
+            // Only one of two swaps from the same value succeeds.
             &[done(0, 1, 5, swap(None, 1, true)), done(1, 1, 5, swap(None, 2, false))],
-            // A lost write takes effect much later.
+            // A write without a reply takes effect much later.
             &[
                 lost(0, 1, Write(Some(1))),
                 done(1, 2, 3, Write(Some(2))),
                 done(1, 4, 5, Read(Some(2))),
                 done(1, 6, 7, Read(Some(1))),
             ],
-            // A lost swap, and one that failed because of it.
+            // A swap without a reply takes effect, and makes a later swap fail.
             &[lost(0, 1, swap(None, 1, None)), done(1, 3, 4, swap(None, 2, false))],
         ];
         for history in histories {
@@ -273,7 +276,7 @@ mod tests {
     fn a_stale_read_a_lost_write_and_a_doubled_swap_are_caught() {
         let histories: [&[Operation]; 6] = [
             &[done(0, 1, 2, Write(Some(1))), done(1, 3, 4, Read(None))],
-            // Two readers see the write in turn, and then not.
+            // One reader sees the write, but a later reader does not.
             &[
                 done(0, 1, 20, Write(Some(1))),
                 done(1, 2, 3, Read(Some(1))),
@@ -285,9 +288,9 @@ mod tests {
                 done(1, 5, 6, Read(Some(1))),
             ],
             &[done(0, 1, 2, swap(None, 1, true)), done(1, 3, 4, swap(None, 2, true))],
-            // Refused although nothing had changed.
+            // A swap fails although the register has the expected value.
             &[done(0, 1, 2, swap(None, 1, false)), done(0, 3, 4, Read(None))],
-            // A lost write cannot take effect before it began.
+            // A write without a reply cannot take effect before it started.
             &[done(1, 1, 2, Read(Some(1))), lost(0, 3, Write(Some(1)))],
         ];
         for history in histories {
@@ -296,15 +299,15 @@ mod tests {
         }
     }
 
-    /// What a register does that is one: histories of it are linearizable, and no longer once one
-    /// read is made stale.
+    /// Generates a long history from a correct register. The history must be linearizable, and must stop being so when
+    /// one read is made stale.
     #[test]
     fn long_histories_of_a_real_register_are_judged_right_and_soon() {
         let mut random = crate::load::random::Random::new(7);
         let mut history = Vec::new();
         let (mut held, mut fresh, mut clock) = (None, 1, 0);
         for step in 0..2000 {
-            // Each takes effect at `clock`, and lasts a while before and after.
+            // Each operation takes effect at `clock`, and starts and ends at random times around it.
             clock += 10;
             let (from, to) =
                 (clock - (random.below(60) as u64).min(clock), clock + random.below(60) as u64);
@@ -323,7 +326,7 @@ mod tests {
                 Ask::Swap { seen, new, .. } if lost => Ask::Swap { seen, new, took: None },
                 ask => ask,
             };
-            // The clients need not be told apart for the check.
+            // The check ignores the client number, so any value works.
             let to = (!lost).then_some(to);
             history.push(Operation { client: step % 8, from, to, ask });
         }

@@ -1,5 +1,5 @@
-//! Hosts of their own for nodes: a network namespace each on one bridge, whose ways to each other are
-//! cut, bent and mended.
+//! Separate hosts for nodes: one network namespace each, on a shared bridge. The links between the hosts can be cut,
+//! redirected and repaired.
 //!
 //! ```text
 //!   the test, in a namespace of its own, 10.77.0.254 on the bridge
@@ -14,16 +14,16 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
 
-/// Tells the process that it is in its own namespace already.
+/// Environment variable that marks a process as already running in its own namespaces.
 const INSIDE: &str = "GSLB_TESTS_INSIDE";
 
-/// Makes one of each thing that hosts are made of, and takes it away.
+/// A script that creates and removes each kind of kernel object that the hosts need, to check that this is permitted.
 const TRIAL: &str = "ip link add lab type bridge && ip netns add gslb-trial-$$ && \
     ip link add host type veth peer name eth0 netns gslb-trial-$$ && \
     ip netns exec gslb-trial-$$ nft add table ip detour && mount -t tmpfs trial /mnt; done=$?; \
     ip netns del gslb-trial-$$; exit $done";
 
-/// What packets pass at each host: cuts at both ends, and detours of connections that begin.
+/// The nftables tables of each host: filters for cut links and blocked ports, and NAT for redirecting new connections.
 const TABLES: &str = "table ip lab { \
         chain in { type filter hook input priority 0; }; \
         chain out { type filter hook output priority 0; }; \
@@ -34,15 +34,16 @@ const TABLES: &str = "table ip lab { \
         chain out { type filter hook output priority 0; tcp dport @ports drop; }; \
     }";
 
-/// Namespaces on a bridge; they end with this value.
+/// Network namespaces on a bridge. Dropping this value deletes the namespaces.
 #[derive(Debug)]
 pub struct Hosts {
     names: Vec<String>,
 }
 
 impl Hosts {
-    /// Runs this test again in namespaces of its own, or skips it where they are not allowed or one of
-    /// these programs is missing; then it gives nothing. Something: this is the process inside, go on.
+    /// Reruns the current test in its own namespaces. Returns `Some` in that inner process, which should continue with
+    /// the test, and `None` in the outer process. Skips the test if namespaces are not permitted or a program in
+    /// `needed` is missing.
     pub fn enter(needed: &[&str]) -> Option<()> {
         if Self::is_inside() {
             return Some(());
@@ -58,7 +59,8 @@ impl Hosts {
         None
     }
 
-    /// Whether this process has its own network and mounts already.
+    /// Returns whether this process already has its own network and mount namespaces. If so, brings the loopback
+    /// interface up.
     pub fn is_inside() -> bool {
         let inside = std::env::var_os(INSIDE).is_some();
         if inside {
@@ -67,7 +69,7 @@ impl Hosts {
         inside
     }
 
-    /// Runs this program again with a network and mounts of its own; gives whether it ended well.
+    /// Reruns this binary in new network and mount namespaces, and returns whether it succeeded.
     pub fn run_inside(arguments: &[String]) -> Result<bool, String> {
         if let Some(why) = programs::missing(&["ip", "unshare", "nft"]) {
             return Err(why);
@@ -107,7 +109,7 @@ impl Hosts {
         IpAddr::V4(Ipv4Addr::new(10, 77, 0, place as u8 + 1))
     }
 
-    /// The address of the host of the test.
+    /// Returns the address of the test's own host on the bridge.
     pub fn own_address(&self) -> IpAddr {
         IpAddr::V4(Ipv4Addr::new(10, 77, 0, 254))
     }
@@ -116,7 +118,7 @@ impl Hosts {
         &self.names[place]
     }
 
-    /// Cuts a host off: what the others send it is dropped, and what it sends them.
+    /// Isolates a host by dropping all packets between it and the other hosts.
     pub fn cut(&self, place: usize) {
         for other in (0..self.names.len()).filter(|other| *other != place) {
             let (own, other_address) = (self.address(place), self.address(other));
@@ -125,29 +127,29 @@ impl Hosts {
         }
     }
 
-    /// Cuts one way: `from` opens no connection to the node of `to` and asks nothing on those it has;
-    /// `to` asks `from` as before.
+    /// Drops packets from host `from` to the Raft port of host `to`, on new and on existing connections. Requests from
+    /// `to` to `from` still work.
     pub fn cut_one_way(&self, from: usize, to: usize) {
         let from = self.address(from);
         self.nft(to, &format!("add rule ip lab in ip saddr {from} tcp dport {RAFT_PORT} drop"));
     }
 
-    /// Has what `from` asks the node of `to` go through a proxy, which listens on the test's host.
+    /// Redirects Raft connections from host `from` to host `to` through a proxy on the test's host.
     ///
-    /// Connections that are there already end.
+    /// Existing connections are reset.
     pub fn detour(&self, from: usize, to: usize, proxy: SocketAddr) {
         let way = format!("ip daddr {} tcp dport {RAFT_PORT}", self.address(to));
         self.nft(from, &format!("add rule ip detour out {way} dnat to {proxy}"));
         self.nft(from, &format!("add rule ip lab out {way} reject with tcp reset"));
     }
 
-    /// Has nothing that a host sends to a port, of whomever, arrive any more; or all of it again.
+    /// Blocks or unblocks all TCP packets from a host to the port of `to`, for any destination address.
     pub fn set_blind(&self, place: usize, to: SocketAddr, blind: bool) {
         let verb = if blind { "add" } else { "delete" };
         self.nft(place, &format!("{verb} element ip blind ports {{ {} }}", to.port()));
     }
 
-    /// Adds a rule to the firewall of a host: `in` or `out`, then what nft matches and does.
+    /// Adds a firewall rule to a host. `rule` is the chain (`in` or `out`), followed by an nft match and action.
     pub fn filter(&self, place: usize, rule: &str) {
         self.nft(place, &format!("add rule ip lab {rule}"));
     }
@@ -159,7 +161,7 @@ impl Hosts {
         }
     }
 
-    /// Gives a folder a file system of its own, so small; it is gone with the test.
+    /// Mounts a tmpfs of `mib` MiB on a directory. The mount disappears with the test's namespace.
     pub fn mount_disk(folder: &Path, mib: u32) {
         std::fs::create_dir_all(folder).expect("the folder of a node can be written");
         let size = format!("size={mib}m");

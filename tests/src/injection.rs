@@ -1,4 +1,4 @@
-//! Faults of system calls of a running process, by strace: a disk that fails or is slow.
+//! Injects system call faults into a running process with strace, to simulate a failing or slow disk.
 
 use crate::process::Process;
 use std::path::Path;
@@ -6,22 +6,22 @@ use std::process::Command;
 
 const SYNCS: &str = "fsync,fdatasync,sync_file_range,msync";
 
-/// A fault that lasts as long as this value.
+/// An injected fault, which lasts until this value is dropped.
 #[derive(Debug)]
 pub struct Injection(Process);
 
 impl Injection {
-    /// Lets every sync of a process fail with an error of the disk.
+    /// Makes every sync call of a process fail with `EIO`.
     pub fn failing_disk(process: u32, log: &Path) -> Self {
         Self::start(process, "error=EIO", log)
     }
 
-    /// Lets every sync of a process take so many milliseconds more.
+    /// Delays every sync call of a process by `ms` milliseconds.
     pub fn slow_disk(process: u32, ms: u32, log: &Path) -> Self {
         Self::start(process, &format!("delay_enter={}", ms * 1_000), log)
     }
 
-    /// Attaches to all threads of a process; returns once the fault is there.
+    /// Attaches strace to all threads of a process, and returns once the fault is active.
     fn start(process: u32, what: &str, log: &Path) -> Self {
         let mut command = Command::new("strace");
         command.args(["-f", "-o", "/dev/null", "-e", &format!("trace={SYNCS}")]);
@@ -33,9 +33,9 @@ impl Injection {
 }
 
 impl Drop for Injection {
-    /// It lets go of the process, which goes on.
+    /// Detaches strace from the process, which keeps running.
     fn drop(&mut self) {
-        // Asked to end it detaches; killed it might leave threads stopped.
+        // Use SIGTERM so that strace detaches. With SIGKILL it might leave threads stopped.
         let _ = self.0.stop();
     }
 }

@@ -1,4 +1,5 @@
-//! The harness: real programs on loopback, driven from outside as an operator and a resolver would.
+//! The test harness. It runs the real binaries on loopback, and uses them from outside as an operator and a resolver
+//! would.
 //!
 //! ```text
 //! process    one running program: its log is kept, it ends with its test

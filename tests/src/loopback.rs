@@ -1,18 +1,20 @@
-//! Addresses of 127.0.0.0/8 that no other test uses: with one of its own, each node can have the usual ports.
+//! Allocates addresses in 127.0.0.0/8 that no other test uses. With its own address, each node can use the default
+//! ports.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// An address that nothing else in this run listens on.
+/// Returns a loopback address that nothing else in this test run listens on.
 ///
-/// The second and third byte come from the process, the last counts, and the second moves on with each
-/// 250. The place data of the lab holds 127.1.0.0/16 to 127.44.0.0/16 for clients: those are left alone.
+/// The second and third byte are derived from the process ID. The last byte is a counter, and the second byte advances
+/// every 250 addresses. The range 127.1.0.0/16 to 127.44.0.0/16 is avoided, because the lab GeoIP database uses it for
+/// clients.
 pub fn fresh() -> IpAddr {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     nth(std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
-/// A free port of 127.0.0.1, below those that the system gives out by itself.
+/// Returns a free port on 127.0.0.1, below the kernel's ephemeral port range.
 pub fn fresh_port() -> u16 {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let next =
@@ -24,7 +26,7 @@ pub fn fresh_port() -> u16 {
     std::iter::repeat_with(next).take(100).find(is_free).expect("a port is free")
 }
 
-/// The addresses of one process, from 0 on.
+/// Returns address `number` of a process, counting from 0.
 fn nth(process: u32, number: u32) -> IpAddr {
     assert!(number < 750, "fewer addresses");
     let [_, _, high, low] = process.to_be_bytes();
@@ -32,7 +34,7 @@ fn nth(process: u32, number: u32) -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(127, 64 + high % 64 + 64 * block, low, 1 + last))
 }
 
-/// Why port 53 of a loopback address cannot be bound; none if it can.
+/// Returns the reason why port 53 of a loopback address cannot be bound, or `None` if it can.
 pub fn port_53_refused() -> Option<String> {
     let bound = std::net::UdpSocket::bind((fresh(), 53));
     bound.err().map(|error| format!("port 53 of a loopback address cannot be bound: {error}"))

@@ -1,4 +1,5 @@
-//! A copy of this machine with a systemd of its own: packages are installed there for real, and this one stays as it is.
+//! A container that is a copy of this machine with its own systemd. Tests can install packages in it without changing
+//! the real machine.
 //!
 //! ```text
 //! files      those of this machine; what is written stays in memory
@@ -14,7 +15,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
 
-/// Run in namespaces of its own, with a folder as its argument: mounts the copy there and becomes its systemd.
+/// The boot script, which runs in new namespaces. It mounts the copy in the directory given as its argument, and
+/// executes systemd there.
 const BOOT: &str = r#"
 set -e
 mount --make-rprivate /
@@ -51,13 +53,14 @@ exec env -i container=copy PATH=/usr/sbin:/usr/bin:/sbin:/bin \
     chroot . /lib/systemd/systemd --system --unit=copy.target --log-target=console
 "#;
 
-/// What would reach beyond the copy: modules of the kernel, and its clock.
+/// Capabilities that are dropped because they would affect the real machine: loading kernel modules, setting the clock,
+/// and rebooting.
 const KEPT_OUT: &str = "-sys_module,-sys_time,-sys_boot";
 
-/// The copy; it ends, with all that runs there, with this value.
+/// A running copy of the machine. Dropping this value stops the copy and all its processes.
 #[derive(Debug)]
 pub struct Machine {
-    /// Process 1 of the copy, as this machine numbers it.
+    /// The process ID of the copy's PID 1, as seen from the real machine.
     init: u32,
     _systemd: Process,
     _folder: TempDir,
@@ -77,7 +80,7 @@ impl Machine {
         let mounted = folder.path().join("copy");
         std::fs::create_dir(&mounted).expect("the folder is new");
         let mut command = Command::new("setpriv");
-        // Ends with this process, even if that is killed.
+        // Kill the copy when this process exits, even if this process is killed.
         command.args(["--pdeathsig", "KILL", "--bounding-set", KEPT_OUT]);
         command.args(["unshare", "--kill-child", "--fork", "--pid", "--mount"]);
         command.args(["--uts", "--ipc", "--cgroup", "sh", "-c", BOOT, "sh"]);
@@ -99,19 +102,19 @@ impl Machine {
         Ok(Self { init, _systemd: systemd, _folder: folder })
     }
 
-    /// Runs a line of shell there as root, whatever comes of it.
+    /// Runs a shell command as root in the copy, without checking its exit code.
     pub fn attempt(&self, line: &str) -> Said {
         enter(self.init, line)
     }
 
-    /// Runs a line of shell there as root, which must end well; gives both outputs.
+    /// Runs a shell command as root in the copy, and panics if it fails. Returns stdout followed by stderr.
     pub fn run(&self, line: &str) -> String {
         let said = self.attempt(line);
         assert_eq!(said.code, 0, "{line}\n{}{}", said.out, said.err);
         said.out + &said.err
     }
 
-    /// Where this machine sees a file of the copy.
+    /// Returns the path on the real machine for an absolute path in the copy.
     pub fn path(&self, inside: &str) -> PathBuf {
         let inside = Path::new(inside).strip_prefix("/").expect("an absolute path");
         Path::new("/proc").join(self.init.to_string()).join("root").join(inside)

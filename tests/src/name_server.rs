@@ -1,4 +1,5 @@
-//! Name servers of other makers, as primaries and secondaries. They send nothing but to the addresses that they are given.
+//! Runs third-party name servers as primaries and secondaries. They send packets only to the addresses that the test
+//! configures.
 
 use crate::client::Query;
 use crate::operator::Said;
@@ -11,16 +12,16 @@ use std::path::PathBuf;
 use std::process::Command;
 use tempfile::TempDir;
 
-/// The one TSIG key of all of them, by HMAC-SHA-256.
+/// Name of the HMAC-SHA-256 TSIG key that all these servers share.
 pub const KEY: &str = "xfr";
 const SECRET: &str = "c2VjcmV0IG9mIHRoZSB0ZXN0cyBvZiB0cmFuc2ZlcnM=";
 
-/// The key as BIND has it.
+/// Returns the TSIG key in BIND's configuration syntax.
 pub fn key_file() -> String {
     format!("key \"{KEY}\" {{ algorithm hmac-sha256; secret \"{SECRET}\"; }};\n")
 }
 
-/// What dig prints when it asks a server; `+key` has it sign.
+/// Queries a server with dig, and returns dig's output. The word `+key` in `words` signs the query with the TSIG key.
 pub fn dig(server: SocketAddr, words: &str) -> String {
     let mut dig = Command::new("dig");
     dig.arg(format!("@{}", server.ip())).args([
@@ -33,7 +34,7 @@ pub fn dig(server: SocketAddr, words: &str) -> String {
     Said::of(&dig.args(words.split(' ')).output().expect("dig can be started")).out
 }
 
-/// The records that dig printed, with one space between their fields.
+/// Returns the records in dig's output, with single spaces between their fields.
 pub fn records(printed: &str) -> Vec<String> {
     let lines = printed.lines().filter(|line| !(line.is_empty() || line.starts_with(';')));
     let lines = lines.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
@@ -45,7 +46,7 @@ pub enum Maker {
     Bind,
     Knot,
     Nsd,
-    /// It goes by addresses, the others by the key.
+    /// PowerDNS authorises transfers by address, whereas the other servers use the TSIG key.
     PowerDns,
 }
 
@@ -56,10 +57,11 @@ pub const PROGRAMS: [&str; 5] = ["named", "knotd", "nsd", "pdns_server", "dig"];
 pub struct NameServer {
     pub maker: Maker,
     pub address: SocketAddr,
-    /// Where it takes its zones from; without any it is their primary.
+    /// The primaries that the server transfers its zones from. If empty, the server is itself the primary.
     pub primaries: Vec<SocketAddr>,
     pub notify: Vec<SocketAddr>,
-    /// More for BIND or Knot: before its zones, for each of them, and among the options of BIND.
+    /// Extra configuration for BIND or Knot that goes before the zones. The next two fields go into each zone, and into
+    /// BIND's `options` block.
     pub top: String,
     pub of_zones: String,
     pub options: String,
@@ -71,7 +73,7 @@ pub struct NameServer {
 impl NameServer {
     pub fn new(maker: Maker, zones: &[&str]) -> Self {
         let address = match maker {
-            // It listens only on addresses that an interface has.
+            // BIND listens only on addresses that are assigned to an interface.
             Maker::Bind => SocketAddr::new(Ipv4Addr::LOCALHOST.into(), loopback::fresh_port()),
             _ => SocketAddr::new(loopback::fresh(), 5300),
         };
@@ -92,7 +94,8 @@ impl NameServer {
         }
     }
 
-    /// Its configuration: PowerDNS wants this name, and the others take any.
+    /// Returns the path of the configuration file. PowerDNS requires the name `pdns.conf`, and the other servers accept
+    /// any name.
     pub fn config(&self) -> PathBuf {
         self.path("pdns.conf")
     }
@@ -101,11 +104,11 @@ impl NameServer {
         self.folder.path().join(name)
     }
 
-    /// Writes a zone file; a server that runs loads it.
+    /// Writes a zone file, and makes the server reload it if it is running.
     pub fn write_zone(&self, zone: &str, text: &str) {
         let (next, file) = (self.path("next"), self.path(&format!("{zone}.zone")));
         std::fs::write(&next, text).expect("the folder can be written");
-        // Some tell a new file by the second at which it was written.
+        // Advance the modification time, because some servers detect changes by it with a resolution of one second.
         let before = std::fs::metadata(&file).and_then(|of| of.modified());
         if let Ok(before) = before {
             let later =
@@ -132,7 +135,7 @@ impl NameServer {
         }
     }
 
-    /// Starts it, and waits until it answers.
+    /// Starts the server, and waits until it answers.
     pub fn start(&mut self) {
         let (folder, file) = (self.folder.path().display().to_string(), self.config());
         let (program, config, arguments) = match self.maker {
@@ -155,7 +158,7 @@ impl NameServer {
         });
     }
 
-    /// Ends it in order: NSD has processes of its own.
+    /// Stops the server gracefully, so that NSD also stops its child processes.
     pub fn stop(&mut self) {
         if let Some(mut process) = self.process.take() {
             process.stop();

@@ -1,4 +1,4 @@
-//! One `gslb-node`: its folder, its address, its process.
+//! One `gslb-node` under test, with its directory, address and process.
 
 use crate::process::Process;
 use crate::programs;
@@ -11,40 +11,41 @@ use std::process::Command;
 
 pub const API_PORT: u16 = 8053;
 pub const RAFT_PORT: u16 = 8054;
-/// Port of metrics and readiness, without TLS.
+/// Port of the plain HTTP listener for metrics and readiness.
 pub const PLAIN_PORT: u16 = 9153;
-/// Port of DNS, where the test does not need 53 itself.
+/// DNS port for tests that do not need port 53.
 pub const DNS_PORT: u16 = 5353;
 
 #[derive(Debug)]
 pub struct Node {
     pub name: String,
-    /// Its folder: identity, data, `node.toml`, log.
+    /// The node's directory, with its identity, data, `node.toml` and log.
     pub folder: PathBuf,
-    /// The program that it runs from its next start on.
+    /// The binary that is used for the node's next start.
     pub program: PathBuf,
-    /// The network namespace that it runs in; none: that of the test.
+    /// The network namespace that the node runs in. If `None`, the node runs in the test's namespace.
     pub host: Option<String>,
-    /// Its patience with the others, as `[raft] timers`.
+    /// The node's Raft timer preset, as in `[raft] timers`.
     pub timers: &'static str,
-    /// The file by which its clock goes wrong from its next start on; none: it has the right time.
+    /// A libfaketime file with the clock offset for the node's next start. If `None`, the node has the correct time.
     pub clock: Option<PathBuf>,
-    /// Variables that it has besides from its next start on.
+    /// Additional environment variables for the node's next start.
     pub environment: Vec<(String, String)>,
     address: IpAddr,
     dns_port: u16,
-    /// MiB of a small disk for its data; none: that of the folder.
+    /// Size of a small separate disk for the node's data, in MiB. If `None`, the data is stored in the node's
+    /// directory.
     ///
-    /// It is a tmpfs in a mount namespace: of the node's own, where it is empty at each start, or of the test that
-    /// runs inside of one. There it outlives the node.
+    /// The disk is a tmpfs. In the node's own mount namespace, it is empty at each start. If the test runs in a mount
+    /// namespace, the disk is mounted there and survives restarts of the node.
     pub disk_mib: Option<u32>,
     process: Option<Process>,
-    /// Where it asks to be let in, and its token; none: its identity is there.
+    /// The API address and token file with which the node joins a cluster. `None` if the node already has an identity.
     pub joins: Option<(String, PathBuf)>,
 }
 
 impl Node {
-    /// A node that does not run yet; its identity lies in `folder`.
+    /// Creates a node whose identity is in `directory`, without starting it.
     pub fn new(name: &str, folder: PathBuf, address: IpAddr, dns_port: u16) -> Self {
         Self {
             name: name.to_owned(),
@@ -62,7 +63,7 @@ impl Node {
         }
     }
 
-    /// Its small disk, as others see it.
+    /// Returns the path at which other processes can access the node's small disk.
     pub fn disk(&mut self) -> PathBuf {
         let inside = self.folder.join("data");
         if self.host.is_some() {
@@ -84,13 +85,14 @@ impl Node {
         SocketAddr::new(self.address, API_PORT).to_string()
     }
 
-    /// Where it tells metrics and readiness: a loopback address, that of its own host if it has one.
+    /// Returns the address for metrics and readiness. It is a loopback address, inside the node's network namespace if
+    /// it has one.
     pub fn plain(&self) -> SocketAddr {
         let own = IpAddr::V4(Ipv4Addr::LOCALHOST);
         SocketAddr::new(self.host.as_ref().map_or(self.address, |_| own), PLAIN_PORT)
     }
 
-    /// Asks it over plain HTTP; gives the status line and the body.
+    /// Sends a plain HTTP GET request to the node, and returns the status line and the body.
     pub fn get(&self, path: &str) -> (String, String) {
         let mut stream = TcpStream::connect(self.plain()).expect("the node listens");
         let request = format!("GET {path} HTTP/1.0\r\nhost: {}\r\n\r\n", self.plain());
@@ -109,7 +111,7 @@ impl Node {
         self.folder.join("node.toml")
     }
 
-    /// Writes its `node.toml`: one worker, soon stale.
+    /// Writes the node's `node.toml`, with one DNS worker and a short `stale_after`.
     pub fn write_config(&self, places: &[PathBuf]) {
         let mut text = format!(
             "name = {:?}\nidentity = \".\"\ndata = \"data\"\nstale_after = \"3s\"\n\n\
@@ -132,14 +134,15 @@ impl Node {
         std::fs::write(self.config(), text).expect("the folder of a node can be written");
     }
 
-    /// Makes it an observer that follows these; without place files of its own it takes theirs.
+    /// Configures the node as an observer with the upstream nodes `from`. Without its own GeoIP files, it receives them
+    /// from upstream.
     pub fn observe(&self, from: &[String], places: &[PathBuf]) {
         self.write_config(places);
         let places = if places.is_empty() { "\n[place]\nfrom = \"feed\"\n" } else { "" };
         self.edit_config(|text| format!("{text}\n[observe]\nfrom = {from:?}\n{places}"));
     }
 
-    /// Changes its `node.toml`, which counts from its next start on.
+    /// Edits the node's `node.toml`. The change takes effect at the next start.
     #[track_caller]
     pub fn edit_config(&self, change: impl FnOnce(&str) -> String) {
         let text = std::fs::read_to_string(self.config()).expect("the node has a file");
@@ -173,7 +176,8 @@ impl Node {
             command.args(["--join", address, "--token-file"]).arg(token);
         }
         command.envs(self.environment.iter().cloned());
-        // When the shell of the test ends, the kernel wakes frozen processes of its group. Nodes end with their input.
+        // Use a separate process group, because the kernel wakes stopped processes in the shell's group when the shell
+        // exits. The node still exits when its stdin closes.
         command.process_group(0);
         self.process = Some(Process::start(&self.name, &mut command, &self.log_path()));
     }
@@ -212,12 +216,12 @@ impl Node {
     }
 }
 
-/// The environment in which a process reads the wrong time, and only that: spans stay right.
+/// Returns the libfaketime environment that falsifies a process's wall clock. The monotonic clock stays correct.
 fn wrong_clock(file: &Path) -> [String; 6] {
     [
         format!("LD_PRELOAD={}", programs::wrong_clock().expect("it was asked for").display()),
         format!("FAKETIME_TIMESTAMP_FILE={}", file.display()),
-        // The file is read again each second: the clock steps while the process runs.
+        // Reread the file every second, so that the clock can jump while the process runs.
         "FAKETIME_CACHE_DURATION=1".to_owned(),
         "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
         "FAKETIME_DONT_RESET=1".to_owned(),

@@ -1,4 +1,4 @@
-//! The operator at the command line.
+//! Runs `gslbctl` as an operator would.
 
 use crate::{programs, wait};
 use gslb_slowdown::factor;
@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 /// The default of `--timeout`, except for the `geo` commands, which wait for minutes.
 const DEFAULT_TIMEOUT_S: u32 = 10;
 
-/// `gslbctl` with a context.
+/// A `gslbctl` binary together with a context file.
 #[derive(Clone, Debug)]
 pub struct Operator {
     context: PathBuf,
@@ -47,7 +47,8 @@ impl Operator {
         &self.context
     }
 
-    /// Runs `gslbctl`, whatever comes of it; words are parted by spaces, and a list after them is taken as it is.
+    /// Runs `gslbctl` without checking its exit code. `line` is split at whitespace, and the arguments in `more` are
+    /// appended unchanged.
     pub fn attempt(&self, line: &str, more: &[&str]) -> Said {
         let output = Command::new(&self.program)
             .arg("--context")
@@ -64,18 +65,18 @@ impl Operator {
         said
     }
 
-    /// What is declared, without the line that says of which revision it is.
+    /// Returns the exported configuration, without the first line that names the revision.
     pub fn export(&self) -> String {
         let export = self.run("export", &[]).out;
         export.split_once('\n').map_or_else(String::new, |(_, declared)| declared.to_owned())
     }
 
-    /// Runs `gslbctl --json`, which must end well.
+    /// Runs `gslbctl --json`, which must succeed, and returns the parsed output.
     pub fn json(&self, line: &str) -> Value {
         self.run(line, &["--json"]).json()
     }
 
-    /// Runs `gslbctl` until it ends well.
+    /// Repeats a `gslbctl` command until it succeeds.
     #[track_caller]
     pub fn retry(&self, line: &str, more: &[&str]) -> Said {
         wait::until(&format!("gslbctl {line} {more:?} to end well"), || {
@@ -84,7 +85,7 @@ impl Operator {
         })
     }
 
-    /// Runs `gslbctl` until it prints a text, whatever else comes of it.
+    /// Repeats a `gslbctl` command until its stdout contains `text`, regardless of the exit code.
     #[track_caller]
     pub fn wait_for(&self, line: &str, text: &str) -> String {
         wait::until(&format!("gslbctl {line} to print {text:?}"), || {
@@ -93,7 +94,7 @@ impl Operator {
         })
     }
 
-    /// Runs `gslbctl --json` until what it prints `fits`.
+    /// Repeats a `gslbctl --json` command until its output satisfies `predicate`.
     #[track_caller]
     pub fn until(&self, what: &str, line: &str, fits: impl Fn(&Value) -> bool) -> Value {
         wait::until(what, || {
@@ -119,12 +120,12 @@ fn scale_timeout<'a>(arguments: impl Iterator<Item = &'a str>, factor: u32) -> V
     arguments
 }
 
-/// What a list in JSON holds; nothing if there is no list.
+/// Returns the elements of a JSON array, or an empty slice if the value is not an array.
 pub fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The object of a list in JSON that has this text in this field; null if there is none.
+/// Returns the first object in a JSON array whose `field` equals `text`, or JSON null if there is none.
 pub fn find<'v>(value: &'v Value, field: &str, text: &str) -> &'v Value {
     list(value).iter().find(|of| of[field] == text).unwrap_or(&Value::Null)
 }

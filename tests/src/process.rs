@@ -1,10 +1,10 @@
-//! One running program.
+//! A child process of a test.
 
 use crate::wait;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
-/// A running program whose output goes to a file; it is ended, by its id, with this value.
+/// A running child process whose output goes to a file. Dropping this value kills the process.
 #[derive(Debug)]
 pub struct Process {
     name: String,
@@ -13,13 +13,14 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts `command`; both its outputs are appended to `log`.
+    /// Starts `command`, and appends its stdout and stderr to `log`.
     pub fn start(name: &str, command: &mut Command, log: &Path) -> Self {
         let file = std::fs::OpenOptions::new().create(true).append(true).open(log);
         let file = file.unwrap_or_else(|e| panic!("{}: {e}", log.display()));
         let copy = file.try_clone().expect("a log can be opened twice");
         let child = command
-            // Held open with this value: a node that watches it ends even if the test is killed.
+            // The pipe stays open as long as this value exists, so a node that watches its stdin exits even if the test
+            // is killed.
             .stdin(Stdio::piped())
             .stdout(file)
             .stderr(copy)
@@ -40,13 +41,13 @@ impl Process {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Ends it at once, as `kill -9` does.
+    /// Kills the process with SIGKILL, and waits for it to exit.
     pub fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
-    /// Sends a signal by name, as `kill -s NAME`.
+    /// Sends a signal by name, like `kill -s NAME`.
     pub fn signal(&self, name: &str) {
         let id = self.id().to_string();
         let status = Command::new("kill").args(["-s", name, &id]).status();
@@ -58,7 +59,7 @@ impl Process {
         self.wait()
     }
 
-    /// Waits until it has ended by itself.
+    /// Waits until the process exits by itself.
     pub fn wait(&mut self) -> ExitStatus {
         let name = self.name.clone();
         wait::until(&format!("{name} to end"), || self.ended().ok_or("it runs"))

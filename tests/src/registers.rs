@@ -1,4 +1,4 @@
-//! Clients that set and read runtime weights beside each other, and what they were told.
+//! Concurrent clients that set and read runtime weights, and record the results for a linearizability check.
 //!
 //! ```text
 //!  clients --- gslbctl set-weight, set-weight --expect, weights ---> the cluster
@@ -18,11 +18,11 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-/// The first weight that is set: below what a region declares it would move answers elsewhere.
+/// The lowest weight that clients write. A weight below the regions' declared weights would change the answers.
 const WEIGHT_MIN: u64 = 60;
 const WEIGHT_MAX: u64 = 1000;
 
-/// A runtime weight: of a region, or of a region within a pool.
+/// A runtime weight used as a register: the weight of a region, or of a region within one pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Register {
     pub region: &'static str,
@@ -35,15 +35,15 @@ impl Register {
     }
 }
 
-/// What the clients of some registers share, and all that they were told.
+/// The state that all clients share, including the history of every register.
 #[derive(Debug)]
 pub struct Registers {
     of: Vec<Register>,
     start: Instant,
-    /// The next weight of each register: no two writes are alike.
+    /// The next weight to write to each register. Every write uses a different value.
     fresh: Vec<AtomicU64>,
     histories: Vec<Mutex<Vec<Operation>>>,
-    /// When each write was acknowledged, in the order of the clients' looks at the clock.
+    /// The time at which each write was acknowledged, in roughly chronological order.
     acknowledged: Mutex<Vec<u64>>,
     done: AtomicUsize,
 }
@@ -64,7 +64,7 @@ impl Registers {
         self.done.load(Ordering::Relaxed)
     }
 
-    /// Now, on the clock of the histories, ns.
+    /// Returns the current time on the clock of the histories, in ns.
     pub fn now(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
@@ -73,7 +73,7 @@ impl Registers {
         self.acknowledged().len()
     }
 
-    /// The longest time without an acknowledged write between two moments of [`Self::now`].
+    /// Returns the longest time without an acknowledged write between two timestamps from [`Self::now`].
     pub fn longest_gap(&self, from: u64, to: u64) -> Duration {
         let mut times: Vec<u64> = self.acknowledged().clone();
         times.retain(|at| (from..to).contains(at));
@@ -83,7 +83,7 @@ impl Registers {
         Duration::from_nanos(gaps.max().unwrap_or(0))
     }
 
-    /// What was told of one register, in no order.
+    /// Returns the operations on one register, in no particular order.
     pub fn history(&self, register: usize) -> Vec<Operation> {
         lock(&self.histories[register]).clone()
     }
@@ -120,7 +120,7 @@ pub struct Client<'a> {
     operator: Operator,
     shared: &'a Registers,
     random: Random,
-    /// What it saw last of each register: the weight, and where it was set.
+    /// The last observed weight of each register, and the revision that set it.
     seen: Vec<(Held, String)>,
 }
 
@@ -170,7 +170,7 @@ impl<'a> Client<'a> {
         match (said.code, code(&said).as_str()) {
             (0, _) => record(Some(to), ask),
             (_, "unknown_outcome") => record(None, ask),
-            // Nothing was changed.
+            // Any other error means that the write was not applied, so there is nothing to record.
             _ => {}
         }
     }
@@ -189,7 +189,8 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// A register, and a weight that it never had; none once there are no more.
+    /// Picks a random register and a weight that it has never had. Returns `None` once that register's weights are used
+    /// up.
     fn next(&mut self) -> Option<(usize, u64)> {
         let register = self.random.below(self.shared.of.len());
         let new = self.shared.fresh[register].fetch_add(1, Ordering::Relaxed);
@@ -210,18 +211,18 @@ impl<'a> Client<'a> {
     }
 }
 
-/// A context that asks the node of this number first.
+/// Returns an operator whose context lists the node at index `number` first.
 pub fn first(cluster: &Cluster, number: usize) -> Operator {
     let nodes = cluster.nodes.iter().cycle().skip(number).take(cluster.nodes.len());
     context(cluster, &format!("first-{number}"), nodes)
 }
 
-/// A context that asks the node of this number and no other.
+/// Returns an operator whose context lists only the node at index `number`.
 pub fn only(cluster: &Cluster, number: usize) -> Operator {
     of_node(cluster, &cluster.nodes[number])
 }
 
-/// The same of any node.
+/// Returns an operator whose context lists only `node`, which may be an observer.
 pub fn of_node(cluster: &Cluster, node: &Node) -> Operator {
     context(cluster, &format!("only-{}", node.name), std::iter::once(node))
 }

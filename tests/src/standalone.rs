@@ -1,13 +1,14 @@
-//! Tests that are programs of their own, and run on hosts of their own.
+//! Support for tests that have their own `main` function and run in network namespaces.
 
 use crate::hosts::Hosts;
 use crate::programs;
 use std::process::ExitCode;
 
-/// What such a test takes besides its own options, since the runner of all tests passes it.
+/// Options of the standard test harness. A standalone test must accept them, because `cargo test` passes them to every
+/// test binary.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Passed {
-    /// List the tests, and run none.
+    /// List the tests without running them.
     #[arg(long)]
     pub list: bool,
     #[arg(long, hide = true)]
@@ -18,7 +19,7 @@ pub struct Passed {
     test_threads: Option<usize>,
 }
 
-/// Runs a test where it may make hosts; says so if that is not possible here.
+/// Runs a test in its own namespaces, where it can create hosts. Reports the test as skipped if that is not permitted.
 pub fn run(test: &str, passes: impl FnOnce() -> bool) -> ExitCode {
     let passed = if Hosts::is_inside() {
         passes()

@@ -1,4 +1,5 @@
-//! How often each thing happened: a run in which something on its list never did has shown less than it says.
+//! Counts the events of a test run. A run in which a required event never occurred has not tested everything that it
+//! claims to.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,12 +23,12 @@ impl Tally {
         }
     }
 
-    /// Adds all that another run counted.
+    /// Adds the counts of another run.
     pub fn take_in(&self, other: &Self) {
         other.counts().iter().for_each(|(what, times)| self.add(what, *times));
     }
 
-    /// What of a list never happened.
+    /// Returns the events in `required` that never occurred.
     pub fn missing<'w>(&self, wanted: &[&'w str]) -> Vec<&'w str> {
         let counts = self.counts();
         wanted.iter().copied().filter(|what| !counts.contains_key(*what)).collect()

@@ -1,4 +1,4 @@
-//! The traffic file of most tests, and clusters that serve it.
+//! The traffic file that most tests use, and helpers that start clusters which serve it.
 
 use crate::client::{Query, Response};
 use crate::cluster::{Cluster, Setup};
@@ -6,7 +6,7 @@ use crate::endpoint::Endpoint;
 use crate::loopback;
 use gslb_test_traffic::TrafficFile;
 
-/// With a name that is not steered.
+/// The declaration of the zone `shop.example`, with the static name `www-static`.
 pub const ZONE: &str = r#"
 [[zones]]
 name = "shop.example."
@@ -22,11 +22,11 @@ pub struct Region {
     pub id: &'static str,
     pub at: (f64, f64),
     pub weight: u16,
-    /// The last byte of its address, 198.51.100.N, and of its IPv6 address.
+    /// The last byte of the region's IPv4 address (198.51.100.N) and of its IPv6 address.
     pub address: u8,
 }
 
-/// Frankfurt, Ashburn and Singapore.
+/// The test regions: Frankfurt, Ashburn and Singapore.
 pub const REGIONS: [Region; 3] = [
     Region { id: "fra", at: (50.11, 8.68), weight: 60, address: 1 },
     Region { id: "iad", at: (39.04, -77.49), weight: 30, address: 2 },
@@ -43,26 +43,26 @@ impl Region {
     }
 }
 
-/// So many nodes that serve the file without probes.
+/// Starts a cluster of `nodes` nodes that serves the traffic file without probes.
 pub fn cluster(nodes: usize) -> Cluster {
     let cluster = Cluster::form(&Setup { nodes, ..Setup::default() });
     cluster.apply(&file(&[]));
     cluster
 }
 
-/// So many nodes that serve the file, and a server behind the endpoints of each region.
+/// Starts a cluster of `nodes` nodes that serves the traffic file, and one mock server per region as the probe target.
 pub fn probed(nodes: usize) -> (Cluster, [Endpoint; 3]) {
     let (cluster, servers) = (Cluster::form(&Setup { nodes, ..Setup::default() }), servers());
     cluster.apply(&file(&servers));
     (cluster, servers)
 }
 
-/// Asks for the name that leads to the regions in their order.
+/// Returns a query for `www.shop.example`, which fails over between the regions in order.
 pub fn www() -> Query {
     Query::new("www.shop.example.", "A")
 }
 
-/// Whether an answer leads to this region alone.
+/// Returns a predicate that checks whether an answer contains only the address of this region.
 pub fn gives(region: usize) -> impl Fn(&Response) -> bool {
     move |answer| answer.data() == [REGIONS[region].v4()]
 }
@@ -71,14 +71,16 @@ pub fn servers() -> [Endpoint; 3] {
     [0, 1, 2].map(|_| Endpoint::start(loopback::fresh()))
 }
 
-/// The whole file: the zone, the regions, a pool `web` over all of them, policies, and a name for each policy.
+/// Builds the complete traffic file: the zone, the regions, a pool `web` across all regions, the policies, and one name
+/// per policy.
 ///
-/// `servers` are probed in place of the regions' endpoints, in order; none: no monitor.
+/// `servers` are the probe targets of the regions' endpoints, in region order. If `servers` is empty, the pool has no
+/// monitor.
 pub fn file(servers: &[Endpoint]) -> String {
     with_zone(ZONE, servers)
 }
 
-/// The same over another zone table.
+/// Builds the complete traffic file with `zone` in place of the default zone declaration.
 pub fn with_zone(zone: &str, servers: &[Endpoint]) -> String {
     let mut file = TrafficFile::extending(base(zone));
     if servers.is_empty() {

@@ -4,26 +4,26 @@ use gslb_slowdown::scaled;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-/// How long a condition may take before a test gives up: many times what it takes on a busy machine.
+/// Default timeout of a wait. It is many times longer than any condition needs on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(40);
 
 const INTERVAL_MIN: Duration = Duration::from_millis(25);
 
 const INTERVAL_MAX: Duration = Duration::from_millis(300);
 
-/// The pause after a look that took so long. A look may start a program: more of them would take the CPU from what is
-/// waited for.
+/// Returns the pause before the next poll, given the total time waited and the duration of the last poll. A poll may
+/// start a process, so frequent polls would take CPU time from the awaited work.
 fn interval(waited: Duration, took: Duration) -> Duration {
     (waited / 10).max(took * 3).clamp(INTERVAL_MIN, INTERVAL_MAX)
 }
 
-/// Looks again and again until `probe` gives a value.
+/// Calls `probe` repeatedly until it returns `Ok`, and returns that value. Panics after the default timeout.
 #[track_caller]
 pub fn until<T, E: Debug>(what: &str, probe: impl FnMut() -> Result<T, E>) -> T {
     until_within(PATIENCE, what, probe)
 }
 
-/// The same with a deadline of its own, for what takes its time.
+/// Calls `probe` repeatedly until it returns `Ok`, with a custom timeout for slow conditions.
 #[track_caller]
 pub fn until_within<T, E: Debug>(
     patience: Duration,
@@ -43,7 +43,7 @@ pub fn until_within<T, E: Debug>(
     }
 }
 
-/// Looks again and again until what is seen `fits`.
+/// Calls `poll` repeatedly until its result satisfies `predicate`, and returns that result.
 #[track_caller]
 pub fn until_fits<T: Debug>(
     what: &str,
@@ -56,7 +56,7 @@ pub fn until_fits<T: Debug>(
     })
 }
 
-/// Looks again and again until `holds` is true.
+/// Calls `condition` repeatedly until it returns true.
 #[track_caller]
 pub fn until_true(what: &str, mut holds: impl FnMut() -> bool) {
     until(what, || if holds() { Ok(()) } else { Err("not yet") });

@@ -1,4 +1,5 @@
-//! What each dependency is for is written beside it.
+//! Checks that every workspace dependency has a comment with its purpose, is used, and is declared only in the root
+//! manifest.
 
 use gslb_tests::tree;
 

@@ -1,9 +1,9 @@
-//! Which module may use which: the one table, and the test that holds the code against it.
+//! The table of allowed dependencies between modules, and the tests that check the code against it.
 
 use crate::source::Source;
 use std::collections::BTreeMap;
 
-/// A module of a crate and what it may use of the same crate, besides itself.
+/// A module, and the other modules of the same crate that it may use.
 type Row = (&'static str, &'static [&'static str]);
 
 const DATA_PATH: &[Row] = &[
@@ -142,11 +142,12 @@ const CONSENSUS: &[Row] = &[
     ("raft", &["background", "dial", "follow"]),
 ];
 
-/// Crates of several layers, with their tables. What a crate may use of others stands in its Cargo.toml.
+/// The crates that have several layers, each with its table. Dependencies between crates are declared in their
+/// Cargo.toml.
 const CRATES: &[(&str, &[Row])] =
     &[("gslb-node/data-path", DATA_PATH), ("gslb-node", NODE), ("gslb-consensus", CONSENSUS)];
 
-/// Crates that may name no clock, file, thread, socket, runtime or random source.
+/// Crates that must not use a clock, file, thread, socket, async runtime or random source.
 const PURE: &[&str] = &[
     "gslb-consensus/model",
     "gslb-consensus/state",
@@ -155,7 +156,7 @@ const PURE: &[&str] = &[
     "gslb-node/import",
 ];
 
-/// Crates that `gslbctl` is made of: they build on any system.
+/// The crates that `gslbctl` consists of. They must build on every operating system.
 const PORTABLE: &[&str] = &[
     "geo",
     "gslb-consensus/backup",
@@ -171,7 +172,7 @@ const PORTABLE: &[&str] = &[
     "gslb-node/listener",
 ];
 
-/// What only some systems have: it stands behind a `cfg`.
+/// Platform-specific paths, which portable crates may use only behind a `cfg` attribute.
 const ONE_SYSTEM: &[&str] = &["std::os", "libc", "rustix", "/proc"];
 
 const WORLD: &[&str] = &[
@@ -199,17 +200,17 @@ const WORLD: &[&str] = &[
     "thread_rng",
 ];
 
-/// What the agreed state may not name besides: it must come out the same on every node.
+/// Types that the replicated state must also avoid, because it must be identical on every node.
 const UNORDERED: &[&str] = &["HashMap", "HashSet", "RandomState", "f32", "f64"];
 
-/// The module of a crate that a file belongs to.
+/// Returns the top-level module of `package` that a file belongs to, or `None` if the file is in another crate.
 fn module_of<'p>(path: &'p str, package: &str) -> Option<&'p str> {
     let inside = path.strip_prefix(package)?.strip_prefix("/src/")?;
     let first = inside.split('/').next()?;
     Some(first.strip_suffix(".rs").unwrap_or(first))
 }
 
-/// The modules of its own crate that a code names, with their lines.
+/// Returns the modules that `code` refers to with `crate::`, each with its line number.
 fn uses(code: &str) -> Vec<(usize, String)> {
     let mut found = Vec::new();
     for (at, _) in code.match_indices("crate::") {
@@ -273,7 +274,8 @@ fn the_table_has_no_cycle() {
     }
 }
 
-/// Where the code of some crates names one of these words, unless the line before allows it.
+/// Returns the locations at which the given crates use one of `words`. `is_allowed` can exempt a use, based on the file
+/// and the preceding line.
 fn named(
     crates: &[&str],
     words: &[&str],
@@ -310,7 +312,7 @@ fn the_agreed_state_is_ordered_and_holds_no_floats() {
 
 #[test]
 fn only_the_raft_module_imports_openraft_and_unsafe_stands_where_system_calls_are_made() {
-    // System calls in batches, socket options, and the allocators that count.
+    // `unsafe` is allowed only for batched system calls, socket options and the counting allocators.
     let allowed = [
         "gslb-node/budget/src/sys.rs",
         "gslb-node/serve/src/sys/batch.rs",
@@ -337,7 +339,7 @@ fn what_one_system_has_stands_behind_a_gate() {
     assert_eq!(named(PORTABLE, ONE_SYSTEM, is_gated), Vec::<String>::new());
 }
 
-/// Whether `line` holds `word` as a word of its own.
+/// Returns whether `line` contains `word` as a whole word.
 fn names(line: &str, word: &str) -> bool {
     let inside = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
     line.match_indices(word).any(|(at, _)| {

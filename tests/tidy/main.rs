@@ -1,4 +1,4 @@
-//! The rules that the tree keeps: what is not held by a test is a wish.
+//! Tests that enforce the project's rules for dependencies, licences and module layering.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, reason = "tests")]
 

@@ -1,11 +1,12 @@
-//! Licences and bans, over what cargo resolves.
+//! Checks the dependency graph that cargo resolves for disallowed licences and banned packages.
 
 use cargo_metadata::{Metadata, MetadataCommand, Package};
 use gslb_tests::{programs, tree};
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// Licences that what we ship may have; an expression passes if one of its alternatives is made of these alone.
+/// The licences that shipped dependencies may have. An SPDX expression passes if one of its alternatives uses only
+/// these licences.
 const ALLOWED: &[&str] = &[
     "0BSD",
     "Apache-2.0",
@@ -24,7 +25,7 @@ const ALLOWED: &[&str] = &[
     "Zlib",
 ];
 
-/// Packages that may not be in what we build, and why.
+/// Packages that must not be built into the product, each with the reason.
 const BANNED: &[(&str, &str)] = &[
     ("ring", "one crypto provider: aws-lc-rs"),
     ("openssl", "one crypto provider: aws-lc-rs"),
@@ -42,9 +43,9 @@ fn metadata() -> Metadata {
     command.exec().unwrap()
 }
 
-/// What the programs that we ship are made of, as `NAME vVERSION`: normal and build dependencies.
+/// Returns the normal and build dependencies of the shipped binaries, as `NAME vVERSION`.
 ///
-/// By `cargo tree`, since the graph of the metadata also holds what only a disabled feature would pull in.
+/// Uses `cargo tree`, because the graph from `cargo metadata` also contains the dependencies of disabled features.
 fn shipped() -> BTreeSet<String> {
     let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
     let mut command = Command::new(cargo);
@@ -81,7 +82,7 @@ fn packages(metadata: &Metadata) -> Vec<&Package> {
     packages
 }
 
-/// Whether one of the alternatives of an SPDX expression consists of allowed licences.
+/// Returns whether one of the alternatives of an SPDX expression consists only of allowed licences.
 fn allows(expression: &str) -> bool {
     let plain = expression.replace(['(', ')'], " ").replace('/', " OR ");
     plain
@@ -127,7 +128,7 @@ fn gslbctl_needs_nothing_of_a_node_on_any_system() {
         command.args(["--edges", "normal,build", "--prefix", "none", "--target", target]);
         let tree = output(&mut command);
         assert!(tree.contains("\nclap v"), "{tree}");
-        // The data path is pure, and `replay` answers by it; its sockets are in gslb-serve.
+        // The data path crate is allowed: it is pure, and `replay` uses it. Its sockets are in gslb-serve.
         for node in ["gslb-consensus v", "gslb-serve v", "openraft", "redb", "hickory-server"] {
             assert!(!tree.lines().any(|line| line.starts_with(node)), "{target}: {node}");
         }

@@ -1,16 +1,16 @@
-//! A source file, without its comments and tests.
+//! Reads source files without their comments and tests.
 
 use gslb_tests::tree;
 use std::path::Path;
 
 pub(crate) struct Source {
-    /// Its path from the root, with slashes.
+    /// The file's path relative to the workspace root, with forward slashes.
     pub path: String,
     pub lines: Vec<String>,
 }
 
 impl Source {
-    /// The code before the inline tests, with comments cut off.
+    /// Reads the code before the inline test module, and strips the comments.
     fn read(path: &Path) -> Self {
         let text = std::fs::read_to_string(path).unwrap();
         let is_last = |line: &str, next: &str| {
@@ -22,7 +22,7 @@ impl Source {
         Self { path: tree::shown(path), lines: all[..end].iter().map(code).collect() }
     }
 
-    /// Those of the workspace that are no test code as a whole.
+    /// Returns all source files of the product, except for files that contain only tests or benchmarks.
     pub(crate) fn all() -> Vec<Self> {
         let files = ["geo", "gslb-consensus", "gslb-node"].map(|folder| tree::files(folder, ".rs"));
         let files = files.iter().flatten().filter(|path| !declared_for_tests(path));
@@ -33,7 +33,7 @@ impl Source {
     }
 }
 
-/// Whether the file that declares this module does so for tests only.
+/// Returns whether the parent module declares this file's module with `#[cfg(test)]`.
 fn declared_for_tests(path: &Path) -> bool {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let folder = path.parent().unwrap();

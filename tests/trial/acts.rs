@@ -1,4 +1,4 @@
-//! What operators do meanwhile, as the plan says: one thing at a time, each taken back.
+//! Performs the operator actions of the plan one at a time, and reverts each.
 
 use crate::board::{Board, Out};
 use crate::plan::{Act, Plan, is_tls, region_of};
@@ -11,10 +11,10 @@ use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A drill is over so long after its plan at the latest, ms: an election may lie between.
+/// Time by which a drill may end later than planned, in ms. It allows for a leader election.
 const DRILL_LATE_MS: u64 = 15_000;
 
-/// Has the acts of the plan happen; at the end nothing is left of them.
+/// Performs all operator actions of the plan. Every action has been reverted when this function returns.
 pub(crate) fn run(stage: &Stage, board: &Board, plan: &Plan) {
     let mut late_ms = 0;
     for act in &plan.acts {
@@ -32,7 +32,8 @@ pub(crate) fn run(stage: &Stage, board: &Board, plan: &Plan) {
     }
 }
 
-/// What is typed to do it and to take it back, and the addresses that are out meanwhile.
+/// Returns the `gslbctl` commands that apply and revert an action, and the addresses that the action excludes from
+/// answers.
 fn lines(act: Act) -> (String, String, Vec<String>) {
     const FOR: &str = "--for 1h --reason trial";
     match act {
@@ -64,7 +65,7 @@ fn lines(act: Act) -> (String, String, Vec<String>) {
     }
 }
 
-/// Makes a change, holds it, and takes it back.
+/// Applies a change, keeps it until `until_ms`, and reverts it.
 fn change(stage: &Stage, board: &Board, act: Act, until_ms: u64) {
     let (set, clear, addresses) = lines(act);
     let said = attempt(stage, board, &set);
@@ -80,19 +81,20 @@ fn change(stage: &Stage, board: &Board, act: Act, until_ms: u64) {
         board.tally.note(word(act));
     }
     board.wait_ms(until_ms);
-    // From the first try to take it back on it may be over.
+    // The change may end as soon as the first attempt to revert it is sent, so stop checking answers against it.
     if let Some(out) = &out {
         out.ends.store(true, Ordering::SeqCst);
     }
     wait::until("a change to be taken back", || {
         let said = said_by(stage, board, &clear);
         let is_gone = said.code == 0 || said.err.contains("not_found");
-        // A weight that is not set is cleared all the same.
+        // Clearing a weight that is not set also succeeds.
         if is_gone { Ok(()) } else { Err(said) }
     });
 }
 
-/// Asks for a change once; what was printed if it was made. It may have been made all the same.
+/// Runs a change command once, and returns its JSON output on success. After `None`, the change may still have been
+/// applied.
 fn attempt(stage: &Stage, board: &Board, line: &str) -> Option<Value> {
     let said = said_by(stage, board, line);
     if said.code == 0 {
@@ -103,13 +105,13 @@ fn attempt(stage: &Stage, board: &Board, line: &str) -> Option<Value> {
     None
 }
 
-/// What `gslbctl` says, asked of another node each time.
+/// Runs a `gslbctl --json` command against a varying node, and returns its output.
 fn said_by(stage: &Stage, board: &Board, line: &str) -> Said {
     let at = usize::try_from(board.elapsed_ms()).unwrap_or(0) % stage.operators.len();
     stage.operators[at].attempt(line, &["--json"])
 }
 
-/// Has a drill run to its end, and judges what was answered meanwhile.
+/// Runs a drill to its end, and checks the answers given during it.
 fn drill(stage: &Stage, board: &Board, region: usize, for_ms: u64) {
     let (id, for_s) = (REGIONS[region], for_ms / 1_000 + 5);
     board.drill.store(true, Ordering::SeqCst);
@@ -119,7 +121,7 @@ fn drill(stage: &Stage, board: &Board, region: usize, for_ms: u64) {
     {
         follow(stage, board, (region, number, for_s * 1_000));
     } else {
-        // What is not known to have begun is stopped, in case it has.
+        // The drill may have started despite the error, so stop any running drill.
         wait::until("no drill to run", || {
             let listed = said_by(stage, board, "drill report");
             let drills = if listed.code == 0 { listed.json() } else { return Err(listed) };
@@ -135,7 +137,7 @@ fn drill(stage: &Stage, board: &Board, region: usize, for_ms: u64) {
     board.drill.store(false, Ordering::SeqCst);
 }
 
-/// Follows a drill until it is over.
+/// Polls a drill until it ends, and then checks its answers and its duration.
 fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u64)) {
     let line = format!("drill report {number}");
     let mut out: Option<Arc<Out>> = None;
@@ -171,7 +173,7 @@ fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u
     }
 }
 
-/// From the step on that takes the last of it, a region is out.
+/// Registers the drill's region as excluded, from the revision of the step that removed its last traffic.
 fn take_out(board: &Board, region: usize, drill: &Value) -> Option<Arc<Out>> {
     let step = drill["steps"].as_array()?.iter().find(|step| step["kept_per_mille"] == 0)?;
     let out = Arc::new(Out {
@@ -185,7 +187,7 @@ fn take_out(board: &Board, region: usize, drill: &Value) -> Option<Arc<Out>> {
     Some(out)
 }
 
-/// When a drill gave back the first of what it had taken whole, agreed ms.
+/// Returns the time at which a drill began to restore traffic to its fully drained region, in ms of cluster time.
 fn gives_back_ms(drill: &Value) -> u64 {
     let steps = drill["steps"].as_array().cloned().unwrap_or_default();
     let mut after = steps.iter().skip_while(|step| step["kept_per_mille"] != 0);
@@ -195,7 +197,7 @@ fn gives_back_ms(drill: &Value) -> u64 {
     back.map_or(end, |back| back.min(end))
 }
 
-/// What it is called in the table.
+/// Returns the name of an action in the table of event counts.
 pub(crate) fn word(act: Act) -> &'static str {
     match act {
         Act::DrainRegion(_) => "region drained",

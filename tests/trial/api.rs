@@ -1,4 +1,4 @@
-//! One client of a node's API.
+//! A blocking client for a node's API.
 
 use gslb_identity::AdminIdentity;
 use gslb_slowdown::scaled;
@@ -19,7 +19,7 @@ pub(crate) struct Api {
 }
 
 impl Api {
-    /// A client with the certificate in a folder.
+    /// Creates a client that authenticates with the admin certificate in `directory`.
     pub(crate) fn new(runtime: &Handle, folder: &Path, node: &Node) -> Self {
         let identity = AdminIdentity::load(folder).expect("an operator's folder");
         let client = reqwest::Client::builder()
@@ -41,7 +41,8 @@ impl Api {
         }
     }
 
-    /// Sends a request with these headers; a reply that is no JSON is null.
+    /// Sends a request with the given headers, and returns the status and the body. A body that is not JSON is returned
+    /// as null.
     pub(crate) fn ask(
         &self,
         method: Method,

@@ -1,4 +1,4 @@
-//! What the threads of a run tell each other, and what was broken.
+//! The state that the threads of a trial share, including the violations found.
 
 use crate::plan::Kind;
 use crate::revision::Revision;
@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// Broken promises that are kept for the report.
+/// Maximum number of violations that are saved for the report.
 const KEPT: usize = 8;
 
-/// Between two looks of somebody who waits.
+/// Interval at which a waiting thread checks whether the run has ended.
 const LOOK: Duration = Duration::from_millis(20);
 
 pub(crate) struct Board {
@@ -23,20 +23,21 @@ pub(crate) struct Board {
     nodes: [Seen; NODES],
     outs: Mutex<Vec<Arc<Out>>>,
     suspects: Mutex<Vec<(u64, String)>>,
-    /// Whether a drill may run: what it takes is drawn, so that answers are not compared one by one.
+    /// Whether a drill may be running. A drill shifts traffic at random, so answers are then not compared between
+    /// nodes.
     pub(crate) drill: AtomicBool,
     pub(crate) causes: Mutex<Vec<Cause>>,
-    /// When verdicts were seen to be frozen, ms since 1970.
+    /// Times at which the mass-failure brake was seen to freeze verdicts, in ms since the Unix epoch.
     pub(crate) frozen_ms: Mutex<Vec<u64>>,
-    /// When this process had stood still, and so its endpoints, ms since 1970.
+    /// Times at which the test process, and with it the mock endpoints, was paused, in ms since the Unix epoch.
     pub(crate) stalls_ms: Mutex<Vec<u64>>,
 }
 
 #[derive(Default)]
 struct Seen {
-    /// How often it came to life or went: it lives while that is odd.
+    /// A counter that is incremented whenever the node goes up or down. An odd value means that the node is live.
     life: AtomicU64,
-    /// In which life it was last seen to serve which revision.
+    /// The revision that the node was last seen to serve, and the node's epoch at that time.
     served: Mutex<(u64, Revision)>,
 }
 
@@ -44,12 +45,13 @@ pub(crate) struct Out {
     pub(crate) what: String,
     pub(crate) addresses: Vec<String>,
     pub(crate) since: Revision,
-    /// A drill ends by itself: whether it still held is known only later.
+    /// Whether a drill caused the exclusion. A drill ends by itself, so whether it was still active is known only
+    /// afterwards.
     pub(crate) is_drill: bool,
     pub(crate) ends: AtomicBool,
 }
 
-/// Why agreed health may turn.
+/// An injected fault that can explain a change of committed health.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cause {
     pub(crate) endpoint: usize,
@@ -59,7 +61,7 @@ pub(crate) struct Cause {
     pub(crate) span: Span,
 }
 
-/// From when until when, ms since 1970; no end yet: it lasts.
+/// A time span in ms since the Unix epoch. `to_ms` is `None` while the span is still open.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Span {
     pub(crate) from_ms: u64,
@@ -114,7 +116,7 @@ impl Board {
         self.over.load(Ordering::SeqCst)
     }
 
-    /// Waits until so many ms of the run have passed; false: it is over before.
+    /// Waits until `until_ms` after the start of the run. Returns false if the run ends first.
     pub(crate) fn wait_ms(&self, until_ms: u64) -> bool {
         let until = self.start + Duration::from_millis(until_ms);
         while Instant::now() < until {
@@ -130,7 +132,7 @@ impl Board {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// From here on nothing is expected of a node, or all again.
+    /// Sets whether a node is expected to answer queries from now on.
     pub(crate) fn set_live(&self, node: usize, live: bool) {
         if (self.life(node) % 2 == 1) != live {
             self.nodes[node].life.fetch_add(1, Ordering::SeqCst);
@@ -163,12 +165,12 @@ impl Board {
         lock(&self.outs).push(Arc::clone(out));
     }
 
-    /// Something is wrong unless a drill had ended by then.
+    /// Records an answer that is a violation unless the running drill had already ended at `at_ms`.
     pub(crate) fn suspect(&self, at_ms: u64, what: String) {
         lock(&self.suspects).push((at_ms, what));
     }
 
-    /// What was suspected, now that it can be told.
+    /// Returns and clears the suspected violations, so that they can be checked once the drill's end time is known.
     pub(crate) fn take_suspects(&self) -> Vec<(u64, String)> {
         std::mem::take(&mut *lock(&self.suspects))
     }
@@ -178,7 +180,8 @@ pub(crate) fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
     of.lock().expect("nobody panics with it")
 }
 
-/// Now, ms since 1970: agreed time follows the clock of this machine.
+/// Returns the current time in ms since the Unix epoch. It is comparable with cluster time, which follows this
+/// machine's clock.
 pub(crate) fn unix_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)

@@ -1,4 +1,4 @@
-//! An authority for endpoints, with a certificate that is valid and one that has ended.
+//! A CA for the mock endpoints, with one valid and one expired server certificate.
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::ServerConfig;
@@ -6,7 +6,7 @@ use rustls::crypto::aws_lc_rs::default_provider;
 use rustls_pki_types::PrivateKeyDer;
 use std::sync::Arc;
 
-/// The name that probes ask for.
+/// The server name that probes request.
 pub(crate) const NAME: &str = "www.shop.example";
 
 #[derive(Clone)]

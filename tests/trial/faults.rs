@@ -1,11 +1,11 @@
-//! Makes endpoints ill and well again, as the plan says.
+//! Injects and reverts the endpoint faults of the plan.
 
 use crate::board::{Board, Cause, Span, lock, unix_ms};
 use crate::plan::{Fault, Kind, Plan};
 use crate::stage::{Stage, id_of};
 use std::collections::BTreeSet;
 
-/// Has the faults of the plan happen; at the end nothing is left of them.
+/// Injects all endpoint faults of the plan. Every fault has been reverted when this function returns.
 pub(crate) fn run(stage: &Stage, board: &Board, plan: &Plan) {
     let mut moments: Vec<(u64, usize, bool)> = Vec::new();
     for (number, fault) in plan.faults.iter().enumerate() {
@@ -15,7 +15,7 @@ pub(crate) fn run(stage: &Stage, board: &Board, plan: &Plan) {
     moments.sort_unstable();
     let mut begun = BTreeSet::new();
     for (at_ms, number, begins) in moments {
-        // Of a run that is over only what ends is still done.
+        // After the run has ended, start no new faults but still revert the active ones.
         let goes_on = board.wait_ms(at_ms);
         let is_due = if begins { goes_on && begun.insert(number) } else { begun.remove(&number) };
         if is_due {
@@ -61,7 +61,7 @@ fn set(stage: &Stage, board: &Board, fault: &Fault, begins: bool) {
     }
 }
 
-/// What it is called in the table.
+/// Returns the name of a fault kind in the table of event counts.
 pub(crate) fn word(kind: Kind) -> &'static str {
     match kind {
         Kind::Gone => "gone",

@@ -1,4 +1,4 @@
-//! Compares what a node says of itself with what it answers, and with what other nodes answer.
+//! Compares each node's answers with the health that it reports, and with the answers of other nodes.
 
 use crate::board::{Board, lock, unix_ms};
 use crate::oracle::{Given, States};
@@ -11,26 +11,26 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Between two looks at all nodes.
+/// Pause between the samples of two nodes.
 const PAUSE: Duration = Duration::from_millis(60);
 
-/// Revisions of which it is remembered what was answered.
+/// Number of recent revisions whose samples are kept for comparison.
 const REMEMBERED: usize = 200;
 
-/// Clients that all nodes are asked for, by whom their places differ.
+/// The client subnets that every node is queried for. Each is in a different location.
 const CLIENTS: [&str; 3] = ["10.3.7.0/24", "10.17.7.0/24", "10.28.7.0/24"];
 
-/// What all nodes at one revision have in common.
+/// A node's health states and answers, which must be equal on all nodes at the same revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Told {
     states: States,
-    /// What `explain` says of the name that is drawn by weight.
+    /// The decision that `explain` reports for the weighted name.
     decision: Value,
-    /// Answers that are not drawn, by name and client.
+    /// The deterministic answers, by name and client subnet.
     answers: BTreeMap<(&'static str, &'static str), Given>,
 }
 
-/// Looks until the run is over.
+/// Samples the nodes in turn until the run ends.
 pub(crate) fn run(stage: &Stage, board: &Board, turns: &mut Turns) {
     let mut known: BTreeMap<Revision, (usize, Told)> = BTreeMap::new();
     for node in (0..NODES).cycle() {
@@ -47,7 +47,8 @@ pub(crate) fn run(stage: &Stage, board: &Board, turns: &mut Turns) {
     }
 }
 
-/// What a node says of itself and answers, if it served one revision all the while.
+/// Samples a node's health and answers, and checks that they are consistent. Returns `None` if the revision or the
+/// node's state changed during the sample.
 fn look(stage: &Stage, board: &Board, node: usize) -> Result<Option<(Revision, Told)>, String> {
     let (api, life) = (&stage.apis[node], board.life(node));
     let (before, drill) = (served(api)?, board.drill.load(Ordering::SeqCst));
@@ -66,7 +67,7 @@ fn look(stage: &Stage, board: &Board, node: usize) -> Result<Option<(Revision, T
             let given: Given = answer.data().into_iter().collect();
             let mut allowed = states.answers(name);
             if drill {
-                // While it ramps some clients are answered as if the region was out.
+                // During a drill's ramp, some clients are answered as if one region were excluded.
                 (0..REGIONS.len()).for_each(|r| allowed.extend(states.without(r).answers(name)));
             }
             if !allowed.contains(&given) {
@@ -90,12 +91,12 @@ fn look(stage: &Stage, board: &Board, node: usize) -> Result<Option<(Revision, T
     if !wrong.is_empty() {
         board.breaks(format!("node {node} at {after:?}: {}, {states:?}", wrong.join("; ")));
     }
-    // What a ramp gives is drawn.
+    // Answers during a drill are random, so do not compare them between nodes.
     let answers = if drill { BTreeMap::new() } else { answers };
     Ok(Some((after, Told { states, decision: explained["decision"].clone(), answers })))
 }
 
-/// Compares it with what another node told and answered at the same revision.
+/// Compares a sample with the first sample that was taken at the same revision.
 fn compare(
     board: &Board,
     known: &mut BTreeMap<Revision, (usize, Told)>,

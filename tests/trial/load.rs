@@ -1,4 +1,4 @@
-//! Queries to one node at a steady rate, each answer judged.
+//! Queries one node at a steady rate, and checks every answer.
 
 use crate::board::{Board, unix_ms};
 use crate::plan::is_tls;
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// While nothing is expected of the node.
+/// Interval at which to check whether a node that is down has become live again.
 const PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) fn run(stage: &Stage, board: &Board, node: usize, (seed, rate): (u64, u64)) {
@@ -57,7 +57,8 @@ pub(crate) fn run(stage: &Stage, board: &Board, node: usize, (seed, rate): (u64,
     }
 }
 
-/// What holds for every answer, at any time.
+/// Checks the properties that every answer must have: authoritative, complete, not empty, and only addresses of the
+/// name's pool.
 fn judge(name: &Name, declared: &BTreeSet<String>, answer: &Response) -> Result<(), String> {
     let data = answer.data();
     if answer.rcode != "NOERROR" || data.is_empty() || !answer.authoritative || answer.truncated {
@@ -69,7 +70,7 @@ fn judge(name: &Name, declared: &BTreeSet<String>, answer: &Response) -> Result<
     }
 }
 
-/// Nothing that was out when the query was sent, and still is, is given.
+/// Checks that an answer contains no address that was excluded from before the query until after the response.
 fn judge_out(
     board: &Board,
     out: &crate::board::Out,
@@ -77,7 +78,7 @@ fn judge_out(
     (at_ms, told, served): (u64, &str, Revision),
 ) {
     let given = answer.data().into_iter().find(|address| out.addresses.contains(address));
-    // Looked at after the answer came: what ends meanwhile is allowed.
+    // Check this after the response has arrived, because an exclusion that ended during the query does not apply.
     if out.ends.load(Ordering::SeqCst) {
         return;
     }

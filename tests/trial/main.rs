@@ -1,4 +1,5 @@
-//! Random faults on real nodes, by a seed: what they promise of health and failover is held meanwhile.
+//! Injects seeded random faults into real nodes and endpoints, and checks the guarantees for health checking and
+//! failover.
 //!
 //! ```text
 //! seed --> plan: faults of endpoints, faults of nodes, acts of operators, over so many minutes
@@ -16,12 +17,17 @@
 //! board      what they tell each other, and what was broken
 //! ```
 //!
-//! Held all the time: every query to a live node is answered, after one retry at most; no answer is empty;
-//! every address is one that is declared for the name; a node that serves the revision of a drain gives
-//! nothing of what is drained; what a node answers follows from the health that it tells (`oracle`); nodes
-//! at one revision answer alike; no agreed health turns without a fault that explains it, nor more often.
-//! At the end everything is up again on all nodes. A run in which one of the things that were planned did
-//! not happen fails too: it has shown less than it says.
+//! These guarantees are checked continuously:
+//!
+//! - A live node answers every query after at most one retry.
+//! - No answer is empty, and every address is declared for the name.
+//! - A node that serves the revision of a drain returns no drained address.
+//! - A node's answers follow from the health that it reports (`oracle`).
+//! - Nodes at the same revision give the same answers.
+//! - Committed health changes only when a fault explains it, and no more often than the faults explain.
+//!
+//! At the end, every endpoint must be up again on all nodes. A run also fails if a required event never occurred,
+//! because it would have tested less than it claims.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! Kills, freezes and cuts off nodes, as the plan says, and brings them back.
+//! Kills, freezes and isolates nodes according to the plan, and restores them.
 
 use crate::board::Board;
 use crate::plan::{NodeFault, Plan};
@@ -7,14 +7,14 @@ use gslb_tests::client::Query;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::wait;
 
-/// How old what a node heard of a quorum may be, ms, for it to be in touch.
+/// Maximum time since a node's last contact with a quorum for the node to count as connected, in ms.
 const IN_TOUCH_MS: u64 = 2_000;
 
-/// Has the node faults of the plan happen; at the end all nodes run.
+/// Injects all node faults of the plan. All nodes are running when this function returns.
 pub(crate) fn run(cluster: &mut Cluster, stage: &Stage, board: &Board, plan: &Plan) {
     let mut late_ms = 0;
     for node_fault in &plan.node_faults {
-        // What one takes longer than planned the next ones are later.
+        // If a fault takes longer than planned, delay the following faults by the same time.
         if !board.wait_ms(node_fault.at_ms + late_ms) {
             return;
         }
@@ -48,7 +48,7 @@ fn begin(cluster: &mut Cluster, stage: &Stage, board: &Board, node: usize, node_
             board.set_live(node, false);
             cluster.nodes[node].process().signal("STOP");
         }
-        // It answers on.
+        // An isolated node must keep answering queries, so it stays marked as live.
         NodeFault::CutOff(_) => stage.hosts.cut(node),
     }
 }
@@ -84,7 +84,7 @@ fn wait_for_touch(stage: &Stage, board: &Board) {
     }
 }
 
-/// What it is called in the table.
+/// Returns the name of a node fault in the table of event counts.
 pub(crate) fn word(node_fault: NodeFault) -> &'static str {
     match node_fault {
         NodeFault::LeaderKilled => "leader killed",

@@ -1,17 +1,17 @@
-//! What can be typed.
+//! Command-line options of the trial.
 
 use clap::Parser;
 use gslb_tests::standalone::Passed;
 use std::time::Duration;
 
-/// How long a run is if nothing else is said, s.
+/// Default duration of a run, in seconds.
 const SHORT_S: u64 = 45;
 
-/// Has random faults happen to endpoints and nodes while queries and operators' changes go on, and holds
-/// what the nodes promise of health and failover.
+/// Injects random faults into endpoints and nodes under continuous queries and operator changes, and checks the
+/// guarantees for health checking and failover.
 ///
-/// Root only: the nodes run in network namespaces on a bridge. The seed gives the plan; when each node
-/// notices what is up to the machine. Exit code 1: a promise was broken.
+/// Requires root, because the nodes run in network namespaces on a bridge. The seed determines the plan, but the timing
+/// of each node's reaction depends on the machine. Exits with code 1 if a guarantee was violated.
 #[derive(Debug, Parser)]
 #[command(name = "trial", max_term_width = 100)]
 #[command(bin_name = "cargo test -p gslb-tests --test trial --")]
@@ -21,19 +21,19 @@ Examples (each after `cargo test -p gslb-tests --test trial --`):
   --minutes 60 --seed 7   an hour of another one
   --minutes 60 --plan     what would happen, and when")]
 pub(crate) struct Options {
-    /// What the plan is drawn from.
+    /// The seed from which the plan is generated.
     #[arg(long, default_value_t = 1)]
     pub(crate) seed: u64,
-    /// How long faults go on, 1 to 240 [default: 45 seconds].
+    /// Duration of the fault injection, 1 to 240 minutes [default: 45 seconds].
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=240))]
     minutes: Option<u64>,
-    /// Queries a second to each node, 10 to 2,000.
+    /// Queries per second to each node, 10 to 2,000.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(10..=2_000))]
     pub(crate) rate: u64,
-    /// Tells each thing as it happens.
+    /// Print each event as it happens.
     #[arg(long)]
     pub(crate) trace: bool,
-    /// Prints the plan, and does nothing.
+    /// Print the plan without running it.
     #[arg(long)]
     pub(crate) plan: bool,
     #[command(flatten)]

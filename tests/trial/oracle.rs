@@ -1,4 +1,4 @@
-//! What a name may be answered with, from the states of its endpoints alone: written apart from the product.
+//! Computes the allowed answers for a name from its endpoints' states alone, independently of the product's code.
 
 use crate::plan::{is_tls, region_of};
 use crate::stage::{ENDPOINTS, Name, REGIONS, address_of, id_of};
@@ -12,15 +12,15 @@ pub(crate) struct States([State; ENDPOINTS]);
 enum State {
     Up,
     Sick,
-    /// Drained or forced down.
+    /// The endpoint is drained or forced down.
     Out,
 }
 
-/// Addresses that are given together.
+/// The set of addresses in one answer.
 pub(crate) type Given = BTreeSet<String>;
 
 impl States {
-    /// Reads the answer to `GET /v1/health`.
+    /// Parses the response to `GET /v1/health`.
     pub(crate) fn read(health: &Value) -> Result<Self, String> {
         let endpoints = health["endpoints"].as_array().ok_or("no endpoints")?;
         let by_id: BTreeMap<&str, &str> = endpoints
@@ -39,7 +39,7 @@ impl States {
         Ok(Self(states))
     }
 
-    /// The same with all of a region taken out.
+    /// Returns a copy in which all endpoints of a region are excluded.
     pub(crate) fn without(&self, region: usize) -> Self {
         let mut states = self.0;
         let of = |endpoint: &usize| region_of(*endpoint) == region;
@@ -47,7 +47,7 @@ impl States {
         Self(states)
     }
 
-    /// The sets of addresses of which one is the answer for a name.
+    /// Returns every address set that is a valid answer for a name.
     pub(crate) fn answers(&self, name: &Name) -> Vec<Given> {
         let of = |region: usize, worst: State| -> Given {
             let fits = |endpoint: &usize| {
@@ -57,7 +57,8 @@ impl States {
             };
             (0..ENDPOINTS).filter(fits).map(address_of).collect()
         };
-        // Regions with one that is up; if there is none, with one that is sick; else all.
+        // Use the regions with an endpoint that is up. If there are none, also allow endpoints that are down, and
+        // finally all endpoints.
         for worst in [State::Up, State::Sick, State::Out] {
             let regions = (0..REGIONS.len()).map(|region| of(region, worst));
             let mut some: Vec<Given> = regions.filter(|given| !given.is_empty()).collect();

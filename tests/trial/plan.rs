@@ -1,15 +1,15 @@
-//! What happens when: drawn from the seed before anything runs.
+//! The schedule of faults and operator actions, generated from the seed before the run starts.
 
 use crate::stage::{ENDPOINTS, NODES, PER_REGION, REGIONS};
 use gslb_tests::load::random::Random;
 use std::fmt;
 use std::time::Duration;
 
-/// Before the first fault, ms.
+/// Time before the first fault, in ms.
 const CALM_MS: u64 = 2_000;
 
-/// After a fault of an endpoint it has no other one for so long, ms: what is left of the first must not be
-/// taken for the second.
+/// Minimum time between two faults of the same endpoint, in ms. It keeps late effects of the first fault from being
+/// attributed to the second.
 const APART_MS: u64 = 12_000;
 
 #[derive(Clone, Debug)]
@@ -21,7 +21,7 @@ pub(crate) struct Plan {
     seed: u64,
 }
 
-/// Something with its time, ms from the begin.
+/// A scheduled event, with its start time relative to the run and its duration, both in ms.
 #[derive(Clone, Debug)]
 pub(crate) struct Timed<T> {
     pub(crate) at_ms: u64,
@@ -35,23 +35,23 @@ pub(crate) struct Fault {
     pub(crate) for_ms: u64,
     pub(crate) endpoint: usize,
     pub(crate) kind: Kind,
-    /// The node that alone sees it; none: all do.
+    /// The only node that is affected by the fault. `None` if all nodes are affected.
     pub(crate) seen_by: Option<usize>,
-    /// Whether everything everywhere has it at the same time.
+    /// Whether the fault is part of a simultaneous failure of all endpoints.
     pub(crate) everywhere: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Nothing listens; or, of one node, the network drops what it sends.
+    /// The endpoint stops listening. If only one node is affected, that node's packets are dropped instead.
     Gone,
-    /// It takes connections and says nothing.
+    /// The endpoint accepts connections but never responds.
     Hung,
-    /// It answers, but later than is waited for.
+    /// The endpoint responds after the probe timeout.
     TooSlow,
-    /// It answers late, but in time: no fault.
+    /// The endpoint responds slowly but within the probe timeout, so it must stay up.
     Slower,
-    /// It is well and ill in turn.
+    /// The endpoint alternates between healthy and failing.
     Flapping,
     Broken,
     Expired,
@@ -75,7 +75,7 @@ pub(crate) enum Act {
     Drill(usize),
 }
 
-/// A card of the deck that faults are dealt from.
+/// A card in the deck from which faults are dealt at random.
 #[derive(Clone, Copy, Debug)]
 enum Card {
     One(Kind, bool),
@@ -83,7 +83,7 @@ enum Card {
     Everywhere,
 }
 
-/// One of each; a long run deals them again and again, each time in another order.
+/// The deck, with one card for each kind of fault. A long run deals it repeatedly, shuffled each time.
 const DECK: [Card; 13] = [
     Card::One(Kind::Gone, false),
     Card::One(Kind::Hung, false),
@@ -111,7 +111,7 @@ impl Plan {
     }
 }
 
-/// Deals faults, and remembers which endpoints are busy.
+/// Schedules faults from the deck, and tracks when each endpoint is free for the next fault.
 struct Dealer<'a> {
     random: &'a mut Random,
     free_ms: [u64; ENDPOINTS],
@@ -127,7 +127,8 @@ impl<'a> Dealer<'a> {
         let mut at_ms = CALM_MS;
         for round in 1.. {
             let mut deck = DECK.to_vec();
-            // The time that this takes is worth it in long runs only.
+            // A failure of all endpoints takes a long time, so add it only to every third deck, which short runs do not
+            // reach.
             if round % 3 == 2 {
                 deck.push(Card::Everywhere);
             }
@@ -142,7 +143,7 @@ impl<'a> Dealer<'a> {
         self.faults
     }
 
-    /// Has a card happen; gives when the next may.
+    /// Schedules the faults of a card, and returns the earliest time for the next card.
     fn deal(&mut self, card: Card, at_ms: u64) -> u64 {
         match card {
             Card::One(kind, by_one) => {
@@ -159,12 +160,14 @@ impl<'a> Dealer<'a> {
                 let region = self.random.below(REGIONS.len());
                 self.all(at_ms, Kind::Gone, false, |endpoint| region_of(endpoint) == region)
             }
-            // The brake looks at what fell within a minute: all of it is to be of this.
+            // Fail all endpoints together, so that this fault alone fills the one-minute window of the mass-failure
+            // brake.
             Card::Everywhere => self.all(at_ms, Kind::Broken, true, |_| true),
         }
     }
 
-    /// Has the same happen to several at once, when all of them are free.
+    /// Schedules the same fault for all eligible endpoints at once, when all of them are free. Returns the earliest
+    /// time for the next card.
     fn all(
         &mut self,
         at_ms: u64,
@@ -182,7 +185,8 @@ impl<'a> Dealer<'a> {
         at_ms + 3_000
     }
 
-    /// One of the endpoints that are free, or else become free first.
+    /// Picks a random free endpoint, or else the endpoint that becomes free first. Returns it with the fault's start
+    /// time.
     fn freest(&mut self, at_ms: u64, fits: impl Fn(&usize) -> bool) -> (usize, u64) {
         let of: Vec<usize> = (0..ENDPOINTS).filter(fits).collect();
         let free: Vec<usize> = of.iter().copied().filter(|e| self.free_ms[*e] <= at_ms).collect();
@@ -203,7 +207,7 @@ pub(crate) fn region_of(endpoint: usize) -> usize {
     endpoint / PER_REGION % REGIONS.len()
 }
 
-/// Whether an endpoint speaks TLS: those of the second pool do.
+/// Returns whether an endpoint uses TLS, which is true for the endpoints of the second pool.
 pub(crate) fn is_tls(endpoint: usize) -> bool {
     endpoint >= ENDPOINTS / 2
 }

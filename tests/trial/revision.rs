@@ -1,4 +1,4 @@
-//! The revision that a node serves.
+//! Reads the revision that a node serves.
 
 use crate::api::Api;
 use serde_json::Value;
@@ -7,7 +7,7 @@ use serde_json::Value;
 pub(crate) struct Revision(pub(crate) u64, pub(crate) u64);
 
 impl Revision {
-    /// Reads one such as `1.42`.
+    /// Parses a revision such as `1.42`.
     pub(crate) fn read(value: &Value) -> Option<Self> {
         let (history, index) = value.as_str()?.split_once('.')?;
         Some(Self(history.parse().ok()?, index.parse().ok()?))
@@ -18,7 +18,8 @@ pub(crate) fn served(api: &Api) -> Result<Revision, String> {
     read(&api.get("/v1/node")?)
 }
 
-/// The revision that the node serves, once it is a later one than this, or after a while.
+/// Waits up to 500 ms for the node to serve a revision later than the given one, and returns the revision that it
+/// serves.
 pub(crate) fn served_after(
     api: &Api,
     Revision(history, index): Revision,

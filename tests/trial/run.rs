@@ -1,4 +1,4 @@
-//! One run: set the stage, have the plan happen, wait until all is well, tell what came of it.
+//! Runs one trial: starts the cluster, executes the plan, waits for recovery, and reports the result.
 
 use crate::board::Board;
 use crate::options::Options;
@@ -8,7 +8,7 @@ use crate::turns::Turns;
 use crate::{acts, faults, judge, load, node_faults, watch, watchdog};
 use gslb_tests::cluster::Cluster;
 
-/// What must happen in every run, however short.
+/// Events that must occur in every run, however short.
 const ALWAYS: [&str; 9] = [
     "query",
     "turn up",
@@ -21,7 +21,7 @@ const ALWAYS: [&str; 9] = [
     "node killed",
 ];
 
-/// Lines of each node's log that are shown if a promise was broken.
+/// Number of final lines of each node's log that are printed after a violation.
 const LINES: usize = 30;
 
 pub(crate) fn run(plan: &Plan, options: &Options) -> Result<String, String> {
@@ -51,7 +51,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Result<String, String> {
         ends_with(board, || {
             node_faults::run(&mut cluster, stage, board, plan);
             let _ = (faults.join(), acts.join());
-            // With all faults over everything comes back, while queries go on.
+            // All faults are reverted now, so every endpoint must recover while the queries continue.
             if board.broken().is_none() {
                 stage.wait_until_well();
             }
@@ -73,7 +73,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Result<String, String> {
     }
 }
 
-/// Ends the run if the work panics.
+/// Runs `work`, and ends the trial with a violation if it panics.
 fn ends_with<T>(board: &Board, work: impl FnOnce() -> T) -> T {
     struct Guard<'a>(&'a Board);
     impl Drop for Guard<'_> {
@@ -92,7 +92,8 @@ fn wanted(plan: &Plan) -> Vec<&'static str> {
     if plan.faults.iter().any(|fault| fault.everywhere) {
         wanted.push("look while the brake held");
     }
-    // One that is given up early is answered by for too short a time.
+    // An aborted drill may be too short for any query to fall into it, so require this event only if there are many
+    // drills.
     let drills = plan.acts.iter().filter(|act| matches!(act.what, Act::Drill(_))).count();
     if drills > 4 {
         wanted.push("answer during a drill");

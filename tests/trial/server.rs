@@ -1,4 +1,4 @@
-//! One endpoint: a real HTTP or HTTPS server that can be made ill, for all who ask or for one node.
+//! A mock endpoint: a real HTTP or HTTPS server that can be made to fail for all nodes or for only one.
 
 use crate::certificates::Certificates;
 use crate::plan::Kind;
@@ -11,10 +11,11 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Between two changes of one that flaps: just long enough for a verdict to turn.
+/// Interval at which a flapping endpoint changes its health. It is just long enough for a verdict to change.
 const FLAP: Duration = Duration::from_millis(1_200);
 
-/// How late one is that is too slow, and one that is only slower than usual: the timeout is 1 s.
+/// Response delay of an endpoint that exceeds the probe timeout of 1 s. The next constant is a delay within the
+/// timeout.
 const LATE: Duration = Duration::from_millis(2_500);
 const LATER: Duration = Duration::from_millis(250);
 
@@ -39,7 +40,7 @@ struct Ill {
 }
 
 impl Server {
-    /// Starts one on a free port of this address; with certificates it speaks TLS.
+    /// Starts a server on a free port of `address`. It uses TLS if `tls` has certificates.
     pub(crate) fn start(address: IpAddr, tls: Option<Certificates>) -> Self {
         let listener = TcpListener::bind((address, 0)).expect("a free port");
         let shared = Arc::new(Shared {
@@ -56,7 +57,8 @@ impl Server {
         self.shared.address
     }
 
-    /// Has a node, or all of them, see it ill from now on; none: well again.
+    /// Sets the fault that one node sees from now on, or that all nodes see if `seen_by` is `None`. A `kind` of `None`
+    /// clears the fault.
     pub(crate) fn be(&self, kind: Option<Kind>, seen_by: Option<usize>) {
         let ill = kind.map(|kind| Ill { kind, since: Instant::now() });
         let mut ills = self.shared.ills.lock().expect("nobody panics with it");
@@ -67,13 +69,13 @@ impl Server {
         }
     }
 
-    /// Stops listening: who connects is refused.
+    /// Stops listening, so that new connections are refused.
     pub(crate) fn go(&self) {
         let Some(listening) = self.listening.lock().expect("nobody panics with it").take() else {
             return;
         };
         self.shared.ends.store(true, Ordering::SeqCst);
-        // It waits for one more connection before it looks.
+        // Connect once to wake the accept loop, which checks the stop flag only after accepting a connection.
         let _ = TcpStream::connect(self.shared.address);
         listening.join().expect("it ends");
         self.shared.ends.store(false, Ordering::SeqCst);
@@ -104,7 +106,7 @@ fn listen(listener: TcpListener, shared: &Arc<Shared>) -> JoinHandle<()> {
 impl Shared {
     fn ill(&self, peer: IpAddr) -> Option<Kind> {
         let IpAddr::V4(v4) = peer else { return None };
-        // The hosts of the nodes are numbered from 1 on.
+        // The last byte of a node's address is its index plus one.
         let node = usize::from(v4.octets()[3]).checked_sub(1).filter(|node| *node < NODES)?;
         let ill = self.ills.lock().expect("nobody panics with it")[node]?;
         match ill.kind {
@@ -120,7 +122,7 @@ impl Shared {
         let Ok(peer) = stream.peer_addr() else { return };
         let (ill, _) = (self.ill(peer.ip()), stream.set_read_timeout(Some(LONGEST)));
         if ill == Some(Kind::Hung) {
-            // Until the other side has had enough.
+            // Read without responding until the client closes the connection.
             while stream.read(&mut [0; 512]).is_ok_and(|count| count > 0) {}
             return;
         }

@@ -1,4 +1,4 @@
-//! Three nodes on hosts of their own, and the endpoints that they probe.
+//! The trial's environment: three nodes on separate hosts, and the endpoints that they probe.
 
 use crate::api::Api;
 use crate::certificates::{Certificates, NAME};
@@ -19,19 +19,19 @@ pub(crate) const NODES: usize = 3;
 /// The regions, in the order in which names fail over.
 pub(crate) const REGIONS: [&str; 3] = ["fra", "iad", "sin"];
 
-/// Endpoints of each region in each of the two pools.
+/// Number of endpoints per region in each of the two pools.
 pub(crate) const PER_REGION: usize = 2;
 
-/// All endpoints: those of `web`, which speak HTTP, then those of `shop`, which speak HTTPS.
+/// Total number of endpoints. The first half belongs to the HTTP pool `web`, the second half to the HTTPS pool `shop`.
 pub(crate) const ENDPOINTS: usize = 2 * REGIONS.len() * PER_REGION;
 
 pub(crate) const POOLS: [&str; 2] = ["web", "shop"];
 
-/// How long a verdict that turned down is held there at first, and at most, ms.
+/// Initial hold-down time of an endpoint that has failed, in ms. The next constant is the maximum hold-down time.
 pub(crate) const COOLDOWN_MS: u64 = 2_000;
 pub(crate) const HOLD_MS: u64 = 10_000;
 
-/// A name that is asked for: what it is called, its pool, its policy.
+/// A steered name that the trial queries, with its pool and policy.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Name {
     pub(crate) name: &'static str,
@@ -46,18 +46,18 @@ pub(crate) const NAMES: [Name; 4] = [
     Name { name: "pay.shop.example.", pool: 1, policy: "first-fra" },
 ];
 
-/// What everybody uses beside the nodes themselves.
+/// The hosts, mock endpoints and clients that all threads of the trial share.
 pub(crate) struct Stage {
     pub(crate) hosts: Arc<Hosts>,
     pub(crate) servers: Vec<Server>,
     pub(crate) apis: Vec<Api>,
-    /// `gslbctl`, each of which asks another node first.
+    /// One `gslbctl` context per node, each listing that node first.
     pub(crate) operators: Vec<Operator>,
     pub(crate) dns: Vec<SocketAddr>,
 }
 
 impl Stage {
-    /// Forms the cluster, starts the endpoints, and waits until all nodes find all of them up.
+    /// Forms the cluster, starts the endpoints, and waits until all nodes report all endpoints as up.
     pub(crate) fn set(runtime: &Handle) -> (Cluster, Self) {
         let hosts = Arc::new(Hosts::new(NODES));
         let certificates = Certificates::make();
@@ -80,7 +80,8 @@ impl Stage {
         (cluster, stage)
     }
 
-    /// Waits until every node tells that all probing nodes find every endpoint up, and nothing is out.
+    /// Waits until every node reports that every endpoint is up with the votes of all nodes, and that none is drained
+    /// or forced down.
     pub(crate) fn wait_until_well(&self) {
         for api in &self.apis {
             wait::until("every node to find every endpoint up", || {
@@ -105,12 +106,12 @@ pub(crate) fn id_of(endpoint: usize) -> String {
     format!("{pool}-{}-{}", REGIONS[region_of(endpoint)], endpoint % PER_REGION)
 }
 
-/// The address by which an endpoint is given out.
+/// Returns the address of an endpoint in DNS answers.
 pub(crate) fn address_of(endpoint: usize) -> String {
     format!("198.51.100.{}", endpoint + 1)
 }
 
-/// The addresses of the endpoints that are so.
+/// Returns the addresses of the endpoints that satisfy `predicate`.
 pub(crate) fn addresses(fits: impl Fn(usize) -> bool) -> Vec<String> {
     (0..ENDPOINTS).filter(|endpoint| fits(*endpoint)).map(address_of).collect()
 }

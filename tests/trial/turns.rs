@@ -1,4 +1,4 @@
-//! Turns of agreed health against the faults that explain them.
+//! Checks that every transition of committed health is explained by an injected fault.
 
 use crate::board::{Board, Cause, Span, lock};
 use crate::plan::Kind;
@@ -8,24 +8,27 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Between two looks.
+/// Minimum interval between two requests for the list of transitions.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// How long a fault explains that agreed health turns down behind its end, ms: the last probe may have
-/// seen it, and what it saw have waited for a new leader.
+/// Time after the end of a fault during which it still explains a transition to down, in ms. The last probe may have
+/// seen the fault, and its report may have waited for a new leader.
 const LATE_MS: u64 = 8_000;
 
-/// A fault that all see for so long must have turned agreed health, ms, also if the leader dies meanwhile.
+/// Duration after which a fault that affects all nodes must have changed the committed health, in ms, even if the
+/// leader dies meanwhile.
 const NOTICED_MS: u64 = 6_000;
 
-/// Most turns that a fault explains: down and up again.
+/// Maximum number of transitions that one fault explains: down, and up again.
 const OF_ONE: usize = 2;
-/// Of one that flaps: nodes that see it a little apart may turn what is agreed once more.
+/// Additional transitions allowed for a flapping endpoint. Nodes see each flap at slightly different times, which can
+/// cause one more cycle.
 const OF_FLAPPING: usize = 2;
-/// Of one that hits everything: the brake may take back what fell first, and let it go at its end.
+/// Maximum number of transitions that a failure of all endpoints explains. The mass-failure brake may revert the first
+/// failures, and apply them again when it is released.
 const OF_EVERYTHING: usize = 6;
 
-/// What the brake calls its turns.
+/// The text in a transition's reason that marks it as caused by the mass-failure brake.
 const BRAKE: &str = "the brake";
 
 #[derive(Default)]
@@ -42,7 +45,7 @@ struct Turn {
 }
 
 impl Turns {
-    /// Takes down what is new, and judges it.
+    /// Fetches the transitions from a node, and records and checks the new ones.
     pub(crate) fn look(&mut self, stage: &Stage, board: &Board, node: usize) {
         if self.looked.is_some_and(|at| at.elapsed() < PAUSE) {
             return;
@@ -89,7 +92,8 @@ impl Turns {
         }
     }
 
-    /// Judges the whole run: how often each endpoint turned, and whether what died was noticed.
+    /// Checks the whole run: how often each endpoint changed its health, and whether every lasting failure was
+    /// detected.
     pub(crate) fn finish(&self, board: &Board) {
         let causes = lock(&board.causes).clone();
         for endpoint in 0..ENDPOINTS {
@@ -99,7 +103,8 @@ impl Turns {
             let by_brake = of.iter().filter(|turn| turn.reason.contains(BRAKE)).count();
             let explained: usize =
                 causes.iter().filter(|cause| cause.endpoint == endpoint).map(explains).sum();
-            // The first verdict is a turn too; what the brake takes back turns once more behind it.
+            // The first verdict also counts as a transition. An endpoint that the brake has reverted changes once more
+            // afterwards.
             let most = 1 + explained + 2 * by_brake + OF_ONE * lock(&board.stalls_ms).len();
             if of.len() > most {
                 board.breaks(format!("{id} turned {} times, {most} at most: {of:?}", of.len()));
@@ -111,12 +116,12 @@ impl Turns {
     }
 }
 
-/// Whether agreed health turned down by a fault that is so long and plain that it must.
+/// Checks that a fault caused a transition to down, if it was long and clear enough that it must have.
 fn was_noticed(board: &Board, cause: &Cause, turns: &[&Turn]) {
     let Span { from_ms, to_ms: Some(to_ms) } = cause.span else { return };
     let is_plain = cause.by_all && !matches!(cause.kind, Kind::Slower | Kind::Flapping);
     let seen = from_ms..=to_ms + scaled_count(LATE_MS);
-    // Frozen verdicts do not turn down.
+    // The mass-failure brake freezes verdicts, so no transition is required while it is active.
     let braked = lock(&board.frozen_ms).iter().any(|at| seen.contains(at));
     if !is_plain || braked || to_ms - from_ms < NOTICED_MS {
         return;
@@ -138,7 +143,8 @@ fn explains(cause: &Cause) -> usize {
     }
 }
 
-/// How often an endpoint that flaps falls at most: each time it is held down twice as long.
+/// Returns the maximum number of times that a flapping endpoint goes down during `span`. Its hold-down time doubles
+/// each time.
 fn falls(span: Span) -> usize {
     let lasted_ms = span.to_ms.unwrap_or(span.from_ms).saturating_sub(span.from_ms);
     let holds = (0..).map(|fall| (COOLDOWN_MS << fall.min(8)).min(HOLD_MS));

@@ -1,11 +1,11 @@
-//! Which revision a node serves, from its own mouth.
+//! Tracks the revision that a node serves, as reported by the node's own API.
 
 use crate::board::Board;
 use crate::revision::served_after;
 use crate::stage::Stage;
 use std::time::Duration;
 
-/// After a node did not answer.
+/// Pause before retrying when a node is down or has not answered.
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) fn run(stage: &Stage, board: &Board, node: usize) {

@@ -1,4 +1,4 @@
-//! Reports that it goes on, and when this process stood still itself.
+//! Prints the trial's progress, and detects pauses of the test process itself.
 
 use crate::board::{Board, lock};
 use crate::server::Server;
@@ -9,11 +9,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const BEAT: Duration = Duration::from_millis(50);
 
-/// A beat that takes so long was held up: the endpoints are threads of this process, and answered late or
-/// nothing then.
+/// Delay of a tick that counts as a pause of the test process. The mock endpoints are threads of this process, so they
+/// answer late or not at all during a pause.
 const LATE: Duration = Duration::from_millis(500);
 
-/// How often it is told that the run goes on.
+/// Interval between progress messages.
 const TOLD: Duration = Duration::from_secs(60);
 
 pub(crate) fn run(board: &Board, length_ms: u64) {
@@ -21,7 +21,7 @@ pub(crate) fn run(board: &Board, length_ms: u64) {
     let (mut last, mut told) = (Instant::now(), Instant::now());
     while !board.is_over() {
         std::thread::park_timeout(BEAT);
-        // As a probe does it.
+        // Make a request like a probe does, so that a pause of the server threads is detected too.
         let _ = fetch(well.address());
         if last.elapsed() > BEAT + LATE {
             board.tally.note("pause of the trial itself");
@@ -32,14 +32,15 @@ pub(crate) fn run(board: &Board, length_ms: u64) {
         if told.elapsed() >= TOLD {
             told = last;
             let (at, planned) = (board.elapsed_ms() / 60_000, length_ms.div_ceil(60_000));
-            // Elections and restarts take longer than planned, and everything planned happens.
+            // A run can exceed its planned duration, because slow elections and restarts delay events and no event is
+            // skipped.
             let late = if at > planned { ", what is late is still to come" } else { "" };
             eprintln!("{at} minutes of {planned}: nothing is broken{late}");
         }
     }
 }
 
-/// Asks an endpoint that is well, and reads its answer.
+/// Sends a request to a healthy endpoint, and reads the response.
 fn fetch(address: SocketAddr) -> std::io::Result<()> {
     let mut stream = TcpStream::connect(address)?;
     stream.write_all(b"GET / HTTP/1.1\r\nhost: well\r\n\r\n")?;

@@ -1,10 +1,10 @@
-//! A made-up database of the size of GeoLite2-City.
+//! Generates a synthetic GeoIP database of the size of GeoLite2-City.
 
 use mmdb_writer::ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use mmdb_writer::{Value, Writer};
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-/// Position number `n` of the made-up database.
+/// Returns the record of the `n`th location in the synthetic database.
 fn position(n: u32) -> Value {
     let location = Value::map([
         ("latitude", Value::from(f64::from(n % 1700) / 10.0 - 85.0)),
@@ -18,13 +18,13 @@ fn position(n: u32) -> Value {
     Value::map([("city", city), ("country", country), ("location", location)])
 }
 
-/// 3.5 M networks of IPv4, 2 M of IPv6, 100,000 positions.
+/// Generates a database with 3.5 M IPv4 networks, 2 M IPv6 networks and 100,000 locations.
 pub(crate) fn city() -> Vec<u8> {
     let positions: Vec<Value> = (0..28 * 3600).map(position).collect();
     let mut writer = Writer::builder("Made-up City").build();
     let mut insert = |net: IpNet, n: u32| {
-        // Sixteen neighbours are other cities of one country and longitude, as address space is
-        // given out.
+        // Each group of 16 adjacent networks maps to different cities with the same country and longitude, to resemble
+        // real address allocation.
         let place = (n / 16).wrapping_mul(2_654_435_761) as usize + n as usize % 16 * 3600;
         let value = positions.get(place % positions.len());
         if let Some(value) = value {

@@ -1,26 +1,26 @@
-//! The narrowest of a set of prefixes around each address.
+//! Longest-prefix matching over a set of client networks.
 
 use crate::address::prefix::Prefix;
 use crate::address::runs::Runs;
 use crate::overlay::{OverlayError, stack, v6_key};
 use std::net::IpAddr;
 
-/// A set of client networks, which may be nested; immutable.
+/// An immutable set of client networks, which may be nested.
 #[derive(Clone, Debug)]
 pub struct NetworkTable {
     prefixes: Vec<Prefix>,
-    /// Numbers of prefixes, from 1; 0 is outside all of them.
+    /// Prefix numbers by address, starting at 1. The number 0 marks addresses outside all prefixes.
     pub(crate) v4: Runs<u32, u32>,
     pub(crate) v6: Runs<u64, u32>,
 }
 
 impl NetworkTable {
-    /// Builds the table. Leaves out prefixes that no table can hold ([`OverlayError::of`]).
+    /// Builds the table, skipping unsupported prefixes (see [`OverlayError::of`]).
     #[must_use]
     pub fn new(prefixes: impl IntoIterator<Item = Prefix>) -> Self {
         let can_be_held = |prefix: &Prefix| OverlayError::of(*prefix).is_none();
         let mut prefixes: Vec<Prefix> = prefixes.into_iter().filter(can_be_held).collect();
-        // Wider prefixes sort before those inside them.
+        // A wider prefix sorts before the prefixes that it contains.
         prefixes.sort_by_key(|prefix| (prefix.address(), prefix.length()));
         prefixes.dedup();
         let (mut v4, mut v6) = (Vec::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! An address prefix, as used in place data, client subnets and scopes.
+//! IP address prefixes, as used in GeoIP data, client subnets and ECS scopes.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -13,20 +13,20 @@ pub struct Prefix {
     length: u8,
 }
 
-/// Why a text is no prefix.
+/// An error from parsing a prefix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PrefixError {
-    /// Not `ADDRESS/LENGTH`.
+    /// The text does not have the form `ADDRESS/LENGTH`.
     Syntax,
     /// The length is over 32 (IPv4) or 128 (IPv6).
     Length,
-    /// Bits are set past the length; holds what was probably meant.
+    /// Bits are set past the prefix length. Contains the prefix with those bits cleared.
     HostBits(Prefix),
 }
 
 impl Prefix {
-    /// The prefix of `length` bits that holds `address`; `None` if the length is too large for the
-    /// family.
+    /// Returns the prefix of `length` bits that contains `address`, or `None` if the length is too large for the
+    /// address family.
     #[must_use]
     pub fn containing(address: IpAddr, length: u8) -> Option<Self> {
         let address = match address {
@@ -43,25 +43,25 @@ impl Prefix {
         Some(Self { address, length })
     }
 
-    /// The prefix of `address` alone.
+    /// Returns the /32 or /128 prefix that contains only `address`.
     #[must_use]
     pub fn host(address: IpAddr) -> Self {
         Self { address, length: if address.is_ipv4() { 32 } else { 128 } }
     }
 
-    /// The network address.
+    /// Returns the network address.
     #[must_use]
     pub fn address(self) -> IpAddr {
         self.address
     }
 
-    /// The number of leading bits that are fixed.
+    /// Returns the prefix length in bits.
     #[must_use]
     pub fn length(self) -> u8 {
         self.length
     }
 
-    /// Whether `address` is of the same family and lies inside.
+    /// Returns whether the prefix contains `address`. An address of the other family is never contained.
     #[must_use]
     pub fn contains(self, address: IpAddr) -> bool {
         Self::containing(address, self.length).is_some_and(|p| p == self)

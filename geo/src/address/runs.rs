@@ -1,15 +1,15 @@
-//! Sorted runs: the one form in which address space is held, merged and searched.
+//! Sorted address ranges ("runs"), the data structure in which all tables are stored, merged and searched.
 
-/// An address, or its leading bits, as an integer that runs are sorted by.
+/// An address, or its leading bits, as an integer by which ranges are sorted.
 pub(crate) trait Key: Copy + Ord + std::fmt::Debug {
-    /// Bits of the key: 32 of an IPv4 address, the top 64 of an IPv6 address.
+    /// Width of the key in bits: 32 for an IPv4 address, 64 for the top half of an IPv6 address.
     const BITS: u8;
 
     fn number(self) -> u64;
-    /// The key of a number that fits.
+    /// Converts a number to a key. The number must fit in the key's width.
     fn of(number: u64) -> Self;
 
-    /// The number of leading bits that both keys share.
+    /// Returns the number of leading bits that both keys share.
     fn common(self, other: Self) -> u8 {
         (self.number() ^ other.number()).leading_zeros() as u8 - (64 - Self::BITS)
     }
@@ -48,17 +48,17 @@ impl Key for u64 {
     }
 }
 
-/// The last key of the block of `2^(BITS - length)` keys that holds `key`.
+/// Returns the last key of the aligned block of `2^(BITS - length)` keys that contains `key`.
 pub(crate) fn last_of_block<K: Key>(key: K, length: u8) -> K {
     let host_bits = u32::from(K::BITS.saturating_sub(length));
     let mask = 1u64.checked_shl(host_bits).unwrap_or(0).wrapping_sub(1);
     K::of(key.number() | mask)
 }
 
-/// A value for every key: each run goes from its start up to the next one's.
+/// Maps every key to a value. Each run extends from its start to the start of the next run.
 ///
-/// Invariants: the first start is zero, starts ascend strictly, neighbours differ in value, and
-/// there are as many values as starts.
+/// Invariants: the first start is zero, starts are strictly ascending, adjacent runs have different values, and there
+/// are as many values as starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Runs<K, V> {
     starts: Vec<K>,
@@ -70,8 +70,8 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         Self { starts: vec![K::of(0)], values: vec![value] }
     }
 
-    /// Gives all keys from `start` on `value`; calls come in ascending order, a second one at the
-    /// same start replaces the first.
+    /// Assigns `value` to all keys from `start` onwards. Calls must come in ascending order of `start`. A second call
+    /// with the same start replaces the first.
     pub(crate) fn push(&mut self, start: K, value: V) {
         if self.starts.len() > 1 && self.starts.last() == Some(&start) {
             self.starts.pop();
@@ -88,8 +88,8 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         }
     }
 
-    /// Gives the block of `2^(BITS - length)` keys from `first` on `value`, and what comes behind it `behind`, until
-    /// that is given a value too.
+    /// Assigns `value` to the block of `2^(BITS - length)` keys that starts at `first`. Keys after the block get
+    /// `value_after` until a later call overwrites them.
     pub(crate) fn push_block(&mut self, first: K, length: u8, value: V, behind: V) {
         self.push(first, value);
         if let Some(next) = last_of_block(first, length).after() {
@@ -109,7 +109,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         self.values.get(index).copied()
     }
 
-    /// Every run: first key, last key, value.
+    /// Iterates over the runs as (first key, last key, value).
     pub(crate) fn iter(&self) -> impl Iterator<Item = (K, K, V)> + '_ {
         let ends = self.starts.iter().skip(1).map(|next| next.before());
         let ends = ends.chain(std::iter::once(None));
@@ -120,12 +120,12 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
             .map(|((start, end), value)| (*start, end.unwrap_or(last_of_block(*start, 0)), *value))
     }
 
-    /// The number of the run that holds `key`.
+    /// Returns the index of the run that contains `key`.
     pub(crate) fn find(&self, key: K) -> usize {
         self.starts.partition_point(|start| *start <= key).saturating_sub(1)
     }
 
-    /// The length of the widest aligned block around `key` that lies inside of run number `index`.
+    /// Returns the prefix length of the widest aligned block around `key` that fits within the run at `index`.
     pub(crate) fn block_length(&self, index: usize, key: K) -> u8 {
         let below = self.starts.get(index).and_then(|start| start.before());
         let above = self.starts.get(index + 1);
@@ -134,7 +134,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         below.max(above)
     }
 
-    /// The same runs with each value changed, and neighbours that became equal merged.
+    /// Maps the value of each run, and merges adjacent runs that become equal.
     pub(crate) fn map<W: Copy + PartialEq>(&self, mut change: impl FnMut(V) -> W) -> Runs<K, W> {
         let mut out = Runs { starts: Vec::new(), values: Vec::new() };
         for (start, value) in self.starts.iter().zip(&self.values) {
@@ -143,7 +143,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         out
     }
 
-    /// The runs of both laid over each other, with `join` of both values.
+    /// Combines two tables key by key, calling `join` on each pair of overlapping values.
     pub(crate) fn zip<B, W>(&self, over: &Runs<K, B>, mut join: impl FnMut(V, B) -> W) -> Runs<K, W>
     where
         B: Copy + PartialEq,
@@ -166,7 +166,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         out
     }
 
-    /// The first key of the widest run whose value is wanted.
+    /// Returns the first key of the widest run whose value satisfies the predicate.
     pub(crate) fn widest(&self, is_wanted: impl Fn(V) -> bool) -> Option<K> {
         let wanted = self.iter().filter(|(.., value)| is_wanted(*value));
         let widest = wanted.max_by_key(|(first, last, _)| last.number() - first.number());
@@ -184,7 +184,8 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
 }
 
 impl<K: Key> Runs<K, bool> {
-    /// Whether a key lies in one of these blocks: the first key and the length of each, in order.
+    /// Builds a table that is `true` for the keys inside `blocks`. Each block is a first key and a prefix length, in
+    /// ascending order.
     pub(crate) fn of_blocks(blocks: &[(K, u8)]) -> Self {
         let mut runs = Self::whole(false);
         blocks.iter().for_each(|(first, length)| runs.push_block(*first, *length, true, false));

@@ -2,35 +2,34 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-/// Where in an address of such a space the IPv4 address lies.
+/// An IPv4 address that is embedded in an IPv6 address, and its bit position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Embedded {
     pub(crate) host: Ipv4Addr,
-    /// The bits before the IPv4 address: what an IPv4 prefix length grows by when told in IPv6.
+    /// Number of bits before the IPv4 address. Adding it to an IPv4 prefix length gives the IPv6 prefix length.
     offset: u8,
-    /// The length of the space's prefix; in Teredo there are other bits between it and the IPv4
-    /// address.
+    /// Prefix length of the special IPv6 range. In Teredo, other bits separate this prefix from the IPv4 address.
     space: u8,
 }
 
 impl Embedded {
-    /// The length in IPv6 of the prefix of length `v4_length` around the host: all of IPv4 is all
-    /// of the space.
+    /// Converts the length of an IPv4 prefix around the embedded address to an IPv6 prefix length. Length 0 maps to the
+    /// whole special range.
     pub(crate) fn length(self, v4_length: u8) -> u8 {
         if v4_length == 0 { self.space } else { self.offset + v4_length }
     }
 }
 
-/// The spaces as (first address, length): v4-mapped (RFC 4291 2.5.5.2), NAT64 (RFC 6052 2.1),
-/// Teredo (RFC 4380) and 6to4 (RFC 3056).
+/// The IPv6 ranges that embed IPv4 addresses, as (first address, prefix length): IPv4-mapped (RFC 4291 2.5.5.2), NAT64
+/// (RFC 6052 2.1), Teredo (RFC 4380) and 6to4 (RFC 3056).
 pub(crate) const SPACES: [(u128, u8); 4] =
     [(0xFFFF_0000_0000, 96), (0x0064_FF9B << 96, 96), (0x2001_0000 << 96, 32), (0x2002 << 112, 16)];
 
-/// The IPv4 host that `address` stands for, if it lies in one of the spaces.
+/// Extracts the IPv4 address embedded in `address`. Returns `None` if the address is outside the special ranges.
 pub(crate) fn embedded(address: Ipv6Addr) -> Option<Embedded> {
     let bits = address.to_bits();
     let top = (bits >> 112) as u16;
-    // Nearly every address leaves here: all spaces lie in these four /16.
+    // Fast path for nearly all addresses: every special range is inside one of these four /16 prefixes.
     if !matches!(top, 0 | 0x0064 | 0x2001 | 0x2002) {
         return None;
     }
@@ -46,14 +45,14 @@ pub(crate) fn embedded(address: Ipv6Addr) -> Option<Embedded> {
     Some(Embedded { host: Ipv4Addr::from_bits(host), offset, space })
 }
 
-/// The shortest length of a prefix around `address`, itself in none of the spaces, that reaches
-/// into none of them.
+/// Returns the length of the shortest prefix around `address` that overlaps no IPv4-embedding range. The address itself
+/// must be outside those ranges.
 pub(crate) fn shortest_length_outside(address: Ipv6Addr) -> u8 {
     let common = |(first, _): &(u128, u8)| (first ^ address.to_bits()).leading_zeros() as u8;
     SPACES.iter().map(common).max().map_or(0, |shared| shared + 1)
 }
 
-/// RFC 1918, shared (RFC 6598), loopback and link-local space: first address and length.
+/// The RFC 1918, shared (RFC 6598), loopback and link-local ranges, each as first address and prefix length.
 pub(crate) const PRIVATE_V4: [(u32, u8); 6] = [
     (0x0A00_0000, 8),
     (0x6440_0000, 10),
@@ -63,7 +62,7 @@ pub(crate) const PRIVATE_V4: [(u32, u8); 6] = [
     (0xC0A8_0000, 16),
 ];
 
-/// Unique local (RFC 4193) and link-local space, by the top 64 bits.
+/// The unique local (RFC 4193) and link-local ranges, each as the top 64 address bits and prefix length.
 pub(crate) const PRIVATE_V6: [(u64, u8); 2] = [(0xFC00 << 48, 7), (0xFE80 << 48, 10)];
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The country table that ships in the executable, for a node without place data of its own.
+//! The IP-to-country table that is embedded in the binary, for nodes without a GeoIP database.
 
 use crate::address::runs::{Key, Runs};
 use crate::database::edition::{Edition, EditionId};
@@ -10,15 +10,15 @@ use flate2::read::GzDecoder;
 use std::io::Read;
 use std::sync::LazyLock;
 
-/// Ranges of IPv4 in units of /24; see `data/README.md` for origin and format.
+/// IPv4 ranges in units of /24. See `data/README.md` for the origin and format.
 const V4: &[u8] = include_bytes!("../../data/nro-country-v4.delta.csv.gz");
-/// Ranges of IPv6 in units of /48.
+/// IPv6 ranges in units of /48.
 const V6: &[u8] = include_bytes!("../../data/nro-country-v6.delta.csv.gz");
 
-/// When the data was compiled: 2026-06-17.
+/// Build date of the embedded data (2026-06-17), in seconds since the Unix epoch.
 const BUILD_EPOCH_S: u64 = 1_781_654_400;
 
-/// What the table is called wherever it is shown.
+/// Display name of the built-in table.
 pub const LABEL: &str = "built-in, coarse: country of registration (NRO)";
 
 #[expect(clippy::expect_used, reason = "the data is part of the executable; a test reads it all")]
@@ -37,7 +37,7 @@ fn unpack() -> Result<Places, LoadFault> {
     Ok(Places::assemble(&interner, &v4, &v6))
 }
 
-/// The ranges of one file, whose units are `2^unit_bits` keys.
+/// Decompresses and parses one range file. Each unit in the file covers `2^unit_bits` keys.
 fn ranges<K: Key>(
     packed: &[u8],
     unit_bits: u8,
@@ -47,7 +47,7 @@ fn ranges<K: Key>(
     GzDecoder::new(packed).read_to_end(&mut text).map_err(LoadFault::Read)?;
     let mut runs = Runs::whole(0);
     let mut at: u64 = 0;
-    // Numbers of places by the two letters of the code: no hashing for each of 200,000 lines.
+    // Location numbers indexed by the two-letter country code, which avoids hashing for each of the 200,000 lines.
     let mut numbers = vec![0u32; 1 << 16];
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         let bad = || LoadFault::Format(format!("line \"{}\"", String::from_utf8_lossy(line)));
@@ -71,8 +71,8 @@ fn ranges<K: Key>(
     Ok(runs)
 }
 
-/// One line, `gap,len,CC` with hexadecimal numbers, behind `at`: first unit, unit behind the last,
-/// country code.
+/// Parses a `gap,len,CC` line, whose numbers are hexadecimal and whose gap counts from `previous_end`. Returns the
+/// first unit, the exclusive end and the country code.
 fn range(line: &[u8], at: u64) -> Option<(u64, u64, [u8; 2])> {
     let mut fields = line.split(|byte| *byte == b',');
     let mut number = || {

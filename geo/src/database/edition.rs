@@ -1,10 +1,10 @@
-//! Which place data a table was made from: what nodes compare to see that they decide by the same
+//! Identifies the GeoIP data that a table was built from. Nodes compare editions to check that they steer by the same
 //! data.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A hash of content, to compare editions with; it guards against mix-ups, not against forgers.
+/// A content hash for comparing GeoIP editions. It detects accidental differences and is not cryptographically secure.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize,
 )]
@@ -12,10 +12,10 @@ use std::fmt;
 pub struct EditionId(u128);
 
 impl EditionId {
-    /// This id with `bytes` added; the order counts, and the bounds between additions too.
+    /// Returns this ID with `bytes` hashed in. The result depends on the order of the inputs and on their boundaries.
     ///
-    /// FNV-1a over 64-bit words with a rotation: each step is a bijection of the state, so contents
-    /// of one length that differ in one word never meet.
+    /// The hash is FNV-1a over 64-bit words, with a rotation. Each step is a bijection of the state, so inputs of equal
+    /// length that differ in one word never collide.
     #[must_use]
     pub fn with(self, bytes: &[u8]) -> Self {
         const PRIME: u128 = (1 << 88) + 0x13B;
@@ -52,14 +52,14 @@ impl TryFrom<String> for EditionId {
     }
 }
 
-/// Identity, age and name of a table's data.
+/// The ID, build time and display name of a table's GeoIP data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edition {
-    /// Equal ids mean equal data.
+    /// Hash of the data. Editions with equal IDs have equal data.
     pub id: EditionId,
-    /// When the oldest of the data was built, in seconds since 1970; 0 if there is none.
+    /// Build time of the oldest source, in seconds since the Unix epoch. 0 if there is no data.
     pub build_epoch_s: u64,
-    /// What it is, for a person.
+    /// Human-readable description of the data.
     pub label: String,
 }
 

@@ -12,22 +12,22 @@ use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
-/// The largest file that is taken: ten times the largest one on the market.
+/// Maximum size of a GeoIP file, ten times the size of the largest commercial database.
 pub const MAX_FILE_BYTES: u64 = 1 << 30;
 
-/// The format puts the metadata within this many bytes of the end of a file.
+/// The MaxMind DB format stores the metadata within this many bytes of the end of the file.
 const METADATA_BYTES_MAX: u64 = 128 << 10;
 
 impl PlaceTable {
     /// Loads MaxMind DB files (City, Country, ASN, Enterprise and the like) into one table.
     ///
-    /// The first file's word counts; later ones only fill in what is missing, and of places only
-    /// where they agree. Files are read into memory, never mapped: one that is overwritten in place
-    /// can do no harm.
+    /// The first file takes precedence. Later files only fill in missing fields, and their geographic fields are used
+    /// only if they do not contradict earlier files. Files are read into memory rather than memory-mapped, so
+    /// overwriting a file in place is safe.
     ///
     /// # Errors
     ///
-    /// The first file that cannot be read or is not sound throughout; nothing is taken from it.
+    /// Fails on the first file that is unreadable or corrupt in any part. No data from that file is used.
     pub fn load<P: AsRef<Path>>(files: &[P]) -> Result<Self, LoadError> {
         let mut loader = Loader::new();
         for path in files {
@@ -40,11 +40,11 @@ impl PlaceTable {
         Ok(loader.finish())
     }
 
-    /// As [`PlaceTable::load`], from the content of files: name and bytes of each.
+    /// Like [`PlaceTable::load`], but takes the name and contents of each file.
     ///
     /// # Errors
     ///
-    /// The first file that is not sound throughout.
+    /// Fails on the first file that is corrupt in any part.
     pub fn from_bytes(files: &[(&str, &[u8])]) -> Result<Self, LoadError> {
         let mut loader = Loader::new();
         for (file, bytes) in files {
@@ -55,10 +55,11 @@ impl PlaceTable {
     }
 }
 
-/// Reads a file. One that is too large, or large and no MaxMind DB file, is refused without reading it.
+/// Reads a GeoIP file. Rejects an oversized file, or a large file that is not in MaxMind DB format, without reading all
+/// of it.
 fn read_file(path: &Path) -> Result<Vec<u8>, LoadFault> {
     let mut file = File::open(path).map_err(LoadFault::Read)?;
-    // A pipe has the length 0.
+    // A pipe reports a length of 0.
     let length = file.metadata().map_err(LoadFault::Read)?.len();
     if length > MAX_FILE_BYTES {
         return Err(LoadFault::TooLarge(MAX_FILE_BYTES));
@@ -81,7 +82,7 @@ fn read_file(path: &Path) -> Result<Vec<u8>, LoadFault> {
     Ok(bytes)
 }
 
-/// Files as they are laid into each other.
+/// Accumulates the merged contents of several GeoIP files.
 struct Loader {
     interner: Interner,
     v4: Runs<u32, u32>,
@@ -103,7 +104,7 @@ impl Loader {
         }
     }
 
-    /// Takes in a file, below those before it.
+    /// Merges a file into the table, with lower precedence than the files added before.
     fn add(&mut self, name: &str, bytes: &[u8]) -> Result<(), LoadFault> {
         let layer = mmdb::read(bytes, &mut self.interner)?;
         if self.kinds.is_empty() {
@@ -134,7 +135,8 @@ impl Loader {
     }
 }
 
-/// Both runs as one, the first one's word first; `joined` keeps pairs that were met.
+/// Merges two range tables, with `first` taking precedence. `merged` caches the result for each pair of location
+/// numbers.
 fn merge<K: Key>(
     first: &Runs<K, u32>,
     later: &Runs<K, u32>,

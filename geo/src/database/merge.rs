@@ -1,9 +1,9 @@
-//! Merges what several sources have for one address into one place.
+//! Merges the data that several GeoIP sources have for one address into one location.
 
 use crate::location::place::Place;
 use std::collections::HashMap;
 
-/// Places by number, each held once; number 0 is the unknown place.
+/// Deduplicates locations and assigns a number to each. Number 0 is the unknown location.
 #[derive(Debug)]
 pub(crate) struct Interner {
     places: Vec<Place>,
@@ -33,10 +33,10 @@ impl Interner {
     }
 }
 
-/// `place` with what it lacks taken from `filler`.
+/// Returns `place` with its missing fields taken from `filler`.
 ///
-/// Geography is taken only from a source that agrees on what is already known: a city of another
-/// country would contradict.
+/// Geographic fields are copied only if `filler` agrees with the broader fields that are already set. This avoids, for
+/// example, a city in the wrong country.
 pub(crate) fn fill(place: &Place, filler: &Place) -> Place {
     let mut filled = place.clone();
     filled.asn = place.asn.or(filler.asn);
@@ -62,7 +62,7 @@ pub(crate) fn fill(place: &Place, filler: &Place) -> Place {
     filled
 }
 
-/// Whether two sources do not contradict each other.
+/// Returns whether two values are compatible, that is, equal or not both set.
 fn agrees<T: PartialEq>(known: &Option<T>, other: &Option<T>) -> bool {
     known.is_none() || other.is_none() || known == other
 }

@@ -1,4 +1,4 @@
-//! One MaxMind DB file, read whole into runs of places.
+//! Reads a whole MaxMind DB file into address ranges with their locations.
 
 use crate::address::runs::Runs;
 use crate::address::special::SPACES;
@@ -11,23 +11,23 @@ use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 
-/// Most names of fields that are told, and most characters of each.
+/// Limits on the number of field names in an error message, and on the characters of each name.
 const FIELDS_SHOWN: usize = 20;
 const FIELD_SHOWN: usize = 40;
 
 pub(crate) struct Layer {
-    /// Numbers of places by IPv4 address.
+    /// Location numbers, keyed by IPv4 address.
     pub(crate) v4: Runs<u32, u32>,
-    /// Numbers of places by the top 64 bits of an IPv6 address.
+    /// Location numbers, keyed by the top 64 bits of an IPv6 address.
     pub(crate) v6: Runs<u64, u32>,
-    /// When the file was built, in seconds since 1970.
+    /// Build time of the file, in seconds since the Unix epoch.
     pub(crate) build_epoch_s: u64,
     pub(crate) kind: String,
 }
 
 const METADATA_MARKER: &[u8] = b"\xab\xcd\xefMaxMind.com";
 
-/// Checks by its first and last bytes that a file can be a MaxMind DB file.
+/// Checks whether the first and last bytes of a file are plausible for a MaxMind DB file.
 pub(crate) fn check_ends(head: &[u8], tail: &[u8]) -> Result<(), LoadFault> {
     let reason = if head.starts_with(&[0x1f, 0x8b]) {
         "it is compressed: unpack it first (tar xzf, or gunzip)"
@@ -39,18 +39,18 @@ pub(crate) fn check_ends(head: &[u8], tail: &[u8]) -> Result<(), LoadFault> {
     Err(LoadFault::Format(reason.to_owned()))
 }
 
-/// Reads the content of a file; places go to `interner`.
+/// Parses the contents of a MaxMind DB file, and adds its locations to `interner`.
 pub(crate) fn read(bytes: &[u8], interner: &mut Interner) -> Result<Layer, LoadFault> {
     check_ends(bytes, bytes)?;
     let format = |error: MaxMindDbError| LoadFault::Format(error.to_string());
     let reader = Reader::from_source(bytes).map_err(format)?;
     let metadata = reader.metadata();
-    // A tree of n nodes has n + 1 leaves, and those of IPv4 are met once more from each special
-    // space. A corrupt tree, whose nodes lead to each other, runs out of steps.
+    // A tree of n nodes has n + 1 leaves, and the IPv4 leaves are visited again from each IPv6 range that embeds IPv4
+    // addresses. A corrupt tree with cycles exhausts this step limit.
     let mut steps_left = u64::from(metadata.node_count) * 8 + 1024;
     let mut walk =
         Walk { numbers: HashMap::new(), interner, v4: Runs::whole(0), v6: Runs::whole(0) };
-    // Leaves without a record are told too, so that each costs a step.
+    // Include leaves without a record, so that every leaf counts towards the step limit.
     let every_leaf =
         WithinOptions::default().include_networks_without_data().include_aliased_networks();
     for found in reader.networks(every_leaf).map_err(format)? {
@@ -63,13 +63,13 @@ pub(crate) fn read(bytes: &[u8], interner: &mut Interner) -> Result<Layer, LoadF
             fields(&reader).map_or_else(String::new, |names| format!(", its fields are {names}"));
         return Err(LoadFault::NoPlaces(format!("{:?}{fields}", metadata.database_type)));
     }
-    // Addresses in the special spaces are looked up as IPv4.
+    // Clear the IPv6 ranges that embed IPv4 addresses, because such addresses are looked up in the IPv4 table.
     let v6 = walk.v6.zip(&spaces(), |number, special| if special { 0 } else { number });
     let (build_epoch_s, kind) = (metadata.build_epoch, metadata.database_type.clone());
     Ok(Layer { v4: walk.v4, v6, build_epoch_s, kind })
 }
 
-/// What the fields of the first record are called, if there is one.
+/// Returns the field names of the first record as a comma-separated list, or `None` if there are none.
 fn fields(reader: &Reader<&[u8]>) -> Option<String> {
     let mut networks = reader.networks(WithinOptions::default()).ok()?;
     let first = networks.next()?.ok()?.decode::<BTreeMap<String, IgnoredAny>>().ok()??;
@@ -78,7 +78,7 @@ fn fields(reader: &Reader<&[u8]>) -> Option<String> {
     (!fields.is_empty()).then(|| fields.join(", "))
 }
 
-/// The special spaces, as far as the top 64 bits tell.
+/// Returns the IPv6 ranges that embed IPv4 addresses, truncated to the top 64 bits.
 fn spaces() -> Runs<u64, bool> {
     let mut blocks = SPACES.map(|(first, length)| ((first >> 64) as u64, length.min(64)));
     blocks.sort_unstable();
@@ -86,7 +86,7 @@ fn spaces() -> Runs<u64, bool> {
 }
 
 struct Walk<'a> {
-    /// Numbers of places by the offset of their record: equal offset, equal record.
+    /// Location numbers by record offset. Networks with the same offset share a record, which is decoded only once.
     numbers: HashMap<usize, u32>,
     interner: &'a mut Interner,
     v4: Runs<u32, u32>,
@@ -113,7 +113,8 @@ impl Walk<'_> {
             IpAddr::V4(first) => {
                 self.v4.push_block(first.to_bits(), network.prefix(), number, 0);
             }
-            // What is smaller than a key has the place of its first address.
+            // Keys are 64 bits wide, so a /64 that is split into smaller networks gets the location of its first
+            // address.
             IpAddr::V6(first) if first.to_bits() as u64 == 0 => {
                 let (key, length) = ((first.to_bits() >> 64) as u64, network.prefix().min(64));
                 self.v6.push_block(key, length, number, 0);

@@ -1,9 +1,9 @@
-//! Reads a place from a MaxMind DB record, in any of the schemas in use.
+//! Decodes a location from a MaxMind DB record, in any of the common schemas.
 //!
-//! Nested, as MaxMind and DB-IP write: `country.iso_code`, `location.latitude`, `subdivisions[0].iso_code`,
-//! `city.names.en`. Flat, as IPinfo, ip-location-db and tables of IP2Location have it: `country_code`, `lat`,
-//! `region_code`, `city_name`, with numbers as texts. Told apart by field, as the type in the metadata says nothing
-//! of the schema.
+//! MaxMind and DB-IP use nested fields: `country.iso_code`, `location.latitude`, `subdivisions[0].iso_code`,
+//! `city.names.en`. IPinfo, ip-location-db and IP2Location use flat fields, with numbers stored as strings:
+//! `country_code`, `lat`, `region_code`, `city_name`. The decoder goes by field names, because the database type in the
+//! metadata does not identify the schema.
 
 use crate::location::place::{Country, Place};
 use crate::location::point::Point;
@@ -12,19 +12,20 @@ use serde::de::{
 };
 use std::fmt;
 
-/// Locations that may be off by more are the middle of a country, not a position.
+/// Largest accepted accuracy radius. Coordinates with a larger radius mark the middle of a country rather than a real
+/// position.
 const MAX_LOCATION_RADIUS_KM: f64 = 500.0;
 
-/// A record, or a part of it: the fields that are understood, wherever they stand.
+/// The recognised fields of a database record or of a value nested in a record.
 #[derive(Debug, Default)]
 pub(crate) struct Record<'a> {
-    /// The value itself, where it is a text.
+    /// The value itself, if it is a string.
     text: Option<&'a str>,
-    /// The value itself, where it is a number.
+    /// The value itself, if it is a number.
     number: Option<f64>,
-    /// `iso_code` or `code`.
+    /// The `iso_code` or `code` field.
     code: Option<&'a str>,
-    /// `names.en`.
+    /// The English name, from the `names.en` field.
     name: Option<&'a str>,
     latitude: Option<f64>,
     longitude: Option<f64>,
@@ -38,19 +39,19 @@ pub(crate) struct Record<'a> {
 }
 
 impl<'a> Record<'a> {
-    /// The place that the record tells; the country and what derives from it as given.
+    /// Converts the record to a location, without deriving the continent or coordinates from the country.
     pub(crate) fn place(&self) -> Place {
         let country = |code: Option<&str>| {
             let code = code.filter(|c| !c.eq_ignore_ascii_case("ZZ"))?;
-            // Tables of people's own making have names, or codes of three letters.
+            // Custom databases may use country names or three-letter codes.
             code.parse().ok().or_else(|| Country::meant_by(code))
         };
         let radius = self.accuracy_radius.unwrap_or(0.0);
         let point = self.latitude.zip(self.longitude).filter(|_| radius <= MAX_LOCATION_RADIUS_KM);
-        // No one lives at 0, 0: some writers put it where they know nothing.
+        // Nobody lives at 0, 0. Some databases use these coordinates for an unknown position.
         let point = point.filter(|point| *point != (0.0, 0.0));
         let location = point.and_then(|(lat, lon)| Point::from_degrees(lat, lon));
-        // IP2Location writes a hyphen where it knows nothing.
+        // IP2Location uses a hyphen for unknown values.
         let city = self.city.filter(|name| !matches!(*name, "" | "-"));
         Place {
             continent: self.continent.and_then(|code| code.parse().ok()),
@@ -63,7 +64,7 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Takes in one field, by its usual name.
+    /// Stores the value of one recognised field.
     fn take(&mut self, field: Field, value: &Self) {
         match field {
             Field::Code => self.code = value.text,
@@ -82,7 +83,7 @@ impl<'a> Record<'a> {
             Field::Continent => self.continent = value.code_or_text(self.continent),
             Field::Country => self.country = value.code_or_text(self.country).or(value.text),
             Field::RegisteredCountry => self.registered_country = value.code,
-            // Of these only codes are understood, of which the country may be a part: US-WA.
+            // Only subdivision codes are recognised, not names. A code may have a country prefix, as in US-WA.
             Field::Subdivision => {
                 let code = value.code.or(value.text);
                 self.subdivision = code.map(|code| code.rsplit('-').next().unwrap_or(code));
@@ -91,13 +92,13 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// A number, as such or as text.
+    /// Returns the value as a number, parsing it if it is a string.
     fn number(&self) -> Option<f64> {
-        // With a comma for the point, as half of the world writes it.
+        // Accept a decimal comma, which many locales use.
         self.number.or_else(|| self.text?.trim().replace(',', ".").parse().ok())
     }
 
-    /// Latitude and longitude of a part of their own, or of a text as "52.37,4.89".
+    /// Returns the latitude and longitude from a nested map, or from a string such as "52.37,4.89".
     fn degrees(&self) -> (Option<f64>, Option<f64>) {
         let pair = self.text.and_then(|text| text.split_once(','));
         let number = |text: &str| text.trim().parse().ok();
@@ -107,20 +108,20 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// The code of a nested part or of a flat field; `known` where this is no code, as a name
-    /// beside a code.
+    /// Returns the code from a nested map or a flat field. Returns `known` if the value is not a code, for example a
+    /// name field next to a code field.
     fn code_or_text(&self, known: Option<&'a str>) -> Option<&'a str> {
         self.code.or(self.text.filter(|text| text.len() == 2)).or(known)
     }
 
-    /// An AS number, as 64496 or "AS64496".
+    /// Returns the value as an AS number. Accepts both 64496 and "AS64496".
     fn asn_number(&self) -> Option<f64> {
         let digits = self.text.map(|text| text.strip_prefix("AS").unwrap_or(text));
         self.number.or_else(|| digits.and_then(|text| text.parse::<u32>().ok()).map(f64::from))
     }
 }
 
-/// What a field says, whatever its name.
+/// The meaning of a record field, independent of its name in a particular schema.
 #[derive(Clone, Copy)]
 enum Field {
     Code,
@@ -130,7 +131,7 @@ enum Field {
     Longitude,
     Radius,
     Asn,
-    /// A part that holds an AS number among others.
+    /// A nested map that contains an AS number among other fields.
     Network,
     Location,
     Continent,
@@ -141,9 +142,9 @@ enum Field {
 }
 
 impl Field {
-    /// The field of that name; `None` if it says nothing of use.
+    /// Returns the meaning of a field name, or `None` if the field is not used.
     fn of(name: &str) -> Option<Self> {
-        // Tables that were turned into such files keep the headings of their columns, as "Country Code".
+        // Databases converted from tables keep their column headings, such as "Country Code".
         let is_usual = |b: u8| !b.is_ascii_uppercase() && !matches!(b, b' ' | b'-');
         if !name.bytes().all(is_usual) {
             let usual = name.trim().to_ascii_lowercase().replace([' ', '-'], "_");
@@ -183,11 +184,11 @@ impl<'de> Deserialize<'de> for Record<'de> {
     }
 }
 
-/// Levels of nesting that are looked into: a record, `subdivisions`, its first element, `names`,
-/// and the text of `en`. It bounds the stack, however deep a corrupt file nests.
+/// Maximum nesting depth that is decoded: the record, `subdivisions`, its first element, `names`, and the `en` string.
+/// The limit bounds stack use on a corrupt, deeply nested file.
 const LEVELS: u8 = 5;
 
-/// Takes any value, and keeps what is understood.
+/// A serde visitor that accepts any value and keeps the recognised fields.
 struct RecordVisitor {
     levels: u8,
 }
@@ -253,7 +254,7 @@ impl<'de> Visitor<'de> for RecordVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut values: A) -> Result<Record<'de>, A::Error> {
-        // Of subdivisions the first is the widest: the one that ISO 3166-2 codes mean.
+        // The first subdivision in the list is the largest, and is the level that ISO 3166-2 codes refer to.
         let first = values.next_element_seed(self.inner())?.unwrap_or_default();
         while values.next_element::<IgnoredAny>()?.is_some() {}
         Ok(first)

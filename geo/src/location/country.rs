@@ -8,10 +8,11 @@ use std::sync::OnceLock;
 /// Population-weighted centres and radii; see `data/README.md`.
 const COUNTRIES: &str = include_str!("../../data/countries.csv");
 
-/// A centre with a wider spread than this says nothing about where a client is.
+/// Largest radius of a usable population centre. Beyond this radius, the centre is a poor estimate of a client's
+/// location.
 const MAX_CENTRE_RADIUS_KM: u16 = 2500;
 
-/// What people write for a country that its own row does not have: other codes and other names.
+/// Alternative country codes and names that the country table lacks, each with its ISO 3166-1 code.
 const ALSO: [(&str, &str); 34] = [
     ("UK", "GB"),
     ("EL", "GR"),
@@ -56,12 +57,12 @@ struct Row {
     centre: Option<(Point, u16)>,
 }
 
-/// All rows, parsed at the first use.
+/// Returns the country table, which is parsed on first use.
 fn rows() -> &'static HashMap<Country, Row> {
     static ROWS: OnceLock<HashMap<Country, Row>> = OnceLock::new();
     ROWS.get_or_init(|| {
         let mut rows: HashMap<_, _> = COUNTRIES.lines().filter_map(row).collect();
-        // Countries without towns, which the table of centres leaves out.
+        // Add the uninhabited territories, which the table of population centres omits.
         for (country, continent) in [("AQ", "AN"), ("BV", "AN"), ("HM", "AN"), ("UM", "OC")] {
             if let (Ok(country), Ok(continent)) = (country.parse(), continent.parse()) {
                 rows.entry(country).or_insert(Row { iso3: "", name: "", continent, centre: None });
@@ -71,7 +72,7 @@ fn rows() -> &'static HashMap<Country, Row> {
     })
 }
 
-/// One line: `iso2,iso3,name,continent,lat,lon,radius_km`, where only the name may hold commas.
+/// Parses a line of the form `iso2,iso3,name,continent,lat,lon,radius_km`. Only the name may contain commas.
 fn row(line: &'static str) -> Option<(Country, Row)> {
     let mut fields = line.splitn(3, ',');
     let (country, iso3) = (fields.next()?.parse().ok()?, fields.next()?);
@@ -87,32 +88,34 @@ fn row(line: &'static str) -> Option<(Country, Row)> {
 }
 
 impl Country {
-    /// Whether some country has this code, by ISO 3166-1 or in place data (XK, Kosovo).
+    /// Returns whether the code is assigned to a country, either by ISO 3166-1 or by GeoIP databases (XK for Kosovo).
     #[must_use]
     pub fn is_assigned(self) -> bool {
         rows().contains_key(&self)
     }
 
-    /// Its name in English; none for a few without inhabitants.
+    /// Returns the country's English name, or `None` for a few uninhabited territories.
     #[must_use]
     pub fn name(self) -> Option<&'static str> {
         rows().get(&self).map(|row| row.name).filter(|name| !name.is_empty())
     }
 
-    /// Where its people live, on average; none where they live too far apart for that to mean anything.
+    /// Returns the country's population centre, or `None` if the population is too spread out for a centre to be
+    /// useful.
     #[must_use]
     pub fn centre(self) -> Option<Point> {
         rows().get(&self)?.centre.map(|(centre, _)| centre)
     }
 
-    /// The country of a code in any letter case, or the one that is [meant](Self::meant_by).
+    /// Parses an assigned country code in any letter case, falling back to [`meant_by`](Self::meant_by) for names and
+    /// aliases.
     #[must_use]
     pub fn named(text: &str) -> Option<Self> {
         let code = text.to_ascii_uppercase().parse().ok();
         code.filter(|code: &Self| code.is_assigned()).or_else(|| Self::meant_by(text))
     }
 
-    /// The country that is meant by a name, a code of three letters, or another code that is in use, as `UK`.
+    /// Looks up a country by its name, its three-letter code, or a common unofficial code such as `UK`.
     #[must_use]
     pub fn meant_by(text: &str) -> Option<Self> {
         let is = |known: &str| !text.is_empty() && known.eq_ignore_ascii_case(text);
@@ -123,7 +126,7 @@ impl Country {
     }
 }
 
-/// A place for each country, with its continent and where its people live.
+/// Returns one location for each country, with the country's continent and population centre.
 #[must_use]
 pub fn all() -> Vec<Place> {
     let mut countries: Vec<Country> = rows().keys().copied().collect();
@@ -132,8 +135,8 @@ pub fn all() -> Vec<Place> {
     countries.into_iter().map(of).collect()
 }
 
-/// `place` with what its country tells filled in: the continent, and the centre where there is no
-/// location.
+/// Returns a copy of the location with missing fields filled in from the country table: the continent, and the
+/// population centre if there are no coordinates.
 pub(crate) fn complete(place: &Place) -> Place {
     let mut place = place.clone();
     if let Some(row) = place.country.and_then(|country| rows().get(&country)) {

@@ -1,17 +1,16 @@
-//! How far two points lie apart, in whole km that every node computes alike.
+//! Great-circle distances in whole km, computed identically on every node.
 //!
-//! Only `+ - * /` and `sqrt` of `f64` are used: IEEE 754 fixes their results to the last bit, where
-//! `sin`, `cos` and `asin` of a machine's library may differ from another's. Angles are reduced as
-//! integers, then the series below are exact to about 1e-15, far under the half km that rounding
-//! asks for.
+//! The code uses only `+ - * /` and `sqrt` on `f64`, because IEEE 754 specifies their results to the last bit, whereas
+//! `sin`, `cos` and `asin` can differ between math libraries. Angles are range-reduced as integers. The Taylor series
+//! are then accurate to about 1e-15, far better than the half km that rounding requires.
 
 use crate::location::point::Point;
 
 /// The mean radius of the Earth in km (IUGG).
 const EARTH_RADIUS_KM: f64 = 6371.0088;
 
-/// Taylor's series by powers of the square, as far as they matter: of the sine and cosine up to pi/4, of the arc sine up
-/// to pi/16. The first term left out is under 1e-16.
+/// Taylor series coefficients, in powers of x squared. The sine and cosine series are used up to pi/4 and the arcsine
+/// series up to pi/16. The first omitted term is below 1e-16.
 const SINE: [f64; 9] = [
     1.0,
     -1.0 / 6.0,
@@ -47,15 +46,14 @@ const ARCSINE: [f64; 10] = [
     12_155.0 / 1_245_184.0,
 ];
 
-/// 1e-4 degrees of a full circle and of its quarter.
+/// A full circle and a quarter circle, in units of 1e-4 degrees.
 const CIRCLE_E4: i64 = 3_600_000;
 const QUARTER_E4: i64 = CIRCLE_E4 / 4;
 
-/// The great-circle distance in whole km: 0 to 20,015.
+/// Returns the great-circle distance in whole km, from 0 to 20,015.
 #[must_use]
 pub fn km(a: Point, b: Point) -> u32 {
-    // Haversine, of half the differences: well-conditioned where points are near, which is where
-    // ranks are decided.
+    // The haversine formula is well-conditioned for nearby points, where precision matters most for ranking regions.
     let (lat_a, lat_b) = (i64::from(a.lat_e4), i64::from(b.lat_e4));
     let sine_of_half = |angle_e4| sine_of(angle_e4, CIRCLE_E4 * 2);
     let half_lat = sine_of_half(lat_a - lat_b);
@@ -66,11 +64,10 @@ pub fn km(a: Point, b: Point) -> u32 {
     (2.0 * EARTH_RADIUS_KM * arcsine(h.sqrt()) + 0.5) as u32
 }
 
-/// A distance as a region with `bias` sees it: a bias above 0 draws more clients, one below 0
-/// fewer.
+/// Scales a distance by a region's `bias`. A positive bias attracts more clients, and a negative bias fewer.
 ///
-/// As Route 53 does: `d * (1 - bias / 100)` above 0, `d / (1 + bias / 100)` below; biases over 99
-/// count as 99.
+/// The formulas are those of Route 53: `d * (1 - bias / 100)` for a positive bias and `d / (1 + bias / 100)` for a
+/// negative bias. The bias is clamped to the range -99 to 99.
 #[must_use]
 pub fn biased_km(km: u32, bias: i8) -> u32 {
     let bias = i64::from(bias.clamp(-99, 99));
@@ -87,7 +84,7 @@ fn sine(angle_e4: i64) -> f64 {
     sine_of(angle_e4, CIRCLE_E4)
 }
 
-/// The sine of `angle` where a full circle has `circle` units (a multiple of 8).
+/// Returns the sine of `angle`, where a full circle has `circle` units. `circle` must be a multiple of 8.
 fn sine_of(angle: i64, circle: i64) -> f64 {
     let angle = angle.rem_euclid(circle);
     let (angle, sign) = if angle >= circle / 2 { (angle - circle / 2, -1.0) } else { (angle, 1.0) };
@@ -105,7 +102,8 @@ fn series(x: f64, terms: &[f64]) -> f64 {
     terms.iter().rev().fold(0.0, |sum, term| sum * (x * x) + term)
 }
 
-/// The arc sine of 0..=1: the angle is halved three times, to pi/16 at most.
+/// Returns the arcsine of a value in 0..=1. Halves the angle three times, so that the series is evaluated at pi/16 or
+/// less.
 fn arcsine(x: f64) -> f64 {
     let mut x = x;
     for _ in 0..3 {

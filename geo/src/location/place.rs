@@ -1,4 +1,4 @@
-//! What an address maps to.
+//! Locations, and the codes for continents, countries and subdivisions.
 
 use crate::location::point::Point;
 use serde::{Deserialize, Serialize};
@@ -6,10 +6,10 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Why a text is no code of the expected kind.
+/// An error from parsing a continent, country or subdivision code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CodeError {
-    /// What was expected, for a person.
+    /// Human-readable description of the expected format.
     pub expected: &'static str,
 }
 
@@ -21,7 +21,7 @@ impl fmt::Display for CodeError {
 
 impl std::error::Error for CodeError {}
 
-/// Declares a short upper-case code type over a fixed array.
+/// Declares a type for a short upper-case code, stored in a fixed-size array.
 macro_rules! code {
     ($(#[$doc:meta])* $name:ident, $min:literal ..= $max:literal, $expected:literal) => {
         $(#[$doc])*
@@ -30,7 +30,7 @@ macro_rules! code {
         pub struct $name([u8; $max]);
 
         impl $name {
-            /// The code as text.
+            /// Returns the code as a string.
             #[must_use]
             pub fn as_str(&self) -> &str {
                 std::str::from_utf8(&self.0).unwrap_or_default().trim_end_matches('\0')
@@ -40,7 +40,7 @@ macro_rules! code {
         impl FromStr for $name {
             type Err = CodeError;
 
-            /// Reads a code in any letter case.
+            /// Parses a code in any letter case.
             fn from_str(text: &str) -> Result<Self, CodeError> {
                 let fits = ($min..=$max).contains(&text.len())
                     && text.bytes().all(|b| b.is_ascii_alphanumeric());
@@ -100,7 +100,7 @@ pub enum Continent {
 }
 
 impl Continent {
-    /// All of them, by code.
+    /// All continents, sorted by code.
     pub const ALL: [Self; 7] = [
         Self::Africa,
         Self::Antarctica,
@@ -111,7 +111,7 @@ impl Continent {
         Self::SouthAmerica,
     ];
 
-    /// The two-letter code.
+    /// Returns the continent's two-letter code.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -143,20 +143,20 @@ impl fmt::Display for Continent {
     }
 }
 
-/// What an address maps to. The default is the unknown place.
+/// The location of an IP address. The default value is the unknown location.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
-    /// The continent, given or derived from the country.
+    /// The continent, either from the GeoIP data or derived from the country.
     pub continent: Option<Continent>,
-    /// The country; the registered one where the data gives no other.
+    /// The country. Falls back to the country of registration if the GeoIP data has no other.
     pub country: Option<Country>,
     /// The first-level subdivision of the country.
     pub subdivision: Option<Subdivision>,
     /// The English name of the city.
     pub city: Option<Arc<str>>,
-    /// Where distance is measured from; none where the data is too vague (radius over 500 km).
+    /// The coordinates from which distances are measured. `None` if the data is too imprecise (radius over 500 km).
     pub location: Option<Point>,
-    /// How far off `location` may be, in km.
+    /// Accuracy radius of `location`, in km.
     pub radius_km: u16,
     /// The autonomous system that announces the address.
     pub asn: Option<u32>,

@@ -1,8 +1,9 @@
-//! A position on the globe, in the integers that every node computes alike.
+//! Geographic coordinates, stored as integers so that all nodes compute identical results.
 
 use serde::{Deserialize, Serialize};
 
-/// A position in units of 1/10,000 degree (11 m), so that equal input gives equal bytes everywhere.
+/// Geographic coordinates in units of 1/10,000 degree (11 m). Integers ensure that equal input gives equal bytes on
+/// every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Point {
     /// Latitude north, -900,000 to 900,000.
@@ -12,8 +13,8 @@ pub struct Point {
 }
 
 impl Point {
-    /// The point at these degrees, rounded; `None` outside -90..=90 and -180..=180 or if not a
-    /// number.
+    /// Converts degrees to a point, with rounding. Returns `None` if a value is NaN, the latitude is outside -90..=90,
+    /// or the longitude is outside -180..=180.
     #[must_use]
     pub fn from_degrees(lat: f64, lon: f64) -> Option<Self> {
         if !((-90.0..=90.0).contains(&lat) && (-180.0..=180.0).contains(&lon)) {
@@ -25,13 +26,13 @@ impl Point {
         })
     }
 
-    /// Latitude in degrees.
+    /// Returns the latitude in degrees.
     #[must_use]
     pub fn lat(self) -> f64 {
         f64::from(self.lat_e4) / 10_000.0
     }
 
-    /// Longitude in degrees.
+    /// Returns the longitude in degrees.
     #[must_use]
     pub fn lon(self) -> f64 {
         f64::from(self.lon_e4) / 10_000.0

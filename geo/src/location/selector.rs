@@ -1,14 +1,13 @@
-//! How a rule names a set of places.
+//! Selectors, with which a rule matches a set of locations.
 
 use crate::location::place::{Continent, Country, Place, Subdivision};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A set of places, as an operator's rule names it; the variants stand from the widest to the
-/// narrowest.
+/// A set of locations that an operator's rule matches. The variants are ordered from least to most specific.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Selector {
-    /// Every place, the unknown one too.
+    /// Every location, including the unknown location.
     Anywhere,
     /// A continent.
     Continent(Continent),
@@ -16,12 +15,12 @@ pub enum Selector {
     Country(Country),
     /// A subdivision of a country (ISO 3166-2).
     Subdivision(Country, Subdivision),
-    /// A city of a country, by its English name, compared without case.
+    /// A city in a country, matched case-insensitively by its English name.
     City(Country, String),
 }
 
 impl Selector {
-    /// Whether `place` lies in the set.
+    /// Returns whether the selector matches the location.
     #[must_use]
     pub fn matches(&self, place: &Place) -> bool {
         match self {
@@ -38,7 +37,8 @@ impl Selector {
         }
     }
 
-    /// How narrow the set is: 0 anywhere, 1 continent, 2 country, 3 subdivision, 4 city.
+    /// Returns how specific the selector is: 0 for anywhere, 1 for a continent, 2 for a country, 3 for a subdivision
+    /// and 4 for a city.
     #[must_use]
     pub fn narrowness(&self) -> u8 {
         match self {

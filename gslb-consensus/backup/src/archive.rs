@@ -14,21 +14,22 @@ use gslb_state::feed::PlaceFile;
 
 const WITH_GEOIP: u8 = b'3';
 
-/// Only the owner may read a backup: it contains the whole configuration.
+/// File mode of a backup. Only the owner may read the file, because it contains the whole configuration.
 const MODE: u32 = 0o600;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// The contents of a backup that is to be written.
+/// The contents of a backup that is about to be written.
 #[derive(Debug)]
 pub struct Archive {
     pub backup: Backup,
-    /// The files are open, so a concurrent rollout that deletes them does not affect the backup.
+    /// The GeoIP files to include. They are already open, so a concurrent rollout that deletes them does not affect the
+    /// backup.
     pub geoip: Vec<(PlaceFile, File)>,
 }
 
 impl Archive {
-    /// Writes the backup: in format 3 if it has GeoIP files, and otherwise in format 1 or 2.
+    /// Writes the backup in format 3 if it has GeoIP files, and otherwise in format 1 or 2.
     pub fn write_to(self, out: &mut impl Write) -> io::Result<()> {
         let state = self.backup.encode().map_err(io::Error::other)?;
         if self.geoip.is_empty() {
@@ -93,7 +94,7 @@ impl BackupFile {
         self.geoip.iter().map(|(file, _)| file)
     }
 
-    /// Returns the files of the active rollout that the backup does not contain.
+    /// Returns the GeoIP files of the active rollout that the backup does not contain.
     pub fn missing_geoip_files(&self) -> impl Iterator<Item = &PlaceFile> {
         let active = self.backup.state.places.active.files.iter();
         active.filter(|wanted| !self.geoip_files().any(|file| file == *wanted))

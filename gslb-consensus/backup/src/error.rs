@@ -1,17 +1,17 @@
-//! Why a backup cannot be read or written.
+//! Errors from reading or writing a backup.
 
 use std::fmt;
 use std::path::PathBuf;
 
 #[derive(Debug)]
 pub enum BackupError {
-    /// The system refused a file operation.
+    /// A file operation failed.
     File { path: PathBuf, source: std::io::Error },
-    /// The bytes are not those of a backup, or not as they were written.
+    /// The file is not a backup, or is corrupt.
     Damaged(String),
-    /// It is of a format that this version does not know.
+    /// The backup has a format that this version cannot read.
     Unknown(String),
-    /// Its secrets cannot be sealed or opened.
+    /// The backup's secrets cannot be encrypted or decrypted.
     Sealed(String),
 }
 

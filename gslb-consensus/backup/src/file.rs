@@ -10,23 +10,23 @@ use gslb_identity::ClusterKey;
 use gslb_model::MonitorId;
 use gslb_state::{Revision, State};
 
-/// What a backup begins with; behind it stands the version of the layout.
+/// The first bytes of a backup file. The format version follows them.
 pub(super) const MAGIC: &[u8; 7] = b"GSLBBAK";
-/// All is in clear, for there is no secret.
+/// Format byte of a backup that has no secrets and is entirely unencrypted.
 const CLEAR: u8 = b'1';
 const SEALED: u8 = b'2';
 
 const PURPOSE: &str = "secrets of a backup";
 
-/// What a backup says of itself; later versions may add fields.
+/// The metadata in a backup's header. Later versions may add fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct About {
     pub cluster: String,
     pub cluster_uuid: String,
-    /// The name of the node that wrote it.
+    /// Name of the node that wrote the backup.
     pub node: String,
     pub version: String,
-    /// When, ms since 1970 by that node's clock.
+    /// Creation time by the writing node's clock, in ms since the Unix epoch.
     pub made_ms: u64,
     pub history: u32,
     pub index: u64,
@@ -35,9 +35,9 @@ pub struct About {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backup {
     pub about: About,
-    /// The state; without its secrets if those are sealed.
+    /// The replicated state. Its secrets are removed while they are sealed.
     pub state: State,
-    /// The secrets of the state, sealed under the cluster's key; none: it has none.
+    /// The state's secrets, encrypted with the cluster key. `None` if there are no sealed secrets.
     sealed: Option<Vec<u8>>,
 }
 
@@ -49,12 +49,12 @@ impl About {
 
 impl Backup {
     pub fn new(about: About, mut state: State) -> Self {
-        // Half a configuration is of no use to a cluster that begins again.
+        // Drop staged chunks, because a partly uploaded configuration is useless to a restored cluster.
         state.staged = Arc::default();
         Self { about, state, sealed: None }
     }
 
-    /// The same with its secrets sealed.
+    /// Moves the secrets out of the state and encrypts them with the cluster key.
     pub fn seal(mut self, key: &ClusterKey) -> Result<Self, BackupError> {
         if let Some(secrets) = secrets::take(&mut self.state) {
             let sealed = key.seal(PURPOSE, &secrets.encode());
@@ -63,7 +63,7 @@ impl Backup {
         Ok(self)
     }
 
-    /// The same with its secrets where they were.
+    /// Decrypts the sealed secrets and puts them back into the state.
     pub fn open(mut self, key: &ClusterKey) -> Result<Self, BackupError> {
         if let Some(sealed) = self.sealed.take() {
             let secrets = key.open(PURPOSE, &sealed);
@@ -75,7 +75,7 @@ impl Backup {
         Ok(self)
     }
 
-    /// The same for good without what is sealed, and the monitors that lack a header field by that.
+    /// Discards the sealed secrets permanently. Also returns the monitors that lose an HTTP header as a result.
     pub fn without_secrets(mut self) -> (Self, Vec<MonitorId>) {
         let lack = match self.sealed.take() {
             Some(_) => secrets::give_up(&mut self.state),
@@ -88,12 +88,12 @@ impl Backup {
         self.sealed.is_some()
     }
 
-    /// The version of its layout: 1, or 2 if a part is sealed.
+    /// Returns the format version: 2 if the backup has sealed secrets, otherwise 1.
     pub fn format(&self) -> u8 {
         if self.is_sealed() { 2 } else { 1 }
     }
 
-    /// The bytes, the hash over all of them last.
+    /// Encodes the backup, followed by a SHA-256 checksum of all preceding bytes.
     pub fn encode(&self) -> Result<Vec<u8>, BackupError> {
         let about = toml::to_string(&self.about)
             .map_err(|error| BackupError::Damaged(error.to_string()))?;
@@ -111,7 +111,7 @@ impl Backup {
         Ok(bytes)
     }
 
-    /// Reads what [`Self::encode`] wrote; fails if a bit is not as it was written.
+    /// Decodes the output of [`Self::encode`]. Fails if the checksum shows any corruption.
     pub fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
         let damaged = |why: &str| BackupError::Damaged(why.to_owned());
         let short = || damaged("it is incomplete");
@@ -146,7 +146,7 @@ impl Backup {
     }
 }
 
-/// A part behind its length, and what follows.
+/// Splits off a length-prefixed part. Returns the part and the remaining bytes.
 fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (len, rest) = bytes.split_first_chunk::<8>()?;
     rest.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)

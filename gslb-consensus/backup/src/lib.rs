@@ -1,4 +1,4 @@
-//! A backup: one agreed state in one file, which says what it is and proves that it is whole.
+//! Backup files. A backup holds one committed state, with a metadata header and a checksum.
 //!
 //! ```text
 //! "GSLBBAK1" | about length u32 | about (TOML) |               state length u64 | state | SHA-256 of all before
@@ -7,12 +7,12 @@
 //!              a GeoIP file: its SHA-256 | length u64 | name | length u64 | content
 //! ```
 //!
-//! The state is `State::encode()`; the secrets are a state of their own, sealed under the cluster's key. The first
-//! format is written while there are none, and the third only if there are rolled-out GeoIP files. These files are
+//! The state is the output of `State::encode()`. The secrets are a separate `State`, encrypted with the cluster key.
+//! Format 1 is written if there are no secrets, and format 3 only if GeoIP files have been rolled out. GeoIP files are
 //! streamed and never held in memory.
 //!
-//! A backup holds the replicated state and those files, and nothing else: no key, no certificate, no vote, no log.
-//! Whoever restores it brings the identity of the node that it is to live on. `raft::restore` does that.
+//! A backup contains only the replicated state and the GeoIP files. It has no key, certificate, Raft vote or log. The
+//! restoring node supplies its own identity; see `raft::restore`.
 
 mod archive;
 mod error;

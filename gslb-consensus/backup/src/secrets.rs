@@ -1,15 +1,15 @@
-//! The secrets of a state, apart from the rest: header fields that probes send.
+//! Separates the secrets in a state from the rest. The secrets are the HTTP headers that probes send.
 //!
-//! They stand in the monitors, in what takes applied configurations back, and in records of the audit trail
-//! from before generation 4. A backup holds them sealed under the cluster's key. The rest stays readable without
-//! it, so that a cluster whose nodes are all lost, with their keys, can begin again.
+//! They occur in monitors, in the undo data of applied configurations, and in audit records from before format
+//! generation 4. A backup encrypts them with the cluster key. The rest of the backup is readable without that key, so a
+//! cluster can be restored even if all nodes and their keys are lost.
 
 use gslb_model::MonitorId;
 use gslb_model::document::{HIDDEN, has_secrets, hide, remove_hidden};
 use gslb_state::{AuditEntry, State};
 use std::sync::Arc;
 
-/// Takes what holds secrets out of a state, as a state of its own; none: there is nothing of the kind.
+/// Moves the parts that contain secrets out of `state` into a separate state. Returns `None` if there are no secrets.
 pub(super) fn take(state: &mut State) -> Option<State> {
     let mut secrets = State { generation: state.generation, ..State::default() };
     if state.had_monitor(has_secrets) {
@@ -21,7 +21,8 @@ pub(super) fn take(state: &mut State) -> Option<State> {
         Arc::make_mut(&mut secrets.config).monitors = with_secrets.collect();
         hide(Arc::make_mut(&mut state.config));
     }
-    // All up to the newest that tells one: what is left is a chain without a gap.
+    // Move all audit entries up to the newest entry with a secret, so that the remaining entries form a hash chain
+    // without gaps.
     let told = state.audit.entries.iter().rposition(|entry| tells_secret(entry));
     if let Some(newest) = told {
         let audit = Arc::make_mut(&mut state.audit);
@@ -45,17 +46,18 @@ pub(super) fn put_back(state: &mut State, secrets: State) {
     }
 }
 
-/// Removes the header fields whose values are not known; gives the monitors that had one.
+/// Removes the HTTP headers whose values are hidden, and returns the monitors that had such a header.
 pub(super) fn give_up(state: &mut State) -> Vec<MonitorId> {
     let lack = remove_hidden(Arc::make_mut(&mut state.config));
     if !lack.is_empty() {
-        // What takes an applied configuration back needs the very one that was applied.
+        // Drop the undo data, because it is valid only for the exact configuration that was applied.
         state.applied = Arc::default();
     }
     lack
 }
 
-/// Whether a record may tell the value of a header field: later versions write `(hidden)` there.
+/// Returns whether an audit record may contain an HTTP header value. Newer versions write `(hidden)` instead of the
+/// value.
 fn tells_secret(entry: &AuditEntry) -> bool {
     [&entry.before, &entry.after]
         .into_iter()
@@ -70,7 +72,7 @@ mod tests {
     use gslb_state::{AuditEntry, State};
     use std::sync::Arc;
 
-    /// A state whose monitor sends a secret, which a record of the audit trail tells too.
+    /// Returns a state with a monitor that sends a secret header. One audit record also contains the secret.
     fn with_secret() -> State {
         let text = "[[monitors]]\nid = \"m\"\nkind = \"http\"\nhost = \"x\"\n\
                     headers = [\"authorization: Basic YTpi\", \"x-probe: yes\"]\n";

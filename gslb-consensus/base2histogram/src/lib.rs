@@ -1,26 +1,26 @@
-//! Stands in place of the crate of this name, which openraft counts its batches with.
+//! A replacement for the `base2histogram` crate, which openraft uses for statistics on batch sizes.
 //!
 //! ```text
 //! value -> number of its bits (0..=64) -> one counter of 65 -> percentile = least value of a bucket
 //! ```
 //!
-//! The original makes the tables of all its sixteen scales at first use: 19 MiB and some 40 ms of the
-//! start of every node, for figures that nothing here reads. This one has the same names, as far as
-//! openraft uses them, one bucket for each power of two, and no tables. It goes when the original makes
-//! only the scale that is asked for.
+//! The original crate builds the tables for all sixteen of its scales on first use. That costs every node 19 MiB and
+//! about 40 ms at startup, for statistics that this project never reads. This crate provides the part of the API that
+//! openraft uses, with one bucket per power of two and no tables. Remove it once the original builds only the requested
+//! scale.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Counts values by their size, to a factor of two.
+/// A histogram with one bucket per power of two.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
-    /// How many values had as many bits as the index says.
+    /// Number of recorded values, indexed by the bit length of the value.
     counts: [u64; BUCKETS],
     slots: PhantomData<T>,
 }
 
-/// No bits (the value 0) to 64 bits.
+/// Number of buckets, one for each bit length from 0 (the value 0) to 64.
 const BUCKETS: usize = 65;
 
 impl<T> Histogram<T> {
@@ -43,8 +43,8 @@ impl<T> Histogram<T> {
         self.counts.iter().fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// The least value of the bucket that `permille` thousandths of all values do not go beyond; 0 of
-    /// nothing.
+    /// Returns the lower bound of the bucket that contains the given quantile, in thousandths. Returns 0 for an empty
+    /// histogram.
     pub fn permille(&self, permille: u64) -> u64 {
         let wanted = (self.total().saturating_mul(permille)).div_ceil(1000).max(1);
         let mut seen: u64 = 0;
@@ -96,7 +96,7 @@ impl fmt::Display for PercentileStats {
     }
 }
 
-/// Histograms one under the other, a line each.
+/// A text rendering of several histograms, one per line.
 #[derive(Clone, Debug, Default)]
 pub struct AsciiChart {
     lines: Vec<String>,

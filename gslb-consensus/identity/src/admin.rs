@@ -1,4 +1,4 @@
-//! An operator's identity, as `gslbctl` uses it.
+//! An operator's certificate and key, as loaded by `gslbctl`.
 
 use std::fmt;
 use std::path::Path;
@@ -10,13 +10,13 @@ use super::IdentityError;
 use super::tls::config::Credentials;
 
 pub struct AdminIdentity {
-    /// The operator's name, as it stands in the certificate and the audit trail.
+    /// The operator's name, as it appears in the certificate and the audit trail.
     pub name: String,
     credentials: Credentials,
 }
 
 impl AdminIdentity {
-    /// Reads the folder written by [`super::AdminFiles::save`].
+    /// Loads the identity from a directory written by [`super::AdminFiles::save`].
     pub fn load(dir: &Path) -> Result<Self, IdentityError> {
         let credentials = Credentials::load(dir, "admin.pem", "admin.key")?;
         let path = dir.join("admin.pem");
@@ -31,7 +31,7 @@ impl AdminIdentity {
         Ok(Self { name, credentials })
     }
 
-    /// TLS settings for calls to the nodes' API (HTTP/2).
+    /// Returns the TLS client configuration for requests to the nodes' API (HTTP/2).
     pub fn client_config(&self) -> Result<ClientConfig, IdentityError> {
         self.credentials.client_config()
     }

@@ -1,10 +1,10 @@
-//! The one crypto provider, and random bytes from the kernel.
+//! The shared TLS crypto provider, and random bytes from the kernel.
 //!
-//! The provider's own source of randomness measures the jitter of the CPU when it is first used, which
-//! costs a process 25 to 100 ms. It can be left out only by a variable of the build environment, which is
-//! set in `.cargo/config.toml`, and which `cargo install` does not pass on. So what a short call needs, and
-//! what every TLS connection does, is random by the kernel: numbers, and the keys of the exchange. The
-//! provider's source is left to what signs by ECDSA, makes keys and seals secrets.
+//! The provider's own random source measures CPU jitter on first use, which takes 25 to 100 ms per process. Only a
+//! build environment variable disables that. The variable is set in `.cargo/config.toml`, but `cargo install` does not
+//! pass it on. Therefore the random numbers and key exchange keys that every TLS connection needs come from the kernel,
+//! which keeps short commands fast. The provider's source is used only for ECDSA signatures, key generation and
+//! encrypting secrets.
 
 use std::fmt;
 use std::sync::Arc;
@@ -32,7 +32,8 @@ pub fn random(buffer: &mut [u8]) -> Result<(), NoRandomBytes> {
     getrandom::fill(buffer).map_err(|_| NoRandomBytes)
 }
 
-/// The crypto provider of all TLS settings, given explicitly: no process-wide default is relied upon.
+/// Returns the crypto provider for all TLS configurations. It is passed explicitly, so no process-wide default is
+/// needed.
 pub fn provider() -> Arc<CryptoProvider> {
     let mut provider = rustls::crypto::aws_lc_rs::default_provider();
     provider.secure_random = &Kernel;
@@ -44,7 +45,7 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(provider)
 }
 
-/// Random bytes of the kernel, and X25519 with keys made of them.
+/// A random source backed by the kernel, and an X25519 group whose keys come from that source.
 #[derive(Debug)]
 struct Kernel;
 
@@ -69,7 +70,7 @@ impl SupportedKxGroup for Kernel {
     }
 }
 
-/// A key exchange by X25519 (RFC 7748, RFC 8446 7.4.2) that has begun.
+/// An X25519 key exchange in progress (RFC 7748, RFC 8446 7.4.2).
 struct Exchange {
     key: PrivateKey,
     public: PublicKey,
@@ -78,11 +79,11 @@ struct Exchange {
 impl ActiveKeyExchange for Exchange {
     fn complete(self: Box<Self>, peer: &[u8]) -> Result<SharedSecret, Error> {
         let refused = || Error::from(PeerMisbehaved::InvalidKeyShare);
-        // The library takes other encodings too, TLS does not.
+        // The crypto library also accepts other key encodings, but TLS allows only the raw 32 bytes.
         if peer.len() != 32 {
             return Err(refused());
         }
-        // It refuses points of small order.
+        // `agree` rejects points of small order.
         let peer = UnparsedPublicKey::new(&X25519, peer);
         agree(&self.key, peer, refused(), |secret| Ok(SharedSecret::from(secret)))
     }

@@ -1,4 +1,4 @@
-//! Why an identity could not be made, read or used.
+//! Errors from creating, loading or using an identity.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -7,18 +7,18 @@ use std::path::{Path, PathBuf};
 pub enum IdentityError {
     /// A file could not be read or written.
     File { path: PathBuf, source: std::io::Error },
-    /// A file is there, but what it holds is not what it must be.
+    /// A file exists, but its content is invalid.
     Broken { path: PathBuf, why: String },
-    /// A name does not fit into a certificate.
+    /// A name is not valid for use in a certificate.
     Name { given: String, rule: &'static str },
-    /// A certificate is not one that this cluster gave out, or says no role.
+    /// A certificate was not issued by this cluster, or contains no role.
     Certificate(String),
-    /// Making keys, certificates or TLS settings failed.
+    /// Creating a key, a certificate or a TLS configuration failed.
     Crypto(String),
 }
 
 impl IdentityError {
-    /// A failed file operation, with the path that the system's error does not name.
+    /// Wraps an I/O error together with the path, which the system's error does not include.
     pub(crate) fn file(path: &Path, source: std::io::Error) -> Self {
         Self::File { path: path.to_path_buf(), source }
     }
@@ -28,12 +28,12 @@ impl IdentityError {
     }
 }
 
-/// What a library says of keys, certificates or TLS settings.
+/// Wraps a library error about keys, certificates or TLS configuration.
 pub(crate) fn crypto(error: impl fmt::Display) -> IdentityError {
     IdentityError::Crypto(error.to_string())
 }
 
-/// Why a certificate is not taken.
+/// Returns the error for a rejected certificate.
 pub(crate) fn refused(why: impl fmt::Display) -> IdentityError {
     IdentityError::Certificate(why.to_string())
 }

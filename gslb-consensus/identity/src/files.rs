@@ -10,18 +10,18 @@ use serde::de::DeserializeOwned;
 use super::IdentityError;
 use super::permissions::{create_new, create_private_folder, sync_folder};
 
-/// Permission bits of files that hold a key, and of those that anyone may read.
+/// Permission bits of private key files and of world-readable files.
 pub(crate) const SECRET: u32 = 0o600;
 pub(crate) const PUBLIC: u32 = 0o644;
 
-/// Replaces a file so that a crash leaves the old or the new content, never a part.
+/// Replaces a file atomically: a crash leaves the old or the new content, never a partial file.
 pub fn write_atomic(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let mut pending = PendingFile::create(path, mode)?;
     pending.write_all(content)?;
     pending.commit()
 }
 
-/// A temporary file that replaces its target on [`Self::commit`], and is removed if it is dropped before.
+/// A temporary file that replaces its target on [`Self::commit`]. It is removed if dropped without a commit.
 #[derive(Debug)]
 pub struct PendingFile {
     file: File,
@@ -67,14 +67,15 @@ impl Write for PendingFile {
 
 impl Drop for PendingFile {
     fn drop(&mut self) {
-        // On a full disk, a partial file would hold on to the space that is needed.
+        // Remove the partial file, which would otherwise waste space on a full disk.
         if !self.is_committed {
             let _ = fs::remove_file(&self.temporary);
         }
     }
 }
 
-/// Creates a file with these permission bits in the place of what a crash left there, which may have others.
+/// Creates a file with the given permission bits. First removes any file left by a crash, which may have other
+/// permissions.
 pub fn create_anew(path: &Path, mode: u32) -> io::Result<File> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -82,13 +83,13 @@ pub fn create_anew(path: &Path, mode: u32) -> io::Result<File> {
     }
 }
 
-/// What stands behind the name of a file that is to take another's place.
+/// File name suffix of a staged replacement file.
 const NEXT: &str = ".next";
 
-/// Replaces a certificate and its key together, each a file name and PEM: a crash leaves the old pair or the new one.
+/// Replaces a certificate and its key atomically: a crash leaves the old pair or the new pair. Each argument is a file
+/// name and PEM text.
 ///
-/// Both are written beside the old ones. Once the key has taken its place, [`finish_pair`] lets the
-/// certificate follow.
+/// Both files are staged next to the old files. [`finish_pair`] then renames the key, followed by the certificate.
 pub(super) fn replace_pair(
     dir: &Path,
     cert: &str,
@@ -101,9 +102,9 @@ pub(super) fn replace_pair(
     finish_pair(dir, cert, key)
 }
 
-/// Ends what [`replace_pair`] had begun when the node was cut off, if it was.
+/// Completes a pending [`replace_pair`], including one that a crash interrupted.
 pub(super) fn finish_pair(dir: &Path, cert: &str, key: &str) -> Result<(), IdentityError> {
-    // The certificate is written last and moved last: where it is, its key is there too.
+    // The certificate is staged last and renamed last, so if it is staged, its key is complete too.
     if !dir.join(format!("{cert}{NEXT}")).exists() {
         return Ok(());
     }
@@ -128,7 +129,7 @@ pub(super) fn write(dir: &Path, name: &str, content: &str, mode: u32) -> Result<
     write_atomic(&path, content.as_bytes(), mode).map_err(|error| IdentityError::file(&path, error))
 }
 
-/// Writes a file that anyone may read: a head for people, then a value as TOML.
+/// Writes a world-readable file that consists of a comment header and `value` as TOML.
 pub(super) fn write_toml(
     dir: &Path,
     name: &str,

@@ -1,4 +1,4 @@
-//! Who is who: the cluster's certificate authority and the certificates it gives out.
+//! Identities of nodes and operators: the cluster's certificate authority (CA) and the certificates that it issues.
 //!
 //! ```text
 //!   gslbctl cluster init            gslbctl node add
@@ -14,11 +14,12 @@
 //!        Authority --> IssuingKey, sealed under ClusterKey --> agreed state --> sign <-- NodeKey
 //! ```
 //!
-//! A certificate says what it is in a URI: `gslb://<cluster uuid>/node/<id>`, `.../admin/<name>` or
-//! `.../user/<name>`, an observer's `.../observer/<id>`. An admin's has all rights, unless the agreed state says less; a user's has those
-//! that the agreed state says.
-//! A node's certificate also names `n<id>.<cluster>.gslb.internal`: nodes dial each other by that
-//! name, so that reaching the wrong node fails in the handshake, before a byte of Raft is sent.
+//! A certificate carries its role in a URI: `gslb://<cluster uuid>/node/<id>`, `.../admin/<name>`, `.../user/<name>` or
+//! `.../observer/<id>`. An admin has all permissions unless the replicated state restricts them. A user has only the
+//! permissions that the replicated state grants.
+//!
+//! A node's certificate also names `n<id>.<cluster>.gslb.internal`. Nodes dial each other by that name, so a connection
+//! to the wrong node fails in the TLS handshake, before any Raft data is sent.
 
 pub mod crypto;
 

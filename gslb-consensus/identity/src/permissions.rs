@@ -1,4 +1,4 @@
-//! Who may read a file: permission bits on Unix. Elsewhere new files have the rights of their folder.
+//! File permissions. Unix uses permission bits; on other systems, new files inherit the permissions of their directory.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
@@ -6,8 +6,8 @@ use std::path::Path;
 
 use super::files::SECRET;
 
-/// Creates a file that is not there yet, with these permission bits; the umask takes none from a file that is for its
-/// owner alone.
+/// Creates a new file with the given permission bits, and fails if it exists. The umask is not applied to an owner-only
+/// mode.
 pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
@@ -22,7 +22,7 @@ pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     Ok(file)
 }
 
-/// Takes a file with secrets from everybody but its owner, whatever it was created with.
+/// Restricts a file with secrets to its owner, regardless of the mode that it was created with.
 pub fn make_private(path: &Path) -> io::Result<()> {
     if is_open_to_others(path)? { set_mode(path, SECRET) } else { Ok(()) }
 }
@@ -35,7 +35,7 @@ fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes a second name for a file beside it; a copy where there are no links.
+/// Creates `name` as a symbolic link to `file` in the same directory, or as a copy on systems other than Unix.
 pub(crate) fn second_name(file: &str, name: &Path) -> io::Result<()> {
     #[cfg(unix)]
     std::os::unix::fs::symlink(file, name)?;
@@ -44,7 +44,7 @@ pub(crate) fn second_name(file: &str, name: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Creates a folder that only its owner may enter, unless it is there.
+/// Creates a directory that only its owner can access, unless it already exists.
 pub fn create_private_folder(dir: &Path) -> io::Result<()> {
     let mut builder = DirBuilder::new();
     builder.recursive(true);
@@ -62,7 +62,7 @@ pub(crate) fn is_open_to_others(path: &Path) -> io::Result<bool> {
     Ok(open)
 }
 
-/// Has the names of a folder written to disk; only Unix can open a folder.
+/// Syncs the entries of a directory to disk. Does nothing outside Unix, where a directory cannot be opened.
 pub(crate) fn sync_folder(dir: &Path) -> io::Result<()> {
     if cfg!(unix) { File::open(dir)?.sync_all() } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! The whole declared configuration.
+//! The complete traffic configuration.
 
 use super::dns::name::DnsName;
 use super::id::{EndpointId, MonitorId, PolicyId, PoolId, RegionId};
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// All that one traffic file declares. Maps are ordered, so equal content gives equal bytes.
+/// Everything that a traffic file declares. Maps are ordered, so equal content encodes to equal bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {
     pub zones: BTreeMap<DnsName, Arc<Zone>>,
@@ -30,7 +30,7 @@ pub struct Config {
     pub policies: BTreeMap<PolicyId, Arc<Policy>>,
     #[serde(with = "super::stored")]
     pub names: Indexed<DnsName, SteeredName, PoliciesInUse>,
-    /// Operator prefixes over the place data, by prefix.
+    /// Operator-defined prefixes that override the GeoIP database, sorted by prefix.
     #[serde(with = "super::stored")]
     pub places: Arc<Vec<PlacePatch>>,
 }
@@ -40,7 +40,7 @@ impl Config {
         self.pools.values().flat_map(|pool| pool.endpoints.iter().map(move |e| (pool, e)))
     }
 
-    /// The records that steered names have by region, with their types.
+    /// Returns the per-region records of all steered names, with their record types.
     pub fn region_records(&self) -> impl Iterator<Item = (&Arc<SteeredName>, u16, &RecordData)> {
         let names = self.names.values().filter(|name| !name.records.is_empty());
         names.flat_map(|name| {
@@ -59,7 +59,7 @@ impl Config {
         self.pools.get(pool).is_some_and(|pool| pool.endpoints.iter().any(|e| e.region == *region))
     }
 
-    /// The monitors that probe what `monitor` is about: itself, or those that it is calculated from.
+    /// Returns the monitors that send probes for `monitor`: its inputs if it is calculated, otherwise `monitor` itself.
     pub fn leaves<'c>(&'c self, monitor: &'c Arc<Monitor>) -> Vec<&'c Arc<Monitor>> {
         match &monitor.check {
             Check::Calculated(calculated) => {
@@ -69,7 +69,7 @@ impl Config {
         }
     }
 
-    /// Returns the steered names in the zone `apex`, without those in zones below it.
+    /// Returns the steered names in the zone `apex`, excluding names that belong to a zone below it.
     pub fn steered_names_in<'c>(
         &'c self,
         apex: &'c DnsName,
@@ -79,9 +79,9 @@ impl Config {
         below.filter(move |(name, _)| is_own(name)).map(|(_, name)| name)
     }
 
-    /// The zone with the longest apex that `name` lies in.
+    /// Returns the most specific zone that contains `name`.
     pub fn zone_of(&self, name: &DnsName) -> Option<&Arc<Zone>> {
-        // In canonical order all that lies in a zone stands right behind its apex.
+        // In canonical order, all names in a zone directly follow its apex.
         let (last, zone) = self.zones.range(..=name).next_back()?;
         if name.is_in(last) {
             return Some(zone);

@@ -1,9 +1,11 @@
-//! What differs between two sets of declared objects.
+//! Comparison of two maps of configuration objects.
 
 use std::collections::BTreeMap;
 
-/// Returns the keys whose values differ, in order. There may be very many, so both maps are walked side by side. `Arc`
-/// compares its pointers first for `Eq` types, so shared objects cost nothing.
+/// Returns the keys that were added, removed or changed, in order.
+///
+/// The maps can be large, so they are walked side by side. `Arc` compares pointers first for `Eq` types, so shared
+/// objects cost nothing.
 pub fn differing<'c, K: Ord, V: Eq>(
     old: &'c BTreeMap<K, V>,
     new: &'c BTreeMap<K, V>,

@@ -1,4 +1,4 @@
-//! Hashes, and bytes as hexadecimal digits.
+//! Hash functions and hexadecimal encoding.
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, digest};
 use data_encoding::HEXLOWER_PERMISSIVE;
@@ -9,7 +9,7 @@ pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     hash
 }
 
-/// SHA-1 of some bytes: what names are hashed with in DNS (RFC 5155), and fit for nothing else.
+/// Returns the SHA-1 hash of `bytes`. Use it only for NSEC3 name hashing (RFC 5155).
 pub fn sha1(bytes: &[u8]) -> [u8; 20] {
     let mut hash = [0; 20];
     hash.copy_from_slice(digest(&SHA1_FOR_LEGACY_USE_ONLY, bytes).as_ref());

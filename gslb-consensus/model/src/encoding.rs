@@ -1,29 +1,30 @@
-//! The character encodings that people's files come in.
+//! Detection and conversion of the character encodings of input files.
 
 use std::borrow::Cow;
 
-/// How the bytes of a text are to be understood beyond ASCII.
+/// The encoding of the non-ASCII bytes of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
-    /// UTF-8, or converted to it.
+    /// UTF-8, either originally or after conversion from UTF-16.
     Utf8,
-    /// No Unicode: letters are taken for Windows-1252, of which Latin-1 is a part.
+    /// Not Unicode. The bytes are interpreted as Windows-1252, a superset of Latin-1.
     Windows1252,
 }
 
-/// Windows-1252 from 0x80 to 0x9f; what it leaves free is what Latin-1 has there.
+/// The Windows-1252 characters for 0x80 to 0x9f. Unassigned bytes map as in Latin-1.
 const FROM_80: [char; 32] = [
     '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}',
     '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
 ];
 
-/// The text of a file without its byte order mark, in UTF-8 if it is Unicode, with `\n` at the end of each line.
+/// Strips the byte order mark, converts UTF-16 to UTF-8, and converts CR-only line endings to LF. Also returns the
+/// detected encoding.
 pub fn decode(bytes: &[u8]) -> (Cow<'_, [u8]>, Encoding) {
     let text = match bytes {
         [0xef, 0xbb, 0xbf, text @ ..] => Cow::Borrowed(text),
         [0xff, 0xfe, text @ ..] => Cow::Owned(utf_16(text, u16::from_le_bytes)),
         [0xfe, 0xff, text @ ..] => Cow::Owned(utf_16(text, u16::from_be_bytes)),
-        // Without a mark: a text has no zeroes, and starts with ASCII.
+        // Detect UTF-16 without a byte order mark: text starts with ASCII and otherwise contains no zero bytes.
         [1..=0xff, 0, 1..=0xff, 0, ..] => Cow::Owned(utf_16(bytes, u16::from_le_bytes)),
         [0, 1..=0xff, 0, 1..=0xff, ..] => Cow::Owned(utf_16(bytes, u16::from_be_bytes)),
         text => Cow::Borrowed(text),
@@ -33,7 +34,7 @@ pub fn decode(bytes: &[u8]) -> (Cow<'_, [u8]>, Encoding) {
     (lines(text), encoding)
 }
 
-/// UTF-16 as UTF-8; what is no character becomes U+FFFD.
+/// Converts UTF-16 to UTF-8. Invalid sequences become U+FFFD.
 fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
     let (units, _) = bytes.as_chunks::<2>();
     let chars = char::decode_utf16(units.iter().map(|bytes| unit(*bytes)));
@@ -41,7 +42,7 @@ fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
     text.into_bytes()
 }
 
-/// With `\n` where lines end with `\r` alone.
+/// Replaces CR with LF if the text uses only CR as its line ending.
 fn lines(text: Cow<'_, [u8]>) -> Cow<'_, [u8]> {
     if text.contains(&b'\n') || !text.contains(&b'\r') {
         return text;
@@ -50,7 +51,7 @@ fn lines(text: Cow<'_, [u8]>) -> Cow<'_, [u8]> {
 }
 
 impl Encoding {
-    /// A piece of the text as letters, in UTF-8.
+    /// Converts a piece of text in this encoding to UTF-8.
     pub fn letters(self, piece: &[u8]) -> Cow<'_, [u8]> {
         if self == Self::Utf8 || piece.is_ascii() {
             return Cow::Borrowed(piece);

@@ -1,19 +1,19 @@
-//! What is wrong with a declaration, and where.
+//! Errors and warnings about a configuration, with their positions.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// One thing wrong: where, and what to do about it.
+/// An error or warning about a configuration, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Fault {
-    /// The file, if the text came from one that the reader knows.
+    /// The name of the file, if known.
     pub file: Option<String>,
-    /// Line in that text, from 1.
+    /// The line number, starting at 1.
     pub line: Option<u32>,
-    /// Path inside the document, as `pools[web].endpoints[web-fra-1].region`.
+    /// The path inside the document, such as `pools[web].endpoints[web-fra-1].region`.
     pub path: String,
-    /// One sentence: what is wrong and what would be right.
+    /// One sentence that describes the problem and how to fix it.
     pub message: String,
 }
 
@@ -42,7 +42,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// All faults of a document, never empty when given as an error.
+/// A list of diagnostics for a document. It is never empty when returned as an error.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Faults(pub Vec<Fault>);
 
@@ -51,7 +51,7 @@ impl Faults {
         self.0.push(Fault::new(path, message));
     }
 
-    /// `Ok(value)` if nothing was found wrong.
+    /// Returns `Ok(value)` if the list is empty, and the list as the error otherwise.
     pub fn or<T>(self, value: T) -> Result<T, Self> {
         if self.0.is_empty() { Ok(value) } else { Err(self) }
     }
@@ -71,12 +71,12 @@ impl fmt::Display for Faults {
 
 impl std::error::Error for Faults {}
 
-/// Most faults that people are shown one by one.
+/// Maximum number of diagnostics that are displayed individually.
 pub(super) const SHOWN_MAX: usize = 50;
-/// Most kinds of the others that are counted apart.
+/// Maximum number of kinds that are counted separately in the summary of the remaining diagnostics.
 const KINDS_MAX: usize = 10;
 
-/// Faults or warnings as people read them, a line each: the first ones, and the number of the others by kind.
+/// Formats diagnostics for display, one per line. Beyond the first `SHOWN_MAX`, only a count for each kind is shown.
 pub fn lines(faults: &[Fault]) -> Vec<String> {
     let (first, others) = faults.split_at(faults.len().min(SHOWN_MAX));
     let mut lines: Vec<String> = first.iter().map(Fault::to_string).collect();
@@ -94,12 +94,12 @@ pub fn lines(faults: &[Fault]) -> Vec<String> {
     lines
 }
 
-/// Whether a line is one of those by which [`lines`] sums up what it does not show.
+/// Returns whether `line` belongs to the summary that [`lines`] appends for the diagnostics that it omits.
 pub fn is_rest(line: &str) -> bool {
     line.starts_with("  ") || (line.starts_with("and ") && line.ends_with(" more:"))
 }
 
-/// A message without what it quotes: faults of one kind differ in that only.
+/// Returns a message with its quoted parts replaced by `...`. Diagnostics of the same kind differ only in those parts.
 fn kind(message: &str) -> String {
     let (mut kind, mut in_quotes, mut is_escaped) = (String::new(), false, false);
     for c in message.chars() {

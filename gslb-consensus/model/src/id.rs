@@ -1,4 +1,4 @@
-//! Identifiers of declared things: short, lower-case, safe in a path, a metric label and a shell.
+//! Identifiers of configuration objects. They are short, lower-case, and safe in paths, metric labels and shells.
 
 use super::limits::ID_LEN_MAX;
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,8 @@ macro_rules! id {
         impl FromStr for $name {
             type Err = IdError;
 
-            /// Reads an identifier; capitals are taken for what they stand for, as there are none.
+            /// Parses an identifier. Upper-case letters are converted to lower case, and surrounding spaces are
+            /// removed.
             fn from_str(text: &str) -> Result<Self, IdError> {
                 if is_id(text) {
                     return Ok(Self(text.into()));
@@ -88,23 +89,23 @@ macro_rules! id {
 }
 
 id!(
-    /// Names a region.
+    /// The ID of a region.
     RegionId
 );
 id!(
-    /// Names an endpoint; unique in a configuration, and no region's id.
+    /// The ID of an endpoint. It is unique in a configuration and differs from all region IDs.
     EndpointId
 );
 id!(
-    /// Names a pool.
+    /// The ID of a pool.
     PoolId
 );
 id!(
-    /// Names a monitor.
+    /// The ID of a monitor.
     MonitorId
 );
 id!(
-    /// Names a policy.
+    /// The ID of a policy.
     PolicyId
 );
 

@@ -1,4 +1,4 @@
-//! Declared objects by id, with an index that is built on first use.
+//! A map of configuration objects with a secondary index that is built on first use.
 
 use super::{EndpointId, PolicyId, Pool, PoolId, SteeredName};
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, OnceLock};
 
-/// Objects by id. The index goes with each change, so that it never tells of what was.
+/// A map of objects by ID with a lazily built index. Every mutable access discards the index, so it is never stale.
 #[derive(Serialize, Deserialize)]
 #[serde(
     transparent,
@@ -22,7 +22,7 @@ pub struct Indexed<K, V, I> {
     index: OnceLock<I>,
 }
 
-/// What can be told of objects without looking at each.
+/// An index that answers lookups without scanning all objects.
 pub trait Index<K, V> {
     fn of(objects: &BTreeMap<K, Arc<V>>) -> Self;
 }
@@ -60,7 +60,7 @@ impl<K, V, I> Default for Indexed<K, V, I> {
     }
 }
 
-/// Mostly taken to be changed.
+/// Clones the objects without the index, because a clone is usually modified next.
 impl<K: Clone, V, I> Clone for Indexed<K, V, I> {
     fn clone(&self) -> Self {
         self.objects.clone().into()
@@ -81,7 +81,7 @@ impl<K: fmt::Debug, V: fmt::Debug, I> fmt::Debug for Indexed<K, V, I> {
     }
 }
 
-/// In which pool each endpoint is, and where there.
+/// Index from endpoint ID to the endpoint's pool and its position in that pool.
 #[derive(Debug)]
 pub struct EndpointPlaces(HashMap<EndpointId, (PoolId, usize)>);
 
@@ -101,12 +101,12 @@ impl Index<PoolId, Pool> for EndpointPlaces {
     }
 }
 
-/// By which policies the names of each pool are answered.
+/// Index from pool ID to the policies of the steered names that use the pool.
 #[derive(Debug)]
 pub struct PoliciesInUse(BTreeMap<PoolId, BTreeSet<PolicyId>>);
 
 impl PoliciesInUse {
-    /// The pools that names lead to by a policy, with these policies.
+    /// Returns each pool that a steered name uses with a policy, together with those policies.
     pub fn iter(&self) -> impl Iterator<Item = (&PoolId, &BTreeSet<PolicyId>)> {
         self.0.iter()
     }

@@ -1,4 +1,4 @@
-//! The configuration: what an operator declares and the nodes agree on.
+//! The configuration model: the objects that an operator declares and the cluster replicates.
 //!
 //! ```text
 //! zone ----- static records              monitor ---- how an endpoint is probed
@@ -8,8 +8,8 @@
 //! policy --- filters                      endpoints over regions
 //! ```
 //!
-//! Everything here is pure: no clock, file, thread or socket. [`document`] reads and writes the TOML
-//! form; [`check`] holds the rules that a whole [`Config`] must keep; [`limits`] has every bound.
+//! This crate is pure: it uses no clock, file, thread or socket. [`document`] reads and writes the TOML form, [`check`]
+//! validates a whole [`Config`], and [`limits`] defines all limits.
 
 #![allow(
     clippy::cast_possible_truncation,

@@ -1,4 +1,4 @@
-//! Formats timestamps for people. The agreed state has them in ms since 1970.
+//! Formats timestamps for display. The replicated state stores them in ms since the Unix epoch.
 
 use jiff::Timestamp;
 
@@ -7,10 +7,10 @@ pub fn utc(ms: u64) -> String {
     moment.map_or_else(|| "-".to_owned(), |t| t.strftime("%Y-%m-%d %H:%M:%SZ").to_string())
 }
 
-/// A text with its moments in UTC: in agreed texts they are `1792130400000 ms`, and those of a freeze
-/// `1792130400000/1792140400000`.
+/// Replaces the timestamps in a text with UTC dates. Replicated texts contain a timestamp as `1792130400000 ms`, and a
+/// freeze period as `1792130400000/1792140400000`.
 pub fn dated(text: &str) -> String {
-    /// Fewer digits are a span, more are no moment.
+    /// Number of digits in a timestamp. Shorter numbers are durations, and longer numbers are not plausible dates.
     const DIGITS: std::ops::RangeInclusive<usize> = 12..=14;
     let mut out = String::with_capacity(text.len());
     let mut rest = text;

@@ -1,8 +1,7 @@
-//! Declared objects are stored as JSON text within larger formats.
+//! Serializes configuration objects as JSON text inside larger formats.
 //!
-//! A field that is added later is left out while it is at its default, so that bytes of old things
-//! stay as they are; one that is not known is an error, so that a node never follows half of what
-//! was declared.
+//! A field added in a later version is omitted while it has its default value, so existing objects keep their bytes. An
+//! unknown field is an error, so a node never applies only part of a configuration.
 
 use serde::de::{DeserializeOwned, Error as _};
 use serde::ser::Error as _;
@@ -14,10 +13,11 @@ pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Resul
     serializer.serialize_str(&text)
 }
 
-/// Reads a thing from JSON text.
+/// Deserializes an object from embedded JSON text.
 ///
 /// # Errors
-/// It is no such thing, or has a field that is not known.
+///
+/// Fails if the JSON does not match the type or contains an unknown field.
 pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
@@ -50,7 +50,7 @@ monitor = "http"
 endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
 "#;
 
-    /// What is read of a thing to which a later version added a field.
+    /// Deserializes an object after adding an unknown field, as a later version might.
     fn with_more<T: Serialize + DeserializeOwned>(thing: &T) -> Result<T, serde_json::Error> {
         let mut json = serde_json::to_value(thing).unwrap();
         assert!(serde_json::from_value::<T>(json.clone()).is_ok(), "{json}");

@@ -1,4 +1,4 @@
-//! The HTTP clients for other nodes.
+//! Builds HTTP clients for connections to other nodes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,17 +8,17 @@ use reqwest::{Client, ClientBuilder};
 
 use gslb_identity::{IdentityError, NodeTls};
 
-/// How long a connection to another node is waited for.
+/// Timeouts for a connection to another node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Patience {
     pub(crate) connect: Duration,
-    /// How often it is tried, also while nothing is asked.
+    /// Interval between HTTP/2 keep-alive pings, which are also sent on an idle connection.
     pub(crate) keep_alive: Duration,
-    /// How long the answer to that may take, before it is given up.
+    /// Time to wait for the reply to a keep-alive ping before closing the connection.
     pub(crate) answer: Duration,
 }
 
-/// A client that shows this node's certificate and finds the nodes by `book`.
+/// Returns a builder for a client that presents this node's certificate and looks up nodes with `resolver`.
 pub(crate) fn builder(
     tls: &NodeTls,
     book: Arc<impl Resolve + 'static>,
@@ -33,7 +33,7 @@ pub(crate) fn builder(
         .dns_resolver(book)
         .tcp_nodelay(true)
         .connect_timeout(patience.connect)
-        // Finds the connections that a restarted node has forgotten (openraft #1770).
+        // Keep-alive pings detect dead connections to a node that has restarted (openraft #1770).
         .http2_keep_alive_interval(patience.keep_alive)
         .http2_keep_alive_timeout(patience.answer)
         .http2_keep_alive_while_idle(true))

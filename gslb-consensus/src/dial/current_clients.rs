@@ -7,10 +7,10 @@ use reqwest::Client;
 
 use gslb_identity::{Identity, IdentityError, NodeTls};
 
-/// Makes the clients for one certificate.
+/// A function that builds the HTTP clients for a certificate.
 type Make<T> = Box<dyn Fn(&NodeTls) -> Result<T, IdentityError> + Send + Sync>;
 
-/// One client or several, `T`, which are made anew once the certificate was replaced.
+/// One or more HTTP clients (`T`) that are rebuilt when the node's certificate is replaced.
 pub(crate) struct CurrentClients<T> {
     identity: Arc<Identity>,
     make: Make<T>,
@@ -24,7 +24,8 @@ impl<T> CurrentClients<T> {
         Ok(Self { identity: Arc::clone(identity), make, made: Mutex::new((tls, made)) })
     }
 
-    /// New clients mean new connections; what is on its way over the old ones ends in peace.
+    /// Returns the client that `pick` selects, after rebuilding the clients if the certificate has changed. Requests in
+    /// flight finish on the old connections.
     pub(crate) fn get(&self, pick: impl FnOnce(&T) -> &Client) -> Client {
         let tls = self.identity.tls();
         let mut made = self.made.lock().ignore_poison();

@@ -1,4 +1,4 @@
-//! Encodes what changes once, for all followers.
+//! Encodes each state change once and broadcasts it to all followers of the feed.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use gslb_state::feed::{
 
 const BEAT: Duration = Duration::from_secs(1);
 
-/// Messages that a follower may lag behind before it is told in one what changed since.
+/// Number of messages that a follower may lag behind. A slower follower receives a single catch-up delta instead.
 const QUEUE: usize = 64;
 
 const PIECE_BYTES: usize = 256 << 10;
@@ -27,22 +27,23 @@ const PIECE_BYTES: usize = 256 << 10;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Standing {
     pub(crate) quorum_age_ms: Option<u64>,
-    /// The nodes that its state came through, itself last.
+    /// The nodes through which this node's state was relayed, ending with this node.
     pub(crate) path: Vec<Station>,
 }
 
-/// Says where the node stands; none: it has nothing to feed, or is too far from a member.
+/// A callback that returns the node's quorum age and upstream path. It returns `None` if the node has no state to feed,
+/// or is too many hops from a member.
 pub(crate) type StandingSource = Arc<dyn Fn() -> Option<Standing> + Send + Sync>;
 
-/// What the own probes of a node say of endpoints, as far as it answers by that.
+/// The results of a node's own probes, for the endpoints where the node bases its answers on them.
 pub(crate) type Probes = BTreeMap<EndpointId, bool>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Told {
     pub(super) bytes: Bytes,
-    /// The first version of the feed that has it.
+    /// The first feed protocol version that supports this message.
     pub(super) since: u16,
-    /// What a follower has once it got that; none: as before.
+    /// The follower's state after it receives this message. `None` if the message does not change the state.
     pub(super) has: Option<Has>,
 }
 
@@ -61,10 +62,10 @@ pub(super) struct Has {
 pub(crate) struct FeedBroadcast {
     sent: Mutex<Sent>,
     sender: broadcast::Sender<Told>,
-    /// All objects at one revision, as long as somebody is being sent them.
+    /// The encoded full state at one revision, cached for as long as a follower is receiving it.
     full: tokio::sync::Mutex<(Mark, Weak<Vec<Bytes>>)>,
     standing: OnceLock<StandingSource>,
-    /// Whether there was a standing by the last beat.
+    /// Whether the node was able to feed followers at the last heartbeat.
     feeds: AtomicBool,
     hello: Bytes,
     places: watch::Receiver<Places>,
@@ -73,7 +74,7 @@ pub(crate) struct FeedBroadcast {
     reckoned: watch::Sender<bool>,
 }
 
-/// What followers have been sent.
+/// The state and messages that were last sent to followers.
 ///
 /// ```text
 ///  no sum ---- somebody joins: of all objects ----> sum -- a change: moved along --+
@@ -83,7 +84,7 @@ pub(crate) struct FeedBroadcast {
 #[derive(Clone, Default)]
 struct Sent {
     state: Arc<State>,
-    /// The sum of the objects; none while nobody follows: most nodes never feed anybody.
+    /// Checksum of the state's objects. `None` while there are no followers, because most nodes never have any.
     sum: Option<Sum>,
     places: Bytes,
     probes: Bytes,
@@ -95,11 +96,11 @@ impl Sent {
     }
 }
 
-/// What a follower begins with.
+/// The subscription and the initial messages for a new follower.
 pub(super) struct Joined {
     pub(super) messages: broadcast::Receiver<Told>,
     pub(super) first: Vec<Bytes>,
-    /// What comes before that, if it speaks [`PROBES`].
+    /// The probe results, sent before the initial messages if the follower supports protocol version [`PROBES`].
     pub(super) probes: Bytes,
     pub(super) has: Has,
 }
@@ -126,7 +127,7 @@ impl FeedBroadcast {
         })
     }
 
-    /// Says who knows where the node stands; the first to say so counts.
+    /// Sets the source of the quorum age and upstream path. Later calls are ignored.
     pub(crate) fn stand(&self, standing: StandingSource) {
         let _ = self.standing.set(standing);
     }
@@ -189,9 +190,10 @@ impl FeedBroadcast {
 
     fn beat(&self) {
         let sent = self.sent();
-        // Who still waits for the sum is told everything then; nobody follows: nobody is told.
+        // Skip the heartbeat if there is no checksum: either there are no followers, or they get the full state once
+        // the checksum is ready.
         let Some(mark) = sent.mark() else { return };
-        // An empty message wakes the streams, so that they end.
+        // If the node cannot feed, send an empty message. It wakes the follower streams so that they can end.
         let _ = self.sender.send(Told::of(self.beat_at(mark).unwrap_or_default()));
     }
 
@@ -200,7 +202,7 @@ impl FeedBroadcast {
         Some(bytes_of(&[Frame::Beat(Beat { mark, quorum_age_ms, path })]))
     }
 
-    /// Adds up all objects of the state, for who waits for it.
+    /// Computes the checksum of the whole state and wakes the followers that are waiting to join.
     async fn reckon(&self) {
         let Sent { state, sum, .. } = self.sent().clone();
         if sum.is_none() {
@@ -216,7 +218,7 @@ impl FeedBroadcast {
     async fn tell_change(&self, state: Arc<State>) {
         let (old, sum) = {
             let mut sent = self.sent();
-            // Nobody joins while this is held.
+            // No follower can join while this lock is held.
             match sent.sum.filter(|_| self.followers() > 0) {
                 Some(sum) => (Arc::clone(&sent.state), sum),
                 None => {
@@ -233,7 +235,8 @@ impl FeedBroadcast {
             let (old, state) = (Arc::clone(&old), Arc::clone(&state));
             move || change(&old, &state, sum)
         };
-        // A configuration may be large, and everything else on this thread would wait.
+        // Encode configuration changes on the blocking pool, because a large configuration would stall other tasks on
+        // this thread.
         let told = if Arc::ptr_eq(&old.config, &state.config) {
             Ok(work())
         } else {
@@ -248,9 +251,9 @@ impl FeedBroadcast {
         let _ = self.sender.send(Told { has: Some(Has { state, sum }), ..Told::of(bytes) });
     }
 
-    /// Takes a follower in, which has the state at `have` if any.
+    /// Subscribes a new follower. `have` identifies the state that the follower already has, if any.
     pub(super) async fn join(&self, have: Option<Mark>) -> Joined {
-        // As one that follows already, so that the sum stays once it is there.
+        // Count as a follower while waiting, so that the checksum is not discarded once it is computed.
         let waits = self.sender.subscribe();
         let (messages, sent, mark) = loop {
             {
@@ -261,7 +264,7 @@ impl FeedBroadcast {
             }
             self.wanted.notify_one();
             let mut reckoned = self.reckoned.subscribe();
-            // The hub ends only with the node, and this with it.
+            // The broadcast task ends only when the node stops, which also cancels this wait.
             let _ = reckoned.wait_for(|known| *known).await;
         };
         drop(waits);
@@ -277,8 +280,8 @@ impl FeedBroadcast {
         Joined { messages, first, probes: sent.probes, has }
     }
 
-    /// Takes a follower in again that missed messages behind the last one that it got: it is told in one what
-    /// changed since. All objects anew would take it as long as before, and be missed for the same reason.
+    /// Resubscribes a follower that has missed messages, and sends it one delta from its last state. Resending the full
+    /// state would take as long as before, so the follower would fall behind again.
     pub(super) async fn join_again(&self, last: Has) -> Joined {
         let (messages, sent) = {
             let sent = self.sent();
@@ -294,7 +297,7 @@ impl FeedBroadcast {
         Joined { messages, first, probes: sent.probes, has }
     }
 
-    /// All objects of what was sent, encoded once for all who need them at this moment.
+    /// Returns the encoded full state. Followers that need the same revision at the same time share one encoding.
     async fn full(&self, state: &Arc<State>, mark: Mark) -> Arc<Vec<Bytes>> {
         let mut known = self.full.lock().await;
         if known.0 == mark
@@ -314,7 +317,7 @@ impl FeedBroadcast {
         self.sent().sum.is_some()
     }
 
-    /// The bytes of the sum of a state, as they stand in a mark.
+    /// Returns the checksum of a state, encoded as in a `Mark`.
     #[cfg(test)]
     pub(super) fn sum_for_test(state: &State) -> Vec<u8> {
         postcard::to_stdvec(&sum_of(state)).unwrap()

@@ -1,4 +1,4 @@
-//! What the hub reckons, and when.
+//! Tests when the feed broadcast computes checksums, and which messages followers receive.
 
 use super::broadcast::{FeedBroadcast, Probes, Standing};
 use super::stream::stream;
@@ -17,7 +17,7 @@ fn state(index: u64) -> Arc<State> {
     Arc::new(State { index, nodes, observers, ..State::default() })
 }
 
-/// What a follower is sent until it has the state of an index, and what it gets by that.
+/// Reads the feed until the follower's state reaches `index`. Returns each frame with the result of applying it.
 async fn read_until(
     line: &mut (impl Stream<Item = Result<Bytes, Infallible>> + Unpin),
     assembly: &mut Assembly,
@@ -33,13 +33,13 @@ async fn read_until(
     read
 }
 
-/// A hub that runs, and the states that it follows.
+/// Starts a feed broadcast, and returns it with the sender of its states.
 fn start() -> (Arc<FeedBroadcast>, watch::Sender<Arc<State>>) {
     let (hub, states, _) = start_with_probes();
     (hub, states)
 }
 
-/// The same with what the node's probes say.
+/// Like `start`, but also returns the sender of the node's probe results.
 fn start_with_probes() -> (Arc<FeedBroadcast>, watch::Sender<Arc<State>>, watch::Sender<Probes>) {
     let (_, places) = watch::channel(Places::default());
     let probes = watch::Sender::default();
@@ -84,7 +84,7 @@ async fn a_change_while_objects_are_added_up_is_not_missed() {
         let change = async { states.send_replace(state(index)) };
         let (mut joined, _) = tokio::join!(hub.join(None), change);
         stands_at(&hub, index).await;
-        // Either all objects at the beginning stand there, or a message behind them leads there.
+        // The new checksum must be either in the initial full state or in the message that follows.
         let all = FeedBroadcast::sum_for_test(&state(index));
         let told = |bytes: &[u8]| bytes.windows(all.len()).any(|at| at == all.as_slice());
         let begins = joined.first.iter().any(|bytes| told(bytes));
@@ -100,7 +100,7 @@ async fn who_missed_messages_is_told_in_one_what_changed_since() {
     let mut line = Box::pin(stream(Arc::clone(&hub), 2, 2, joined));
     let (mut assembly, mut begun) = (Assembly::default(), Vec::new());
     for newest in [1, 500] {
-        // Far more than wait for a follower that is slow.
+        // Send far more changes than the queue of a slow follower can hold.
         for index in hub.state().index + 1..=newest {
             states.send_replace(state(index));
             stands_at(&hub, index).await;
@@ -127,7 +127,7 @@ async fn what_probes_say_is_told_only_to_those_who_read_it() {
         while hub.join(None).await.probes == before {
             tokio::task::yield_now().await;
         }
-        // It comes last, so that all before it was read.
+        // Send a state change last, so that receiving it proves that all earlier messages were read.
         let newest = hub.state().index + 1;
         states.send_replace(state(newest));
         let read = read_until(&mut line, &mut Assembly::default(), newest).await;

@@ -1,4 +1,4 @@
-//! Counts the deaths of an observer while it receives, stores or loads a complete state.
+//! Counts how often an observer's process dies while it receives, stores or loads a full state.
 //!
 //! ```text
 //! death --> follow without the large objects --> learn the configuration's index --> fetch the complete state
@@ -7,8 +7,8 @@
 //!                                          `------------------'                              deaths forgotten
 //! ```
 //!
-//! The index arrives behind the objects, so it is unknown at the first death. The file `feed-deaths` is overwritten in
-//! place and not synced: it has to survive the process, not the machine.
+//! The configuration's index arrives after the objects, so it is unknown at the first crash. The file `feed-deaths` is
+//! overwritten in place without fsync, because it only has to survive a process crash, not a machine crash.
 
 use gslb_sync::IgnorePoison;
 use std::fs::{File, OpenOptions};
@@ -21,10 +21,11 @@ use serde::{Deserialize, Serialize};
 
 const FORMAT: u8 = 1;
 const FILE_BYTES: usize = 32;
-/// A single death may have another cause, such as an operator or another process.
+/// Number of crashes after which the observer skips large objects. A single crash may have another cause, such as an
+/// operator or another process.
 const DEATHS_MAX: u8 = 2;
 
-/// A shared handle. The default has no file.
+/// A shared handle to the crash counter. The default value is not backed by a file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Deaths(Arc<Mutex<Journal>>);
 
@@ -40,15 +41,16 @@ struct Record {
     deaths: u8,
     /// The number of attempts in progress.
     running: u8,
-    /// The configuration that was fetched last after a death.
+    /// Index of the configuration that was last fetched after a crash.
     config_index: Option<u64>,
 }
 
-/// Marks work on a complete state as running until it is dropped.
+/// A guard that marks work on a full state as in progress. If the process dies before the guard is dropped, the next
+/// start counts a crash.
 pub(super) struct Attempt(Deaths);
 
 impl Deaths {
-    /// Opens the file, and counts a death if the previous process did not finish an attempt.
+    /// Opens the journal file, and counts a crash if the previous process did not finish an attempt.
     pub(super) fn open(path: &Path) -> Self {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(false).open(path);
@@ -72,17 +74,18 @@ impl Deaths {
         Self(Arc::new(Mutex::new(journal)))
     }
 
-    /// Returns whether complete states have killed this observer twice.
+    /// Returns whether this observer has crashed twice while handling a full state.
     pub(super) fn has_failed(&self) -> bool {
         self.lock().record.deaths >= DEATHS_MAX
     }
 
-    /// Returns whether the next stream is to be read without its large objects.
+    /// Returns whether the next feed stream should be read without its large objects.
     pub(super) fn skips_large(&self) -> bool {
         self.lock().skips_large
     }
 
-    /// Returns whether to fetch the complete state with this configuration. One more death gives that state up.
+    /// Returns whether to try fetching the full state for this configuration. After one more crash, the observer gives
+    /// up on that configuration.
     pub(super) fn retries(&self, config_index: u64) -> bool {
         let mut journal = self.lock();
         let record = &mut journal.record;
@@ -100,7 +103,7 @@ impl Deaths {
         Attempt(self.clone())
     }
 
-    /// Forgets all deaths.
+    /// Resets the crash count.
     pub(crate) fn forget(&self) {
         self.change(|record| (record.deaths, record.config_index) = (0, None));
     }

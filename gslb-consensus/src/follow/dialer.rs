@@ -1,4 +1,4 @@
-//! Calls to the nodes that feed: HTTP/2 over mutual TLS, to nodes of the cluster only.
+//! Sends requests to upstream nodes over HTTP/2 with mutual TLS. Only nodes of this cluster are accepted.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
@@ -17,12 +17,12 @@ use gslb_identity::{Identity, IdentityError, NodeTls};
 
 const CONNECT: Duration = Duration::from_secs(3);
 
-/// How long an answer may take to begin.
+/// Time to wait for the response headers.
 const ANSWER: Duration = Duration::from_secs(10);
 
 const KEEP_ALIVE: Duration = Duration::from_secs(3);
 
-/// Where the members are that the state names, by the host name that their certificate says.
+/// The addresses of the members recorded in the state, keyed by the host name in their certificate.
 #[derive(Debug, Default)]
 struct Book(RwLock<BTreeMap<String, String>>);
 
@@ -36,7 +36,7 @@ enum Way {
     Simulated(Arc<dyn Caller>),
 }
 
-/// What brings calls to the nodes that feed, in a simulation.
+/// Delivers requests to upstream nodes in a simulation.
 pub(crate) trait Caller: Send + Sync {
     fn call(
         &self,
@@ -54,7 +54,7 @@ impl Dialer {
         let patience = Patience { connect: CONNECT, keep_alive: KEEP_ALIVE, answer: KEEP_ALIVE };
         let make = move |tls: &NodeTls| {
             dial::builder(tls, Arc::clone(&names), patience)?
-                // A full of many zones is not held up by the window of one stream.
+                // An adaptive window keeps HTTP/2 flow control from throttling a full state with many zones.
                 .http2_adaptive_window(true)
                 .build()
                 .map_err(|error| IdentityError::Crypto(with_causes(&error)))
@@ -66,7 +66,7 @@ impl Dialer {
         Self { way: Way::Simulated(caller), book: Arc::default() }
     }
 
-    /// Takes down where a host of the cluster's own names is: `host:port`.
+    /// Records the `host:port` address for a member's cluster-internal host name.
     pub(crate) fn learn(&self, host: String, address: &str) {
         let mut book = self.book.0.write().ignore_poison();
         book.insert(host, address.to_owned());
@@ -76,7 +76,8 @@ impl Dialer {
         self.call(at, Method::GET, path, Bytes::new()).await
     }
 
-    /// Calls a node until its answer begins; `at` is `host:port`, or a host that was learnt.
+    /// Sends a request and waits for the response headers. `upstream` is either `host:port` or a host name registered
+    /// with `add_address`.
     pub(crate) async fn call(
         &self,
         at: &str,
@@ -105,7 +106,7 @@ impl Dialer {
     }
 }
 
-/// The cluster's own names by the book, all others by the system.
+/// Resolves cluster-internal host names from the recorded addresses, and all other names with the system resolver.
 impl Resolve for Book {
     fn resolve(&self, name: Name) -> Resolving {
         let host = name.as_str().to_owned();

@@ -1,4 +1,4 @@
-//! Why an upstream node does not feed this one.
+//! Errors from following the feed of an upstream node.
 
 use std::fmt;
 
@@ -6,17 +6,17 @@ use gslb_state::feed::FeedFault;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FollowError {
-    /// It was not reached, or the stream ended.
+    /// The upstream node is unreachable, or the stream ended.
     Lost(String),
-    /// It answered that it will not.
+    /// The upstream node refused the request with an HTTP error.
     Refused { status: u16, why: String },
-    /// It is of another cluster, feeds on what came from here, or is too far from a member.
+    /// The upstream node belongs to another cluster, is fed by this node, or is too many hops from a member.
     Unfit(String),
-    /// It is cut off itself, longer than others may be.
+    /// The upstream node has itself been cut off from the quorum for too long.
     CutOff,
-    /// The state that it sends cannot be put together.
+    /// The received frames cannot be assembled into a state.
     Fault(FeedFault),
-    /// The stream is read without its large objects, which are now to be fetched.
+    /// The stream was read without its large objects, and the full state must now be fetched.
     Partial,
 }
 

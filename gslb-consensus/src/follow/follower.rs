@@ -1,4 +1,4 @@
-//! Follows the feed of one node after the other, for as long as the observer runs.
+//! Follows the feed of one upstream node at a time, failing over to the next, for as long as the observer runs.
 //!
 //! ```text
 //!  order: the declared, then the members --> dial --> Hello, Full or nothing --> beats, deltas --+
@@ -27,41 +27,41 @@ use gslb_state::feed::{
 };
 use gslb_state::{Revision, State};
 
-/// A stream that says nothing for so long is lost.
+/// A feed stream that delivers no data for this long is considered lost.
 const SILENCE: Duration = Duration::from_secs(5);
 
-/// A node that has been without a quorum for so long is left for one that has one, ms.
+/// Quorum age, in ms, beyond which the observer leaves an upstream node for a node that has a quorum.
 const CUT_OFF_MS: u64 = 10_000;
 
-/// For how long such a node is followed before the others are tried again, if there is none better.
+/// How long a cut-off upstream node is followed as a last resort before the other nodes are tried again.
 const CUT_OFF_FOR: Duration = Duration::from_secs(15);
 
-/// Most nodes that the feed may have gone through before it comes here.
+/// Maximum number of nodes that the feed may pass through before it reaches this node.
 const HOPS_MAX: usize = 2;
 
-/// A death counts once a change has more bytes than this.
+/// Size in bytes above which a crash while receiving a change is blamed on that change.
 const LARGE_BYTES: usize = 256 << 10;
 
-/// What is known of the feed just now.
+/// The current status of an observer's feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FeedStatus {
-    /// Where the node is that is followed; none: nobody is.
+    /// Address of the upstream node. `None` while no node is being followed.
     pub upstream: Option<String>,
-    /// The nodes that the feed came through last, a member first.
+    /// The nodes that the feed last passed through, starting with a member.
     pub path: Vec<Station>,
-    /// Why the last node that was tried is not followed.
+    /// The reason why the last attempt to follow a node failed.
     pub failed: Option<String>,
-    /// How often all objects were asked for anew, for a sum that differed or a gap.
+    /// Number of times that the full state was requested again because of a checksum mismatch or a gap.
     pub resyncs: u64,
-    /// How long ago that was last.
+    /// Time since the last resync.
     pub resynced: Option<Duration>,
 }
 
-/// The same with the moments that ages are counted from.
+/// The feed status, with the instants from which its ages are computed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Following {
     pub(crate) status: FeedStatus,
-    /// When a beat last told of a quorum, and how old that was then.
+    /// Arrival time of the last heartbeat that carried a quorum age, and that age.
     quorum: Option<(Instant, Duration)>,
     resynced: Option<Instant>,
 }
@@ -80,7 +80,7 @@ impl Following {
 pub(crate) struct Follower {
     pub(crate) identity: Arc<Identity>,
     pub(crate) dialer: Arc<Dialer>,
-    /// Whom to follow, best first.
+    /// The configured upstream nodes, in order of preference.
     pub(crate) from: Vec<String>,
     pub(crate) assembly: Assembly,
     pub(crate) deaths: Deaths,
@@ -88,9 +88,9 @@ pub(crate) struct Follower {
     pub(crate) kept: watch::Sender<Option<Arc<Serving>>>,
     pub(crate) following: Arc<watch::Sender<Following>>,
     pub(crate) places: watch::Sender<Places>,
-    /// What the probes of the node that is followed say, as far as it answers by that, and since which revision.
+    /// The revision at which the upstream node's probe results last changed, and the results that it bases answers on.
     pub(crate) probes: watch::Sender<(Revision, Probes)>,
-    /// Why each node was not followed, as it was logged last.
+    /// The last logged failure reason for each upstream node.
     pub(crate) told: BTreeMap<String, String>,
 }
 
@@ -100,7 +100,7 @@ impl Follower {
         loop {
             let order = Round::order(&self.from, &self.members());
             let mut followed = false;
-            // Nodes that are cut off themselves are better than none, and worse than any other.
+            // Follow a node that is itself cut off from the quorum only if no other node is available.
             for is_last_resort in [false, true] {
                 for at in &order {
                     followed |= self.try_one(at, is_last_resort).await;
@@ -117,7 +117,7 @@ impl Follower {
         }
     }
 
-    /// Follows one node as long as it goes; whether it went at all.
+    /// Follows one node until its feed fails. Returns whether the node was followed at all.
     async fn try_one(&mut self, at: &str, is_last_resort: bool) -> bool {
         let mut followed = false;
         let mut anew = false;
@@ -144,11 +144,11 @@ impl Follower {
                 tracing::warn!(upstream = at, why, "feed disconnected");
                 self.told.clear();
             } else if self.told.get(at) != Some(&why) {
-                // Once for each reason: it may be tried for days.
+                // Log each reason only once, because the node may be retried for days.
                 tracing::warn!(upstream = at, why, "cannot follow this node");
                 self.told.insert(at.to_owned(), why.clone());
             }
-            // Once more with all objects; what differs then as well is not to be had here.
+            // Retry once with the full state. If that is inconsistent too, move on to the next node.
             if !differs || anew {
                 return followed;
             }
@@ -168,7 +168,7 @@ impl Follower {
         state.nodes.iter().map(member).collect()
     }
 
-    /// Requests the feed. It begins with all objects if `anew` is set.
+    /// Requests the feed. The feed starts with the full state if `force_full` is set.
     async fn open(&mut self, at: &str, anew: bool) -> Result<Stream, FollowError> {
         let skips_large = self.deaths.skips_large();
         let is_partial = self.assembly.serving().is_some_and(|done| done.state().is_partial);
@@ -187,7 +187,7 @@ impl Follower {
         })
     }
 
-    /// Follows a node until that ends, and says why it ended.
+    /// Follows a node until its feed ends, and returns the reason.
     async fn follow(
         &mut self,
         at: &str,
@@ -200,7 +200,7 @@ impl Follower {
             Err(error) => return error,
         };
         let since = Instant::now();
-        // Only a beat tells whether this node is one to follow.
+        // Do not use the node's probe results until a heartbeat has shown that it is a suitable upstream.
         let (mut probes, mut is_fed) = (Probes::new(), false);
         loop {
             let got = match stream.next(&mut self.assembly).await {
@@ -243,7 +243,7 @@ impl Follower {
         }
     }
 
-    /// Takes a beat in, if its sender is one to follow.
+    /// Processes a heartbeat. Fails if its sender is not a suitable upstream node.
     fn hear(
         &self,
         at: &str,
@@ -281,9 +281,9 @@ impl Follower {
 struct Stream {
     response: Response,
     cutter: Frames,
-    /// `None` while large objects are skipped.
+    /// The crash counter. `None` while large objects are skipped.
     deaths: Option<Deaths>,
-    /// The bytes since the last state or beat.
+    /// Number of bytes received since the last complete state or heartbeat.
     received_bytes: usize,
     attempt: Option<Attempt>,
 }

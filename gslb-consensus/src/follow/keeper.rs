@@ -1,4 +1,4 @@
-//! Saves the serving state after a delay, so that no answer waits for the disk.
+//! Saves an observer's serving state after a delay, so that no DNS answer waits for the disk.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,29 +10,29 @@ use tokio::time::{sleep, timeout};
 use super::store::Store;
 use gslb_state::feed::Serving;
 
-/// How long after a change the state is stored at the earliest.
+/// Minimum delay between a change and saving the state.
 const AFTER: Duration = Duration::from_secs(2);
 
-/// How much later at most.
+/// Maximum per-node jitter that is added to the save delay.
 const SPREAD: Duration = Duration::from_secs(4);
 
-/// How long after one that could not be stored it is tried again.
+/// Delay before a failed save is retried.
 const AGAIN: Duration = Duration::from_secs(30);
 
-/// Stores serving states a while after they came, and the last one as the node closes.
+/// Saves each new serving state after a delay, and the latest state at shutdown.
 ///
-/// A burst of changes is one write, and many observers on one disk do not write at one moment, which
-/// would hold up the next change for all of them. A node that is killed meanwhile starts with a state
-/// that is some seconds older, and gets what it lacks by the feed.
+/// The delay turns a burst of changes into one write. Jitter keeps observers that share a disk from writing at the same
+/// time, which would delay the next change for all of them. A node that is killed during the delay restarts with a
+/// state that is a few seconds old, and catches up from the feed.
 pub(crate) struct Keeper {
     store: Store,
     kept: watch::Receiver<Option<Arc<Serving>>>,
-    /// Whether a state is stored: the first one is at once.
+    /// Whether a state is already on disk. The first state is saved without delay.
     has_one: bool,
     last: Option<Arc<Serving>>,
     after: Duration,
     spread: Duration,
-    /// Which part of the spread is this node's: each has another, and the same one each time.
+    /// The node's ID, which determines its jitter. The jitter differs between nodes and is constant for each node.
     node_id: u64,
 }
 
@@ -46,14 +46,14 @@ impl Keeper {
         Self { store, kept, has_one, last: None, after: AFTER, spread: SPREAD, node_id }
     }
 
-    /// Goes on until `closed` ends, or no more can come.
+    /// Runs until `closed` completes or the state channel is closed.
     pub(crate) async fn run(mut self, closed: impl Future<Output = ()>) {
         tokio::pin!(closed);
         loop {
             let is_stored = self.is_stored();
             let mut ends = tokio::select! {
                 changed = self.kept.changed() => changed.is_err(),
-                // The disk may have been full.
+                // Retry a failed save, because the disk may have been full only temporarily.
                 () = sleep(AGAIN), if !is_stored => false,
                 () = &mut closed => true,
             };
@@ -89,8 +89,8 @@ impl Keeper {
     }
 
     fn wait(&self) -> Duration {
-        // The highest ten bits after a multiplication by the golden ratio: ids that follow each other are
-        // spread evenly.
+        // Fibonacci hashing: multiply by the golden ratio and take the top ten bits, which spreads consecutive IDs
+        // evenly.
         let part = self.node_id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 54;
         self.after + self.spread * u32::try_from(part).unwrap_or(0) / 1024
     }
@@ -108,7 +108,7 @@ mod tests {
         Some(Arc::new(Serving::of(&State { index, ..State::default() })))
     }
 
-    /// The index of the state that is stored in a folder.
+    /// Returns the log index of the state that is stored in a directory.
     fn stored(folder: &Path) -> Option<u64> {
         let loaded = Store::new(folder).load().unwrap();
         loaded.map(|serving| serving.mark().revision.index)

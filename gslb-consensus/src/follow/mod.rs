@@ -1,4 +1,4 @@
-//! How the feed gets from a node to the observers: the side that feeds and the side that follows.
+//! The feed that carries the state from a node to observers, with both the sending and the receiving side.
 //!
 //! ```text
 //! state --> FeedBroadcast (encodes once) --> routes: one stream a follower --HTTP/2, mutual TLS--+
@@ -9,10 +9,11 @@
 //!                                              Keeper, later --> Store: for a cold start
 //! ```
 //!
-//! A stream that cannot keep up gets all objects anew instead of a longer queue. Whoever follows is known
-//! by its certificate and must be recorded in the state; one that was removed is cut off within a second.
-//! A relay is an observer that feeds others: two hops behind a member at most, and never in a ring.
-//! An observer that a state has killed twice follows without the large objects: see `deaths`.
+//! A follower that cannot keep up receives one catch-up delta instead of a longer queue. Followers are identified by
+//! their certificate and must be recorded in the state. A removed observer is disconnected within a second.
+//!
+//! A relay is an observer that feeds other observers. The feed passes through at most two nodes, and never forms a
+//! loop. An observer that has crashed twice on a state follows without the large objects; see `deaths`.
 
 mod broadcast;
 #[cfg(test)]

@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-/// What has not been heard of for so long is forgotten.
+/// Age after which an observer's last report is discarded.
 const FORGET: Duration = Duration::from_secs(3_600);
 
-/// What an observer said of itself, directly or through the one that feeds it.
+/// A report from an observer, received directly or through the relay that feeds it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObserverReport {
     pub id: u64,
     pub age_ms: u64,
-    /// What it said: of the node's own form.
+    /// The report's payload. Its encoding is defined by the daemon and opaque to this crate.
     pub said: Arc<[u8]>,
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct ObserverReports {
 }
 
 impl ObserverReports {
-    /// Notes what was said; the newest word of each counts.
+    /// Records the reports, keeping the newest report of each observer.
     pub(crate) fn note(&self, reports: Vec<ObserverReport>) {
         let now = Instant::now();
         let mut heard = self.heard.lock().ignore_poison();

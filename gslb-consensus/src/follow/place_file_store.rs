@@ -1,4 +1,4 @@
-//! Place files by their hash: those that a node decides by, which it gives to its followers.
+//! Serves the GeoIP files that a node uses to its followers, addressed by hash.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub(super) const PIECE_BYTES: usize = 256 << 10;
 
 #[derive(Debug, Default)]
 pub struct PlaceFileStore {
-    /// By hash: where each lies, and what tells that it is still the same.
+    /// The path of each file by hash, with a stamp that detects later modification.
     files: Mutex<BTreeMap<[u8; 32], (PathBuf, Stamp)>>,
     places: watch::Sender<Places>,
 }
@@ -28,9 +28,9 @@ impl PlaceFileStore {
         self.places.subscribe()
     }
 
-    /// Says which place data the node decides by from now on; reads the files to name them.
+    /// Announces the GeoIP files that the node now uses. Reads the files to compute their hashes.
     pub fn offer(&self, edition: &str, label: &str, paths: &[PathBuf]) -> io::Result<()> {
-        // Stamped first: what is written to while it is read is not taken for what was read.
+        // Take the stamp before hashing, so that a write during hashing is detected later.
         let name = |path: &PathBuf| {
             let stamp = stamp(path)?;
             name_of(path).map(|file| (file, (path.clone(), stamp)))
@@ -64,7 +64,7 @@ impl PlaceFileStore {
     }
 }
 
-/// How long a file is and when it was written.
+/// A file's size and modification time.
 type Stamp = (u64, Option<SystemTime>);
 
 fn stamp(path: &Path) -> io::Result<Stamp> {

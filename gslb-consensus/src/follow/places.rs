@@ -1,4 +1,5 @@
-//! Fetches place files by their hash from other nodes, and keeps the last two editions and all files that are still needed.
+//! Downloads GeoIP files by hash from other nodes. Keeps the last two editions and any other files that are still
+//! needed.
 //!
 //! ```text
 //! places/<sha256>/<name>     a file, whole and checked
@@ -22,12 +23,12 @@ use gslb_model::digest::hex;
 use gslb_state::feed::PlaceFile;
 use gslb_state::places::PlaceData;
 
-/// Most octets of a place file.
+/// Maximum size of a GeoIP file, in bytes.
 pub const PLACE_FILE_BYTES_MAX: u64 = 1 << 30;
 
 const EDITIONS_KEPT: usize = 2;
 
-/// A file that belongs to no edition is kept this long: its rollout may not be committed yet.
+/// How long a file that belongs to no edition is kept, because its rollout may not be committed yet.
 const UPLOAD_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug)]
@@ -35,11 +36,11 @@ pub struct PlaceStore {
     root: PathBuf,
 }
 
-/// Asks another node for the piece of a file, by its hash in hexadecimal digits, that begins at an octet.
+/// A callback that requests a piece of a file from another node, given the file's hexadecimal hash and a byte offset.
 pub(crate) type AskPiece<'a> =
     &'a (dyn Fn(String, u64) -> BoxFuture<'static, Result<Bytes, FollowError>> + Send + Sync);
 
-/// The place files that a node with this data folder fetched last.
+/// Returns the paths of the GeoIP files that were last downloaded into this data directory.
 pub fn stored_places(data: &Path) -> Vec<PathBuf> {
     PlaceStore::new(data).last()
 }
@@ -55,7 +56,7 @@ impl PlaceStore {
         newest.iter().map(|line| self.root.join(line)).filter(|path| path.exists()).collect()
     }
 
-    /// A piece of a file that is here, for another node.
+    /// Reads a piece of a stored file, to send to another node.
     pub async fn read(&self, sha256: [u8; 32], from: u64) -> Result<Vec<u8>, String> {
         let folder = self.root.join(hex(&sha256));
         let read = move || {
@@ -66,19 +67,20 @@ impl PlaceStore {
         read.map_err(|error| format!("this node does not have this place file: {error}"))
     }
 
-    /// Where files are written that [`Self::take`] is to take in.
+    /// Returns the directory in which to write files before passing them to [`Self::import`].
     ///
     /// # Errors
-    /// The folder cannot be made.
+    /// Fails if the directory cannot be created.
     pub fn folder(&self) -> io::Result<&Path> {
         fs::create_dir_all(&self.root)?;
         Ok(&self.root)
     }
 
-    /// Takes in a file that lies in the folder, under its hash and the name that it has for people.
+    /// Moves a file that was written into the store's directory to its final path, which consists of its hash and its
+    /// display name.
     ///
     /// # Errors
-    /// The name is no plain one, or the disk fails.
+    /// Fails if the name is not a plain file name, or on an I/O error.
     pub fn take(&self, written: &Path, name: &str) -> Result<PlaceFile, String> {
         let named = name_of(written).map_err(|error| error.to_string())?;
         let file = PlaceFile { name: name.to_owned(), ..named };
@@ -129,10 +131,10 @@ impl PlaceStore {
         if editions.is_empty() { Ok(()) } else { self.write_editions(&editions) }
     }
 
-    /// The files, fetched as far as they are not there; older editions go.
+    /// Downloads the missing files, records them as the newest edition, removes old editions, and returns the paths.
     ///
     /// # Errors
-    /// A file did not come whole: what has come stays for the next time.
+    /// Fails if a download is incomplete. The partial file is kept, so that the next call can resume it.
     pub async fn fetch(
         &self,
         files: &[PlaceFile],
@@ -179,7 +181,7 @@ impl PlaceStore {
         Ok(paths)
     }
 
-    /// Whether the file is there and is what its name says.
+    /// Returns whether the file is stored and matches its hash.
     async fn has(&self, file: &PlaceFile) -> bool {
         let (store, file) = (self.clone(), file.clone());
         matches!(spawn_blocking(move || store.open(&file)).await, Ok(Some(_)))
@@ -255,7 +257,7 @@ impl PlaceStore {
         write_atomic(&self.folder()?.join("editions"), text.join("\n\n").as_bytes(), 0o644)
     }
 
-    /// The files of the editions that were fetched, newest first.
+    /// Returns the relative file paths of each recorded edition, newest edition first.
     fn editions(&self) -> Vec<Vec<String>> {
         let text = fs::read_to_string(self.root.join("editions")).unwrap_or_default();
         let lines = |edition: &str| edition.lines().map(str::to_owned).collect();
@@ -263,7 +265,7 @@ impl PlaceStore {
     }
 }
 
-/// Where a file lies: under its hash, by the name that it has for people.
+/// Returns a file's path relative to the store: its hash as directory, then its display name.
 fn line_of(file: &PlaceFile) -> Result<String, String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._- ".contains(c);
     let name = &file.name;
@@ -279,10 +281,11 @@ fn line_of(file: &PlaceFile) -> Result<String, String> {
     Ok(format!("{}/{name}", hex(&file.sha256)))
 }
 
-/// Gives a fetched file its place, if it has its hash; else it is begun anew.
+/// Moves a downloaded file to `target` if it has the wanted hash. Otherwise deletes the file, so that the download
+/// restarts, and returns `false`.
 fn take_in(part: &Path, target: &Path, wanted: [u8; 32]) -> io::Result<bool> {
     if !part.exists() {
-        // An empty file has no pieces.
+        // An empty file has no pieces, so the download has not created it.
         fs::write(part, b"")?;
     }
     if name_of(part)?.sha256 != wanted {

@@ -1,16 +1,16 @@
-//! The order and retry times for upstream nodes.
+//! The order in which upstream nodes are tried, and the backoff between rounds.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-/// The pause after the first round in vain.
+/// Backoff after the first round in which no upstream node could be followed.
 const PAUSE: Duration = Duration::from_millis(200);
 
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// Those of the file come first, in their order, then the members that the state names. A round in
-/// vain is followed by a pause, each twice the last up to a limit, and up to half of it shorter, so
-/// that many observers do not come back at one moment.
+/// Retry state for connecting to upstream nodes. A round tries the configured nodes in order, then the members recorded
+/// in the state. The backoff doubles after each failed round, up to a limit. Jitter shortens it by up to half, so that
+/// observers do not all reconnect at once.
 #[derive(Debug, Default)]
 pub(super) struct Round {
     failed: u32,
@@ -34,7 +34,7 @@ impl Round {
     pub(super) fn pause(&mut self) -> Duration {
         let whole = PAUSE.saturating_mul(1 << self.failed.min(10)).min(PAUSE_MAX);
         self.failed = self.failed.saturating_add(1);
-        // Each has keys of its own from the system.
+        // `RandomState` is randomly seeded, which is enough for jitter.
         let part = RandomState::new().hash_one(self.failed) % 512;
         whole - whole * u32::try_from(part).unwrap_or(0) / 1024
     }

@@ -1,4 +1,4 @@
-//! The routes that a node offers to observers.
+//! The HTTP routes that a node serves to observers.
 
 use std::sync::Arc;
 
@@ -20,13 +20,13 @@ use gslb_identity::Peer;
 use gslb_model::digest::unhex_hash;
 use gslb_state::feed::{Mark, Versions};
 
-/// Most bytes of what an observer says of itself and of those behind it.
+/// Maximum size of a request that carries the reports of an observer and of the observers that it feeds.
 const REPORT_MAX_BYTES: usize = 8 << 20;
 
-/// Most bytes of one observer's word: what is longer is not kept, for there may be hundreds.
+/// Maximum size of one observer's report. Larger reports are dropped, because there may be hundreds of observers.
 const WORD_BYTES_MAX: usize = 256 << 10;
 
-/// The version that is spoken, in the answer.
+/// The response header that carries the negotiated feed protocol version.
 pub(super) const VERSION_HEADER: &str = "x-gslb-feed";
 
 #[derive(Clone)]
@@ -69,7 +69,7 @@ impl Ask {
     }
 }
 
-/// What an observer asks that the cluster has recorded.
+/// A request from an observer that is recorded in the cluster state.
 struct Call {
     server: FeedServer,
     from: u64,
@@ -88,7 +88,8 @@ impl FromRequest<FeedServer> for Call {
     }
 }
 
-/// The number of the observer that asks, if it is one that the cluster has recorded.
+/// Returns the ID of the requesting observer. Fails if the observer is not recorded in the state, or if this node
+/// cannot feed it.
 fn admit(server: &FeedServer, peer: Option<&Peer>) -> Result<u64, Refusal> {
     let Some(Peer::Observer(id)) = peer else {
         return Err((StatusCode::FORBIDDEN, "only observers can follow the feed".to_owned()));
@@ -122,17 +123,17 @@ async fn follow(Query(ask): Query<Ask>, call: Call) -> Result<Response, Refusal>
     Ok(([(VERSION_HEADER, version.to_string())], body).into_response())
 }
 
-/// Takes in what an observer says of itself and of those that it feeds.
+/// Receives the status reports of an observer and of the observers that it feeds.
 async fn report(call: Call) -> Result<(), Refusal> {
     note(&call, &call.server.observer_reports)
 }
 
-/// Takes in what an observer, and those that it feeds, are asked for.
+/// Receives the query demand of an observer and of the observers that it feeds.
 async fn demand(call: Call) -> Result<(), Refusal> {
     note(&call, &call.server.demands)
 }
 
-/// Takes down what was said of observers that there are.
+/// Stores the reports in a request, skipping unknown observers and oversized reports.
 fn note(call: &Call, of: &ObserverReports) -> Result<(), Refusal> {
     let bad = |error: postcard::Error| (StatusCode::BAD_REQUEST, error.to_string());
     let observer_reports: Vec<ObserverReport> = postcard::from_bytes(&call.body).map_err(bad)?;
@@ -165,12 +166,13 @@ async fn signed_zones(call: Call) -> Bytes {
     call.server.signatures.zones().borrow().clone()
 }
 
-/// What DNS cookies are made with: clients of an anycast address reach any node.
+/// Returns the DNS cookie secrets. All nodes must share them, because a client of an anycast address may reach any
+/// node.
 async fn cookie_secrets(call: Call) -> Bytes {
     call.server.cookies.borrow().clone()
 }
 
-/// The signatures for these hashes, as far as this node has them. It makes none for who asks.
+/// Returns the stored signatures for the requested hashes. The node never signs data on request.
 async fn signatures(call: Call) -> Vec<u8> {
     call.server.signatures.found(&call.body)
 }

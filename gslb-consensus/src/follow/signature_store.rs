@@ -1,4 +1,5 @@
-//! Signatures of signed zones by what they sign. Members make them, and observers fetch them: never a key.
+//! Caches DNSSEC signatures by the hash of the signed data. Members create the signatures and observers fetch them, so
+//! observers never hold a private key.
 //!
 //! ```text
 //!  member:   key --sign--> SignatureStore --/feed/v1/signatures--> observer: SignatureStore --> those behind it
@@ -14,26 +15,26 @@ use bytes::Bytes;
 use gslb_model::digest::sha256;
 use tokio::sync::watch;
 
-/// So many are kept beside those that the signed zones need.
+/// Number of signatures that are kept in addition to the number that the signed zones need.
 const KEPT_MORE: usize = 10_000;
 
-/// Bytes of a signature, of every algorithm that is used (RFC 6605, RFC 8080).
+/// Size of a signature in bytes, which is the same for all supported algorithms (RFC 6605, RFC 8080).
 pub const SIGNATURE_BYTES: usize = 64;
 
-/// SHA-256 of what is signed.
+/// The SHA-256 hash of signed data.
 pub type Signed = [u8; 32];
 
 #[derive(Debug, Default)]
 pub struct SignatureStore {
     known: Mutex<Known>,
-    /// How many the signed zones need at most.
+    /// Upper bound on the number of signatures that the signed zones need.
     needed: AtomicUsize,
     changes: AtomicU64,
-    /// The signed zones with their public keys, in the form of the node that uses them.
+    /// The signed zones with their public keys, in an encoding that the daemon defines.
     zones: watch::Sender<Bytes>,
 }
 
-/// What was used of late, and before.
+/// Two generations of cached signatures. When the current generation is full, it replaces the previous one.
 #[derive(Debug, Default)]
 struct Known {
     now: HashMap<Signed, Arc<[u8]>>,
@@ -60,13 +61,14 @@ impl SignatureStore {
         self.changes.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How often something came new: it is worth keeping if this has changed.
+    /// Returns a counter that increases whenever a signature is added or the zones change. Callers use it to decide
+    /// when to save the store.
     pub fn changes(&self) -> u64 {
         self.changes.load(Ordering::Relaxed)
     }
 
     fn add(&self, known: &mut Known, signed: Signed, signature: &Arc<[u8]>) {
-        // All that one pass over the zones needs is in one of the two.
+        // A generation is large enough that all signatures used in one pass over the zones stay in the cache.
         if known.now.len() >= self.needed.load(Ordering::Relaxed) + KEPT_MORE {
             known.before = take(&mut known.now);
         }
@@ -90,7 +92,7 @@ impl SignatureStore {
         });
     }
 
-    /// Those of a list that are there: each as its name and the signature.
+    /// Looks up a list of concatenated hashes. Returns each hash that is found, followed by its signature.
     pub fn found(&self, signed: &[u8]) -> Vec<u8> {
         let mut found = Vec::new();
         for signed in signed.as_chunks().0 {
@@ -102,7 +104,7 @@ impl SignatureStore {
         found
     }
 
-    /// Takes in what [`Self::found`] gave; how many they are.
+    /// Adds the signatures from the output of [`Self::export`], and returns their number.
     pub fn take_in(&self, found: &[u8]) -> usize {
         let each = found.as_chunks::<{ 32 + SIGNATURE_BYTES }>().0;
         for one in each {
@@ -113,7 +115,7 @@ impl SignatureStore {
         each.len()
     }
 
-    /// All that are there, as [`Self::found`] gives them.
+    /// Returns all stored signatures, in the format of [`Self::export`].
     pub fn all(&self) -> Vec<u8> {
         let known = self.lock();
         let mut all =
@@ -147,7 +149,7 @@ mod tests {
         for number in 0..needed {
             store.put(name(number), &[number as u8; SIGNATURE_BYTES].as_slice().into());
         }
-        // Others come, and these are needed again.
+        // Add further signatures, then check that the needed signatures are still cached.
         for number in needed..needed + 12_000 {
             store.put(name(number), &[0; SIGNATURE_BYTES].as_slice().into());
         }

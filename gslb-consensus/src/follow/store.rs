@@ -1,10 +1,10 @@
-//! The last serving state in one file, for a start with nobody reachable.
+//! Stores an observer's last serving state in a file, so that the observer can start when no other node is reachable.
 //!
 //! ```text
 //! "GSLBSRV1" | frames: Begin, Objects .., Commit, as the feed has them | SHA-256 of all before
 //! ```
 //!
-//! A partial state has its own file, so that it is never taken for a complete one.
+//! A partial state is stored in a separate file, so that it is never mistaken for a complete state.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -16,10 +16,10 @@ use super::deaths::Deaths;
 use gslb_identity::write_atomic;
 use gslb_state::feed::{Assembly, Frame, Frames, Serving};
 
-/// What the file begins with; the last character is the version of its layout.
+/// The first bytes of the state file. The last character is the format version.
 const MAGIC: &[u8; 8] = b"GSLBSRV1";
 
-/// Permission bits: it tells all of the traffic, if no secret.
+/// Mode of the state file. The file contains no secrets, but reveals the whole traffic configuration.
 const MODE: u32 = 0o600;
 
 const CHUNK_BYTES: u64 = 64 << 10;
@@ -35,7 +35,7 @@ impl Store {
         Self { path: data.join("serving.gslb"), deaths: Deaths::default() }
     }
 
-    /// Returns a store that counts deaths across restarts. The data directory must be locked.
+    /// Returns a store that counts crashes across restarts. The data directory must be locked.
     pub(crate) fn counting_deaths(&self) -> Self {
         let deaths = Deaths::open(&self.path.with_file_name("feed-deaths"));
         Self { path: self.path.clone(), deaths }
@@ -45,9 +45,9 @@ impl Store {
         self.path.with_extension("partial")
     }
 
-    /// The state that was stored; none if there is none, or none that is sound.
+    /// Loads the stored state. Returns `None` if the file is missing or corrupt.
     ///
-    /// What is damaged is laid aside under a name of its own, and the log says so.
+    /// A corrupt file is renamed to `serving.damaged`, and an error is logged.
     pub(crate) fn load(&self) -> io::Result<Option<Serving>> {
         if self.deaths.has_failed() {
             tracing::error!("the state has killed this observer twice: skipping its large objects");
@@ -74,7 +74,7 @@ impl Store {
         }
     }
 
-    /// Stores a state, whole or not at all.
+    /// Saves a state atomically.
     pub(crate) fn save(&self, serving: &Serving) -> io::Result<()> {
         if serving.state().is_partial {
             return write_atomic(&self.partial_path(), &encode(serving), MODE);
@@ -89,7 +89,7 @@ impl Store {
     }
 }
 
-/// Reads a file in chunks, without its large objects. Returns `None` if it is missing or damaged.
+/// Reads a state file in chunks, skipping its large objects. Returns `None` if the file is missing or corrupt.
 fn read_partial(path: &Path) -> Option<Serving> {
     let mut file = File::open(path).ok()?;
     let frame_bytes =

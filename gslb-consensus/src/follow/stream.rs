@@ -18,12 +18,12 @@ struct Line {
     version: u16,
     queue: VecDeque<Bytes>,
     messages: broadcast::Receiver<Told>,
-    /// What the follower has once it got all that left the queue.
+    /// The follower's state once it has received all messages sent so far.
     has: Has,
 }
 
-/// The stream of one follower: it ends once the observer is recorded no more, the node feeds no more, or
-/// what there is to tell needs a newer version of the feed.
+/// Returns the feed stream for one follower. The stream ends when the observer is removed from the state, when this
+/// node can no longer feed, or when the state needs a newer feed protocol version.
 pub(super) fn stream(
     hub: Arc<FeedBroadcast>,
     observer: u64,
@@ -40,7 +40,7 @@ pub(super) fn stream(
 }
 
 impl Joined {
-    /// What a follower is sent first that speaks a version.
+    /// Returns the initial messages for a follower with the given protocol version.
     fn queue(&self, version: u16) -> VecDeque<Bytes> {
         let probes = Some(&self.probes).filter(|_| version >= PROBES);
         probes.into_iter().chain(&self.first).cloned().collect()
@@ -54,7 +54,7 @@ impl Line {
                 return Some(bytes);
             }
             let received = self.messages.recv().await;
-            // Beats come each second, so that this is looked at as often.
+            // Heartbeats arrive every second, so these conditions are checked at least once per second.
             let state = self.hub.state();
             let is_recorded = state.observers.contains_key(&self.observer);
             if !is_recorded || !Versions::of(&state).hold(self.version) || !self.hub.feeds() {

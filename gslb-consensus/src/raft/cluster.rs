@@ -1,4 +1,4 @@
-//! The handle that the rest of the node holds.
+//! The handle through which the rest of the daemon uses the Raft cluster.
 
 use gslb_sync::IgnorePoison;
 use std::net::{SocketAddr, TcpListener};
@@ -28,7 +28,7 @@ use gslb_identity::Identity;
 use gslb_state::command::RemoveNode;
 use gslb_state::{Command, NodeRecord, Proposal, Reply, State};
 
-/// Asked on the leader before a command is proposed; what it refuses is never committed.
+/// A check that runs on the leader before a command is proposed. A command that it refuses is never committed.
 pub type Gate = Arc<dyn Fn(&State, &Proposal) -> Result<(), Reply> + Send + Sync>;
 
 const PROPOSE: Duration = Duration::from_secs(10);
@@ -38,25 +38,26 @@ const THREADS: usize = 2;
 pub struct ClusterConfig {
     pub data_dir: PathBuf,
     pub identity: Arc<Identity>,
-    /// `host:port` where other nodes reach that socket.
+    /// The `host:port` at which other nodes reach this node's Raft listener.
     pub advertise: String,
-    /// `host:port` where other nodes may be, if they are not where they are recorded.
+    /// Additional `host:port` addresses at which to search for nodes that are not at their recorded address.
     pub peers: Vec<String>,
-    /// `host:port` where operators reach this node's API.
+    /// The `host:port` at which operators reach this node's API.
     pub api: String,
-    /// Where this node is: nodes that fail together tell one name; empty: it tells none.
+    /// The node's failure domain. Nodes that can fail together share a site name. Empty if not configured.
     pub site: String,
     pub timers: Timers,
-    /// The node's own routes for other nodes and operators, served beside Raft's.
+    /// The daemon's own routes for other nodes and operators, served on the Raft listener.
     pub extra: Router,
-    /// Free bytes of the data folder's file system below which the node takes its steps.
+    /// Free-space thresholds for the data directory's file system, below which the node takes protective steps.
     pub space: SpaceLimits,
     pub clock: WallClock,
     pub gate: Option<Gate>,
     pub feed: FeedConfig,
 }
 
-/// A node's place in the cluster. Copies are the same place; the last one to go closes it.
+/// A handle to this node's cluster membership. Clones share one Raft instance, which stops when the last clone is
+/// dropped.
 #[derive(Clone)]
 pub struct Cluster {
     pub(super) core: Arc<Core>,
@@ -65,14 +66,14 @@ pub struct Cluster {
 }
 
 pub(super) struct Owner {
-    /// None in a simulation, which has one for all nodes.
+    /// The node's own Tokio runtime. `None` in a simulation, where all nodes share one runtime.
     pub(super) runtime: Mutex<Option<Runtime>>,
     pub(super) closing: watch::Sender<bool>,
     pub(super) closed: watch::Receiver<bool>,
 }
 
 impl Owner {
-    /// Lets go of the runtime; its threads end by themselves.
+    /// Shuts the runtime down without waiting for its threads to exit.
     fn release(&self) {
         let runtime = self.runtime.lock().ignore_poison().take();
         if let Some(runtime) = runtime {
@@ -89,11 +90,10 @@ impl Drop for Owner {
 }
 
 impl Cluster {
-    /// Opens the data folder, restores what was committed, starts Raft and serves other nodes on a
-    /// bound socket.
+    /// Opens the data directory, restores the committed state, starts Raft, and serves other nodes on `listener`.
     ///
-    /// Runs on threads of its own; blocks the caller until the state is restored, which needs
-    /// no other node. A founder with an empty folder begins the cluster as its only voter.
+    /// Raft runs on its own threads. The call blocks until the state is restored, which needs no other node. A founder
+    /// with an empty directory initialises the cluster as its only voter.
     pub fn start(config: ClusterConfig, listener: TcpListener) -> Result<Self, StartError> {
         let address = listener.local_addr().map_err(StartError::System)?;
         listener.set_nonblocking(true).map_err(StartError::System)?;
@@ -127,9 +127,9 @@ impl Cluster {
         }
     }
 
-    /// Ends all of it: when this returns, the port and the data folder are free.
+    /// Shuts the Raft node down. When this returns, the port and the data directory are released.
     ///
-    /// A leader hands over first, so that writes hardly pause; it does not wait long for it.
+    /// A leader first tries briefly to transfer leadership, so that writes barely pause.
     pub async fn shutdown(&self) {
         if !*self.owner.closing.borrow() {
             let core = Arc::clone(&self.core);
@@ -141,7 +141,7 @@ impl Cluster {
         self.close().await;
     }
 
-    /// Ends all of it at once; the others notice by themselves.
+    /// Stops the Raft node immediately, without transferring leadership or notifying other nodes.
     pub(super) async fn close(&self) {
         self.owner.closing.send_replace(true);
         let _ = self.owner.closed.clone().wait_for(|closed| *closed).await;
@@ -160,10 +160,10 @@ impl Cluster {
         self.core.view.state()
     }
 
-    /// Changes the agreed state, through the leader wherever it is.
+    /// Proposes a change to the replicated state, forwarding it to the leader if necessary.
     ///
-    /// The state of this node shows the change when the reply comes, if this node leads; else
-    /// it may be a moment behind: wait for the reply's revision in [`Self::watch`].
+    /// On the leader, the local state includes the change when the reply arrives. A follower may lag briefly; wait for
+    /// the reply's revision with [`Self::watch`].
     pub async fn propose(
         &self,
         proposal: impl Into<Proposal>,
@@ -182,7 +182,8 @@ impl Cluster {
             return Err(ProposeError::Stopped { why: "the node is stopping".to_owned() });
         }
         let (core, proposal) = (Arc::clone(&self.core), proposal.into());
-        // What nodes report comes from one task each and must get through a flood of callers.
+        // Limit only operator commands. Each kind of node report comes from a single task, and must get through even
+        // during a flood of API calls.
         let place = match origin.caller.is_operator() {
             false => None,
             true => match Arc::clone(&core.places).try_acquire_owned() {
@@ -190,7 +191,7 @@ impl Cluster {
                 Err(_) => return Err(ProposeError::Busy),
             },
         };
-        // On the cluster's runtime: a caller that goes away does not cut the command off.
+        // Run on the cluster's runtime, so that the command is not cancelled if the caller drops this future.
         let proposed = self.core.runtime.spawn(async move {
             let reply = match &proposal.command {
                 Command::PutConfig(put) if is_large(&put.config) && core.may_stage(&proposal) => {
@@ -212,17 +213,16 @@ impl Cluster {
         self.core.status.subscribe()
     }
 
-    /// The state with every change that was answered anywhere before this call.
+    /// Returns a state that includes every change that any node acknowledged before this call.
     pub async fn linearizable(&self) -> Result<Arc<State>, ReadError> {
         let core = Arc::clone(&self.core);
         let read = self.core.runtime.spawn(async move { core.read_newest().await });
         read.await.unwrap_or(Err(ReadError::Stopped))
     }
 
-    /// Records a node; the leader then makes it a learner and, once it has caught up, a voter.
+    /// Adds a node to the state. The leader then makes the node a learner and, once it has caught up, a voter.
     ///
-    /// With an id the node is recorded under it; without, it is given the next one, which the
-    /// reply names.
+    /// If `id` is `None`, the node gets the next free ID, which is returned in the reply.
     pub async fn add_node(
         &self,
         id: Option<u64>,
@@ -236,12 +236,12 @@ impl Cluster {
         self.propose(command, origin).await
     }
 
-    /// Removes a node; the leader then takes its vote and its membership.
+    /// Removes a node from the state. The leader then demotes the node and removes it from the Raft membership.
     pub async fn remove_node(&self, id: u64, origin: Origin) -> Result<Reply, ProposeError> {
         self.propose(Command::RemoveNode(RemoveNode { id }), origin).await
     }
 
-    /// Hands the lead to another voter; returns when this node has heard that it leads.
+    /// Transfers leadership to another voter. Returns once this node sees that voter as the leader.
     pub async fn transfer_leader(&self, to: u64) -> Result<(), TransferError> {
         let core = Arc::clone(&self.core);
         let handed = self.core.runtime.spawn(async move { core.transfer(to).await });
@@ -267,7 +267,7 @@ impl Cluster {
         self.core.store().unwrap().fail_from_now_on();
     }
 
-    /// Puts bytes into the log that are no command of this version.
+    /// Appends a log entry that this version cannot decode as a command.
     pub(super) fn poison_for_test(&self) {
         let raft = self.core.raft().unwrap();
         let bytes: Arc<[u8]> = b"from a newer version".as_slice().into();
@@ -282,7 +282,7 @@ impl Cluster {
         entries.iter().map(super::types::command_len).max().unwrap_or(0)
     }
 
-    /// Makes a snapshot and purges all of the log that it holds.
+    /// Takes a snapshot and purges all log entries that the snapshot covers.
     pub(super) async fn purge_for_test(&self) {
         use openraft::async_runtime::WatchReceiver;
         let raft = self.core.raft().unwrap();

@@ -1,4 +1,4 @@
-//! What nodes of one process do together, over real sockets with mutual TLS.
+//! Tests clusters of in-process nodes that communicate over real sockets with mutual TLS.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -36,11 +36,11 @@ async fn a_founder_alone_takes_writes_and_keeps_them_over_a_restart() {
     founded(&one).await;
     let index = write(&one).await;
     one.shutdown().await;
-    // Taken after the end: the leader writes of its own accord too.
+    // Read the state after shutdown, because the leader also writes entries on its own.
     let before = one.state();
     assert!(before.index >= index);
     let one = lab.start(1);
-    // Restored before the start returns, without any other node's help.
+    // The state is restored before `start` returns, without help from other nodes.
     assert!(one.state().index >= index);
     assert_eq!(one.state().sessions, before.sessions);
     assert!(write(&one).await > index);
@@ -54,14 +54,14 @@ async fn a_write_through_a_follower_reaches_every_node() {
     let origin = Origin::new("ann");
     let propose = || nodes[2].propose(Command::PassTime(PassTime {}), origin.clone());
     let reply = propose().await.unwrap();
-    // A retry is answered with the first reply and changes nothing.
+    // A retry returns the first reply and changes nothing.
     assert_eq!(propose().await.unwrap(), reply);
     let Reply::Done { revision, .. } = reply else { panic!("{reply:?}") };
     for node in &nodes {
         has(node, revision.index).await;
         assert!(node.linearizable().await.unwrap().index >= revision.index);
     }
-    // The node's own routes hear who calls.
+    // The daemon's own routes receive the caller's identity.
     let (status, body) = nodes[1].peer(3).get("/node/v1/who").await.unwrap();
     assert_eq!((status, &body[..]), (200, &b"node 2"[..]));
     shutdown(nodes).await;
@@ -91,7 +91,7 @@ async fn the_lead_is_handed_over_and_a_removed_node_loses_its_vote() {
     one.transfer_leader(2).await.unwrap();
     three.transfer_leader(9).await.unwrap_err();
     until(&three, "node 2 leads", |s, _| s.leader == Some(2)).await;
-    // A leader that is removed hands over first.
+    // A leader that is being removed transfers leadership first.
     three.remove_node(2, Origin::new("test")).await.unwrap();
     until(&three, "node 2 is no member", |s, _| {
         voters(s) == [1, 3] && s.members.len() == 2 && s.leader.is_some_and(|id| id != 2)
@@ -115,7 +115,7 @@ async fn a_removed_node_is_refused_over_a_connection_that_it_has_still() {
         !state.nodes.contains_key(&2) && s.members.len() == 2
     })
     .await;
-    // By the same client, whose connection stands since before.
+    // Use the same client, whose connection was opened before the removal.
     for (status, body) in [ask("/node/v1/who").await, ask("/cluster/v1/clock").await, vote().await]
     {
         let why = String::from_utf8_lossy(&body).into_owned();
@@ -136,7 +136,7 @@ async fn a_node_cut_off_from_the_quorum_refuses_writes_and_keeps_its_state() {
         matches!(error, ProposeError::NoQuorum { .. } | ProposeError::Unknown { .. }),
         "{error:?}"
     );
-    // Now it knows: refused at once.
+    // The node has now detected the loss of the quorum, so it refuses immediately.
     let error = pass_time(&three, scaled(SOON)).await.unwrap_err();
     assert!(matches!(error, ProposeError::NoQuorum { .. }), "{error:?}");
     assert!(three.linearizable().await.is_err());
@@ -158,7 +158,7 @@ async fn a_late_joiner_comes_up_by_snapshot() {
     until(&two, "it votes", |s, _| voters(s) == [1, 2]).await;
     has(&two, index).await;
     assert!(std::fs::read_dir(lab.data(2).join("snapshots")).unwrap().count() > 0);
-    // It keeps what came by snapshot.
+    // The state received in the snapshot survives a restart.
     two.shutdown().await;
     let two = lab.start(2);
     assert!(two.state().index >= index);
@@ -173,7 +173,7 @@ async fn a_large_command_leaves_the_log_once_a_snapshot_holds_it() {
     let reply = one.propose_within(large(150), Origin::new("test"), scaled(SOON)).await.unwrap();
     let Reply::Done { revision, .. } = reply else { panic!("{reply:?}") };
     one.purged_for_test(revision.index).await;
-    // It is there after a start from the snapshot, and for who comes later.
+    // The configuration survives a restart from the snapshot, and reaches a node that joins later.
     let before = one.state();
     one.shutdown().await;
     let one = lab.start(1);
@@ -195,13 +195,13 @@ async fn a_wiped_node_never_comes_back_under_its_number() {
     three.shutdown().await;
     let mut gone = one.peer(3).get("/node/v1/who").await.unwrap_err();
     if matches!(gone, PeerError::Unanswered(_)) {
-        // It went out on a connection from before, which ended meanwhile.
+        // The request used an old connection that has since closed, so retry it.
         gone = one.peer(3).get("/node/v1/who").await.unwrap_err();
     }
     assert!(matches!(gone, PeerError::Refused(_)), "{gone}");
     std::fs::remove_dir_all(lab.data(3)).unwrap();
     let three = lab.start(3);
-    // The others go on, and it hears nothing of what they do.
+    // The other nodes keep working, and replicate nothing to the wiped node.
     let index = write(&two).await;
     has(&one, index).await;
     assert_eq!(three.state().index, 0);
@@ -238,7 +238,7 @@ async fn a_non_member_and_an_operator_may_not_speak_raft() {
     assert_eq!(who, "admin ann");
     let vote = ours.post(url("/raft/v1/vote")).body("x").send().await.unwrap();
     assert_eq!(vote.status(), 403);
-    // One that was removed is refused here too, by the connection that stands since before.
+    // A removed user is refused too, even on a connection opened before the removal.
     let remove = RemoveUser { name: "ann".to_owned(), expect: None, reason: String::new() };
     one.propose(Command::RemoveUser(remove), Origin::new("bob")).await.unwrap();
     let refused = ours.get(url("/node/v1/who")).send().await.unwrap();
@@ -265,7 +265,7 @@ async fn a_failed_disk_stops_raft_and_the_supervisor_starts_it_again() {
     founded(&one).await;
     let index = write(&one).await;
     one.fail_disk_for_test();
-    // It says so for a moment only.
+    // The node reports the halt only briefly, so watch for it during the write.
     let (written, ()) = tokio::join!(
         pass_time(&one, Duration::from_millis(500)),
         until(&one, "it says why it stopped", |s, _| s.halted.is_some()),
@@ -290,7 +290,7 @@ async fn a_command_that_is_not_known_stops_applying_and_is_never_skipped() {
     assert!(matches!(error, ProposeError::Stopped { .. }), "{error:?}");
     assert!(one.state().index >= index);
     one.shutdown().await;
-    // A restart serves the state up to there, and still does not skip it.
+    // After a restart, the node serves the state up to the unknown command and still does not skip it.
     let one = lab.start(1);
     assert!(one.state().index >= index);
     assert!(halted(&one.status()), "{:?}", one.status());
@@ -374,7 +374,8 @@ async fn new_nodes_whose_ports_were_changed_before_they_were_taken_in_tell_the_o
 async fn a_leader_that_ends_hands_over_first() {
     let lab = TestCluster::new();
     let [mut one, two, three] = lab.three().await;
-    // On a machine that is busy the others may not be known to be well, and then elect by themselves.
+    // Retry, because on a busy machine the leader may not see the other voters as healthy, and they then hold a normal
+    // election.
     for again in 1.. {
         let index = write(&one).await;
         has(&two, index).await;
@@ -395,7 +396,7 @@ async fn a_leader_that_ends_hands_over_first() {
     shutdown([two, three]).await;
 }
 
-/// 400 days, ms.
+/// 400 days, in ms.
 const FAR_MS: i64 = 400 * 86_400_000;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -406,7 +407,7 @@ async fn a_leader_whose_clock_is_400_days_off_expires_nothing_and_hands_over() {
     let begun = one.state().time_ms;
     assert!(begun > 0);
     for far in [FAR_MS, -FAR_MS] {
-        // Set under a leader that had agreed with the others until now.
+        // Skew the clock of a leader whose clock has matched the other nodes so far.
         if one.status().leader != Some(1) {
             lab.ahead_ms[1].store(0, Ordering::Relaxed);
             let in_order = |s: &RaftStatus| s.role == Role::Leader && s.clocks_apart_s.is_empty();
@@ -424,8 +425,8 @@ async fn a_leader_whose_clock_is_400_days_off_expires_nothing_and_hands_over() {
             told(s).is_some_and(|s| (s - far / 1_000).abs() < 600)
         })
         .await;
-        // Made to lead again, it trusts the others more than itself from its first command on. It may have
-        // given the lead away again before that is seen.
+        // When the node becomes leader again, it uses the other nodes' time from its first command on. It may step down
+        // again before the transfer is observed, so ignore the result.
         let _ = two.transfer_leader(1).await;
         write(&one).await;
         let agreed = three.linearizable().await.unwrap().time_ms;

@@ -44,7 +44,7 @@ pub(crate) struct Core {
     pub(crate) space: watch::Sender<Space>,
     pub(crate) disk: Arc<Stopwatch>,
     pub(crate) advertise: String,
-    /// Where other nodes may be, besides where they are recorded.
+    /// Addresses at which to search for other nodes, in addition to their recorded addresses.
     pub(crate) peers: Vec<String>,
     pub(crate) api: String,
     pub(crate) site: String,
@@ -59,35 +59,35 @@ pub(crate) struct Core {
     pub(crate) status: watch::Sender<Arc<RaftStatus>>,
     pub(crate) started: Instant,
     pub(crate) time: Timekeeper,
-    /// Held by who raises the generation.
+    /// Lock held while raising the cluster's format generation.
     pub(crate) raising: tokio::sync::Mutex<()>,
-    /// Whether the other nodes expect another data folder than this one.
+    /// Whether the other nodes expect this node to have a different data directory.
     pub(crate) wrong_data_folder: AtomicBool,
-    /// Who spoke to this node last though it is no member any more, and when.
+    /// The ID of the last removed node that contacted this node, and the time of that contact.
     pub(crate) stray: Mutex<Option<(u64, Instant)>>,
     pub(crate) lost: Arc<LostEntries>,
-    /// What followers are fed by, and what they say of themselves.
+    /// The feed to followers, and the reports received from them.
     pub(crate) feed_server: FeedServer,
-    /// The part of an observer; none: a member.
+    /// Observer-specific state. `None` on a member.
     pub(crate) observer: Option<ObserverPart>,
     pub(crate) store: Mutex<Option<LogStore>>,
-    /// Places for commands of callers; the node's own need none.
+    /// Limits the number of concurrent operator commands. The node's own commands need no permit.
     pub(crate) places: Arc<Semaphore>,
     pub(crate) receiving: Semaphore,
-    /// The place for a snapshot that is sent.
+    /// Permit for sending a snapshot.
     pub(crate) sending: Arc<Semaphore>,
-    /// The place for a configuration that comes in chunks.
+    /// Permit for staging a configuration in chunks.
     pub(crate) staging: Semaphore,
-    /// What this node tried last of what comes in chunks.
+    /// The last chunked configuration for which this node ran a trial.
     pub(crate) tried: Mutex<Option<PutStaged>>,
-    /// When this node last knew of a quorum, ms after `started` and one more; 0: never.
+    /// Time of the last confirmed quorum, as one plus the ms since `started`. 0 if there has been no quorum yet.
     pub(crate) heard: AtomicU64,
-    /// Entries after which a snapshot is made, and that are kept for nodes that lag.
+    /// Number of log entries between snapshots, which is also the number of entries kept for lagging nodes.
     pub(crate) log_entries: u64,
     pub(crate) fault_injector: Option<Arc<dyn FaultInjector>>,
 }
 
-/// How long it is told of a node that is no member any more after it spoke last.
+/// How long a removed node is reported in the status after its last message.
 const STRAY: Duration = Duration::from_secs(60);
 
 impl Core {
@@ -107,17 +107,18 @@ impl Core {
         self.read_metrics(Metrics::clone)
     }
 
-    /// `read` must not wait or take a lock: Raft cannot publish meanwhile (openraft #1238).
+    /// Reads Raft's metrics. `read` must not block or take a lock, because Raft cannot publish metrics while it runs
+    /// (openraft #1238).
     fn read_metrics<T>(&self, read: impl FnOnce(&Metrics) -> T) -> Option<T> {
         self.raft.borrow().as_ref().map(|raft| read(&raft.metrics().borrow_watched()))
     }
 
-    /// How long ago a member answered this node as its leader; none: it has not.
+    /// Returns the time since a member last responded to this leader, or `None` if the member has never responded.
     pub(crate) fn silence(metrics: &Metrics, id: u64) -> Option<Duration> {
         metrics.heartbeat.as_ref()?.get(&id)?.as_ref().map(|at| at.elapsed())
     }
 
-    /// Who proposes what this node does unasked.
+    /// Returns the actor name for commands that this node proposes on its own initiative.
     pub(crate) fn actor(&self) -> String {
         format!("node {}", self.identity.name)
     }
@@ -137,7 +138,7 @@ impl Core {
         self.hear_quorum(Duration::ZERO);
     }
 
-    /// Takes down that this node knew of a quorum so long ago.
+    /// Records that a quorum was confirmed `age` ago.
     fn hear_quorum(&self, age: Duration) {
         let at = ms(self.started.elapsed().saturating_sub(age)).saturating_add(1);
         self.heard.fetch_max(at, Ordering::Relaxed);
@@ -149,20 +150,22 @@ impl Core {
         }
     }
 
-    /// Takes down that a node which is no member any more takes this one for a member.
+    /// Records that a node that is no longer a member has contacted this node.
     pub(crate) fn meet_stray(&self, id: u64) {
         let mut stray = self.stray.lock().ignore_poison();
         *stray = Some((id, Instant::now()));
     }
 
-    /// A node that was removed, or is of before a restore, and spoke to this one lately.
+    /// Returns the ID of a node that recently contacted this node, although it was removed or belongs to the cluster
+    /// from before a restore.
     fn stray(&self) -> Option<u64> {
         let stray = *self.stray.lock().ignore_poison();
         stray.filter(|(_, at)| at.elapsed() < STRAY).map(|(id, _)| id)
     }
 
-    /// How long ago this node knew of a quorum: its own as a leader, else its leader's word, or that of who feeds
-    /// it; none: not since it runs. That stands while Raft is started again, or the next leader is about to speak.
+    /// Returns the time since a quorum was last confirmed, or `None` if there has been no quorum since startup. A
+    /// leader uses the acknowledgements of the voters, a follower its last contact with the leader, and an observer the
+    /// heartbeats of its feed. The last confirmation is kept across Raft restarts and leader changes.
     pub(crate) fn quorum_age(&self) -> Option<Duration> {
         if let Some(part) = &self.observer {
             return part.quorum_age();
@@ -186,12 +189,12 @@ impl Core {
         }
     }
 
-    /// Whether it has been longer without a quorum than an election takes.
+    /// Returns whether this node has been without a quorum for longer than an election takes.
     pub(crate) fn has_lost_quorum(&self) -> bool {
         self.lacks_quorum_for(self.timers.patience())
     }
 
-    /// Whether Raft runs, and has been without a quorum for longer than this.
+    /// Returns whether Raft is running and has been without a quorum for longer than `time`.
     pub(crate) fn lacks_quorum_for(&self, time: Duration) -> bool {
         let age = || self.quorum_age().unwrap_or_else(|| self.started.elapsed());
         self.raft().is_some() && age() > time
@@ -216,7 +219,8 @@ impl Core {
     }
 
     fn status_of(metrics: &Metrics) -> RaftStatus {
-        // While the voters change, those of before and of after have to agree: a new one counts once that is over.
+        // During joint consensus, both the old and the new voter set must agree. A new voter is reported as a voter
+        // only once the change is complete.
         let configs = metrics.membership_config.membership().get_joint_config();
         let votes = |id: &u64| configs.iter().all(|voters| voters.contains(id));
         let member = |(id, dial): (&u64, &super::types::Dial)| Member {
@@ -241,11 +245,11 @@ impl Core {
         }
     }
 
-    /// Publishes the status, if more of it changed than ages and times.
+    /// Publishes the status, unless only ages and timings have changed.
     pub(crate) fn refresh_status(&self) {
         let now = self.status_now();
         self.status.send_if_modified(|shown| {
-            // The free bytes move all the time; the step that they lead to is the news.
+            // The number of free bytes changes constantly, so compare only the resulting disk space level.
             let space = Space { free_bytes: shown.space.free_bytes, ..now.space };
             let (quorum_age_ms, disk) = (shown.quorum_age_ms, shown.disk);
             let same = RaftStatus { quorum_age_ms, space, disk, ..now.clone() } == **shown;

@@ -1,4 +1,4 @@
-//! Why an operation of the cluster failed; one enum an operation.
+//! Error types for cluster operations, one enum per operation.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ pub enum StartError {
     Identity(IdentityError),
     System(std::io::Error),
     Raft(String),
-    /// The log holds a command that this version does not know.
+    /// The log contains a command that this version does not support.
     Halted(String),
 }
 
@@ -43,21 +43,21 @@ impl From<IdentityError> for StartError {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProposeError {
-    /// This node is cut off from the quorum, which `leader` led when it was last known; nothing has changed.
+    /// This node is cut off from the quorum, and the command had no effect. `leader` is the last known leader.
     NoQuorum { leader: Option<u64> },
-    /// No leader was found in time; nothing has changed.
+    /// No leader was found in time. The command had no effect.
     NoLeader,
-    /// The command was sent, but the answer never came: it may or may not take effect.
+    /// The command was sent, but no reply arrived. It may or may not take effect.
     ///
-    /// The same command under the same origin may be proposed again; it takes effect once.
+    /// Retrying with the same origin is safe, because the command takes effect at most once.
     Unknown { why: String },
     /// Raft is not running on this node.
     Stopped { why: String },
-    /// This node is an observer; nothing has changed. Changes go to the APIs of `members`.
+    /// This node is an observer, and the command had no effect. Changes must be sent to the APIs in `members`.
     Observer { members: Vec<String> },
-    /// As many commands as this node lets in are on their way; nothing has changed.
+    /// This node has too many commands in progress. The command had no effect.
     Busy,
-    /// The leader's version does not know the command; nothing has changed.
+    /// The leader's version does not support the command. The command had no effect.
     Unsupported { why: String },
 }
 
@@ -87,10 +87,10 @@ impl fmt::Display for ProposeError {
 
 impl std::error::Error for ProposeError {}
 
-/// Why the newest state could not be had; the state of a moment ago always can.
+/// The reason why a linearizable read failed. The possibly stale local state is always available.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadError {
-    /// No leader confirmed in time what the newest state is.
+    /// No leader confirmed the commit index in time.
     NoLeader { why: String },
     /// Raft is not running on this node.
     Stopped,
@@ -111,7 +111,7 @@ impl std::error::Error for ReadError {}
 pub enum TransferError {
     NoVoter(u64),
     NoLeader,
-    /// The leader did not take the request, or the other node did not take the lead.
+    /// The leader rejected the transfer request, or the target node did not become leader.
     Failed(String),
 }
 
@@ -129,13 +129,13 @@ impl std::error::Error for TransferError {}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerError {
-    /// The node was not reached: nothing has happened there.
+    /// The node was not reached, so the request had no effect.
     Unreachable(String),
-    /// Its machine is there, but nothing listens.
+    /// The node's host is reachable, but refused the connection.
     Refused(String),
-    /// One of the two did not take the other for what it should be.
+    /// One of the two nodes rejected the other's certificate.
     Distrusted(String),
-    /// The answer never came: the call may have taken effect.
+    /// No response arrived. The request may have taken effect.
     Unanswered(String),
 }
 

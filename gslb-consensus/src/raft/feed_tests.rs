@@ -1,4 +1,4 @@
-//! Nodes and observers in one process, over real connections.
+//! Tests the feed between in-process members and observers, over real connections.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ use gslb_state::{Command, ObserverRecord, Reply, State};
 
 const LONG: Duration = Duration::from_secs(20);
 
-/// One member, and observers around it.
+/// A cluster with one member, to which tests add observers.
 struct TestCluster {
     dir: TempDir,
     authority: Authority,
@@ -93,7 +93,7 @@ impl TestCluster {
     }
 }
 
-/// Waits until an observer has the state of a member.
+/// Waits until an observer has received the given state of a member.
 async fn has(observer: &Cluster, state: &State) {
     let mut states = observer.watch();
     let at = state.revision();
@@ -103,7 +103,7 @@ async fn has(observer: &Cluster, state: &State) {
     assert_eq!((&now.config, &now.serials), (&state.config, &state.serials));
 }
 
-/// Waits until an observer is refused for this reason.
+/// Waits until an observer's feed fails with an error that contains `reason`.
 async fn until_refused(observer: &Cluster, reason: &str) -> FeedStatus {
     let mut changes = observer.status_changes();
     let refused = async {
@@ -136,17 +136,17 @@ async fn an_observer_and_one_behind_it_follow_and_a_third_is_too_far() {
     assert!(far.status().quorum_age_ms.unwrap() < 5_000);
     assert_eq!(far.status().role, Role::Observer);
 
-    // What an observer is not told, and what it will not do.
+    // An observer receives neither sessions nor audit records, and refuses writes and linearizable reads.
     assert!(near.state().sessions.seen(1, 1).is_none() && near.state().audit.count == 0);
     let refused = near.propose(Command::RemoveNode(RemoveNode { id: 1 }), Origin::new("x")).await;
     assert!(matches!(refused, Err(ProposeError::Observer { .. })), "{refused:?}");
     near.linearizable().await.unwrap_err();
 
-    // One behind two observers is refused, and takes the member that it learns of by none of them.
+    // A third observer in the chain is refused. It never receives a state, so it cannot discover the member either.
     let third = lab.start_observer("third", third, &far);
     until_refused(&third, "follow a member").await;
 
-    // What those behind say goes up through the one between.
+    // The reports of a downstream observer reach the member through the relay.
     far.report(Arc::from(b"far says".as_slice())).await.unwrap();
     near.report(Arc::from(b"near says".as_slice())).await.unwrap();
     let said: Vec<Vec<u8>> =
@@ -173,7 +173,7 @@ async fn a_removed_observer_is_cut_off_and_a_non_member_is_refused() {
     lab.put("us").await;
     assert_eq!(until_refused(&gone, "was removed").await.upstream, None);
     assert_eq!(gone.state().config, before.config, "it goes on with what it had");
-    // Its number is never given again, and no member speaks Raft with it.
+    // The ID of a removed observer is never reused. A node with a member identity does not follow the feed.
     let next = lab.observer("next").await;
     assert!(next.node_id > id);
     let member = identity(lab.dir.path(), &lab.authority, 77);
@@ -197,7 +197,7 @@ async fn a_cold_start_with_nobody_reachable_serves_what_was_stored() {
     has(&again, &state).await;
     assert_eq!(again.status().quorum_age_ms, None, "it has heard nobody");
     again.shutdown().await;
-    // Damaged: laid aside, and nothing is served.
+    // A corrupt state file is set aside, and the observer starts without a state.
     let file = lab.dir.path().join("cold/serving.gslb");
     let mut bytes = std::fs::read(&file).unwrap();
     bytes[40] ^= 1;
@@ -230,7 +230,7 @@ async fn place_files_come_by_their_hash_through_a_relay_and_go_on_where_they_sto
         timeout(scaled(LONG), places.wait_for(|places| !places.files.is_empty())).await.unwrap();
     let files = told.unwrap().files.clone();
     far.is_fed().await;
-    // A part is there already: it goes on behind it.
+    // A partial file already exists, so the download resumes at its end.
     let hash: String = files[0].sha256.iter().map(|byte| format!("{byte:02x}")).collect();
     let folder = lab.dir.path().join("far/places");
     std::fs::create_dir_all(&folder).unwrap();
@@ -238,7 +238,7 @@ async fn place_files_come_by_their_hash_through_a_relay_and_go_on_where_they_sto
     let paths: Vec<PathBuf> = far.fetch_places(files.clone()).await.unwrap();
     assert_eq!(std::fs::read(&paths[0]).unwrap(), content);
     assert_eq!(crate::follow::stored_places(&lab.dir.path().join("far")), paths);
-    // A part that is wrong is found by the hash, and begun anew.
+    // The hash check detects a wrong partial file, and the next download starts from scratch.
     std::fs::remove_file(&paths[0]).unwrap();
     std::fs::write(folder.join(format!("{hash}.part")), vec![7; 300_000]).unwrap();
     let why = far.fetch_places(files.clone()).await.unwrap_err();

@@ -1,5 +1,5 @@
-//! A cluster is begun once. A copy of its first node's folder, from before that, must not begin another one and
-//! take the other nodes with it.
+//! Ensures that a cluster is initialised only once. A copy of the founder's directories from before the first start
+//! must not initialise a second cluster and draw the other nodes into it.
 //!
 //! ```text
 //! first node, no data --- hello, from folder F ---> the others
@@ -16,11 +16,11 @@ use crate::raft::transport::client::Lane;
 
 const HELLO: Duration = Duration::from_secs(2);
 
-/// The route; the body is the data folder of who asks.
+/// Path of the hello request. The request body is the sender's data directory UUID.
 pub(in crate::raft) const PATH: &str = "/cluster/v1/hello";
 
 impl Core {
-    /// Whether another node of those that the cluster began with knows this one, but not with this data folder.
+    /// Returns whether another initial member knows this node with a different data directory, or has seen it removed.
     pub(in crate::raft) async fn has_begun_elsewhere(&self) -> bool {
         let others = self.identity.founders.iter().filter(|of| of.id != self.identity.node_id);
         let answers = join_all(others.map(|of| self.say_hello(of.id, &of.raft))).await;
@@ -29,7 +29,7 @@ impl Core {
         answers.iter().flatten().any(|(status, _)| refuses(status))
     }
 
-    /// Asks a node which data folder it has; it refuses if it knows this one with another folder.
+    /// Requests a node's data directory UUID. The node refuses if it knows this node with a different data directory.
     pub(in crate::raft) async fn say_hello(
         &self,
         id: u64,
@@ -46,7 +46,8 @@ impl Core {
     }
 }
 
-/// Whether a node is in the membership with another data folder than it says now. Older versions say none.
+/// Returns whether the membership lists a node with a data UUID other than `data_uuid`. Older versions send an empty
+/// UUID, which never conflicts.
 pub(in crate::raft) fn is_known_otherwise(metrics: &Metrics, id: u64, folder: &str) -> bool {
     let mut nodes = metrics.membership_config.nodes();
     !folder.is_empty() && nodes.any(|(known, dial)| *known == id && dial.data_uuid != folder)

@@ -1,4 +1,4 @@
-//! The state machine: the agreed state in memory, brought forward by committed entries.
+//! The Raft state machine. It holds the replicated state in memory and applies committed entries to it.
 
 use gslb_sync::IgnorePoison;
 use std::io;
@@ -16,17 +16,17 @@ use crate::background::{in_background, in_low_priority, in_place};
 use crate::raft::disk::snapshots::{SnapshotFile, SnapshotFolder, check_owner};
 use gslb_state::{Command, Envelope, State};
 
-/// Bytes of a command from which on applying it may take more than a millisecond.
+/// Command size in bytes from which applying the command may take more than a millisecond.
 const HEAVY: usize = 64 << 10;
 
-/// An entry that takes longer to apply is logged.
+/// Time in ms above which applying an entry is logged as slow.
 const SLOW_APPLY_MS: u128 = 100;
 
 type Newest = Arc<Mutex<Option<Snapshot>>>;
 
 pub(crate) struct StateMachine {
     state: State,
-    /// How far the state goes, and the members then.
+    /// The last applied log ID, and the membership at that point.
     meta: SnapshotMeta,
     snapshots: Arc<SnapshotFolder>,
     newest: Newest,
@@ -36,7 +36,7 @@ pub(crate) struct StateMachine {
 }
 
 impl StateMachine {
-    /// Starts from the newest snapshot; openraft then applies the log up to what is committed.
+    /// Loads the newest snapshot. openraft then applies the log up to the commit index.
     pub(crate) fn open(
         snapshots: Arc<SnapshotFolder>,
         view: Arc<View>,
@@ -59,7 +59,7 @@ impl StateMachine {
         Ok(machine)
     }
 
-    /// Has what is applied be spoilt, in a simulation that tries its judges.
+    /// Installs a fault injector that corrupts the applied state. Simulations use it to test their invariant checks.
     pub(crate) fn with_fault_injector(
         self,
         fault_injector: Option<Arc<dyn FaultInjector>>,
@@ -71,12 +71,12 @@ impl StateMachine {
         self.meta.last_log_id
     }
 
-    /// Refuses to go on from the snapshot of another folder.
+    /// Rejects a snapshot that belongs to another data directory.
     pub(crate) fn check_owner(&self, node: u64, data_uuid: &str) -> Result<(), String> {
         check_owner(&self.meta, node, data_uuid)
     }
 
-    /// Goes on from a snapshot.
+    /// Replaces the current state with that of a snapshot.
     fn take_over(&mut self, meta: SnapshotMeta, state: State, snapshot: SnapshotFile) {
         (self.meta, self.state) = (meta.clone(), state);
         let newest = Some(Snapshot { meta, snapshot });
@@ -87,10 +87,10 @@ impl StateMachine {
         self.view.publish(&self.state, self.applied().map(|id| id.index));
     }
 
-    /// Applies one command; if this version cannot read it, stops here until the node closes.
+    /// Applies one command. If this version cannot decode the command, blocks until the node shuts down.
     ///
-    /// Skipping it would let this node serve something else than the others, silently. Raft goes
-    /// on beside it: the node still votes and stores entries.
+    /// Skipping the command would make this node silently diverge from the others. The rest of Raft keeps running, so
+    /// the node still votes and stores entries.
     async fn apply_command(&mut self, log_id: LogId, proposal: &LogData) -> io::Result<Outcome> {
         let envelope = match aside(proposal.0.len(), || Envelope::decode(&proposal.0)) {
             Ok(envelope) => envelope,
@@ -164,7 +164,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 answers.push((responder, outcome));
             }
         }
-        // Published first: who has the reply finds the change in the state.
+        // Publish the state before replying, so that a caller with a reply always sees its change.
         self.publish();
         for (responder, outcome) in answers {
             responder.send(outcome);
@@ -209,13 +209,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// Does work of so many bytes; much of it with the tasks that wait for this thread moved to another, for
-/// heartbeats are among them.
+/// Runs work on `weight` bytes. For heavy work, first moves this thread's other tasks to another worker, because they
+/// include the heartbeats.
 fn aside<T>(weight: usize, work: impl FnOnce() -> T) -> T {
     if weight < HEAVY { work() } else { in_place(work) }
 }
 
-/// Writes one snapshot from a copy of the state, while the state moves on.
+/// Writes one snapshot from a copy of the state, so that the state machine can keep applying entries.
 pub(crate) struct Builder {
     meta: SnapshotMeta,
     state: State,
@@ -234,7 +234,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let file = in_low_priority(move || snapshots.write(&meta, &state)).await??;
         let built = Snapshot { meta: self.meta.clone(), snapshot: file };
         let mut newest = self.newest.lock().ignore_poison();
-        // One that was installed meanwhile may be newer.
+        // A snapshot that was installed in the meantime may be newer.
         if newest.as_ref().is_none_or(|of| of.meta.last_log_id <= built.meta.last_log_id) {
             *newest = Some(built.clone());
         }

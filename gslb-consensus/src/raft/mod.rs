@@ -1,4 +1,4 @@
-//! How commands reach every node in one order: openraft, its storage and its transport.
+//! Replicates commands to every member in the same order, using openraft with this project's storage and transport.
 //!
 //! ```text
 //!            Cluster (the handle) -- propose, watch, status, linearizable, add_node, peer
@@ -11,19 +11,17 @@
 //!   transport: network --> client --> HTTP/2 over mutual TLS --> listener --> routes of the other node
 //! ```
 //!
-//! As the disk of the data folder runs full, `space_keeper` takes the steps of `space`: the lead goes
-//! to another node and Raft stops before a write fails. `write_latency` tells a disk that is slow. By
-//! `search` nodes without a quorum find others that have moved.
-//! [`restore()`] begins a cluster again from a [`gslb_backup`], and [`verify_data`] looks at a data
-//! folder without a change.
+//! As the disk of the data directory fills up, `space_keeper` takes the steps defined in `space`: it transfers
+//! leadership, and stops Raft before a write can fail. `write_latency` detects a slow disk. `search` lets nodes without
+//! a quorum find nodes whose address has changed. [`restore()`] restarts a cluster from a [`gslb_backup`], and
+//! [`verify_data`] checks a data directory without modifying it.
 //!
-//! A large configuration comes by `large_config` in chunks, and by what it changes of the one before.
-//! `simulation` starts the same node on a network, disk and clock that are made of code.
+//! `large_config` sends a large configuration in chunks, as a difference from the previous configuration. `simulation`
+//! runs the same node on a simulated network, disk and clock.
 //!
-//! This folder is the only importer of openraft, which sees bytes alone: commands are envelopes of
-//! [`gslb_state`], stored entries and messages are layouts of `wire` and `messages`, all with
-//! versions of their own. It runs on threads of its own and may fail or panic without the node noticing more
-//! than that writes wait: what is answered to the world comes from the last applied state.
+//! This module is the only importer of openraft, which sees only bytes. Commands are [`gslb_state`] envelopes, and
+//! stored entries and messages use the versioned layouts in `wire` and `messages`. Raft runs on its own threads. If it
+//! fails or panics, only writes are delayed, because DNS answers come from the last applied state.
 
 mod changes;
 mod cluster;

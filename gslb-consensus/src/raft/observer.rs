@@ -1,4 +1,4 @@
-//! A node's part in the feed: every node feeds observers, and an observer follows instead of Raft.
+//! Connects a node to the feed. Every node can feed observers, and an observer follows a feed instead of running Raft.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,20 +27,21 @@ use gslb_model::EndpointId;
 use gslb_state::feed::{Assembly, PlaceFile, Places, Station};
 use gslb_state::{Revision, State};
 
-/// Most nodes in the path of what is fed on, this one included.
+/// Maximum length of the feed path, including this node, for which this node still feeds others.
 const FED_HOPS_MAX: usize = 2;
 
 const FETCH: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Default)]
 pub struct FeedConfig {
-    /// Whom an observer follows, `host:port` of the listener for other nodes, best first.
+    /// The `host:port` addresses of the cluster listeners that an observer follows, in order of preference.
     pub from: Vec<String>,
     pub shelf: Arc<PlaceFileStore>,
     pub signatures: Arc<SignatureStore>,
-    /// What DNS cookies are made with, in the form of the nodes that use it.
+    /// The DNS cookie secrets, in an encoding that the daemon defines.
     pub cookies: Arc<watch::Sender<Bytes>>,
-    /// What this node's probes say of endpoints, or those of the node that it follows, as far as it answers by that.
+    /// The endpoint probe results on which this node bases its answers. They come from its own probes or from its
+    /// upstream node.
     pub probes: watch::Sender<BTreeMap<EndpointId, bool>>,
 }
 
@@ -55,13 +56,13 @@ pub(crate) struct ObserverPart {
 }
 
 impl ObserverPart {
-    /// How long ago the node that is followed knew of a quorum.
+    /// Returns the time since the upstream node last confirmed a quorum.
     pub(super) fn quorum_age(&self) -> Option<Duration> {
         self.following.borrow().quorum_age()
     }
 }
 
-/// What a node needs for the feed; `caller` is the network of a simulation.
+/// Builds the feed server and, on an observer, the observer's state. `simulated` replaces the network in a simulation.
 pub(super) fn parts(
     config: &ClusterConfig,
     caller: Option<Arc<dyn Caller>>,
@@ -113,7 +114,7 @@ impl Core {
             None => (self.quorum_age(), Vec::new()),
             Some(part) => {
                 let now = part.following.borrow();
-                // Nobody knows how far away a member is before one was heard.
+                // The distance to a member is unknown until the first heartbeat arrives.
                 now.status.path.first()?;
                 (now.quorum_age(), now.status.path.clone())
             }
@@ -152,9 +153,10 @@ impl Core {
         let (core, at_stop) = (Arc::clone(self), deaths.clone());
         tasks.spawn(async move {
             keeper.run(core.closed()).await;
-            // After an orderly stop the observer tries again, perhaps with more memory.
+            // Reset the crash count on a clean shutdown, so that the observer retries the full state, perhaps with more
+            // memory.
             at_stop.forget();
-            // The lock of the folder goes last.
+            // Release the lock on the data directory last.
             drop(folder);
         });
         tasks.spawn(Arc::clone(self).show(states.subscribe()));
@@ -213,7 +215,7 @@ impl Cluster {
         self.core.feed_server.hub.followers()
     }
 
-    /// What the observers said of themselves that are fed by this node, directly or through others.
+    /// Returns the latest reports of the observers that this node feeds, directly or through relays.
     pub fn observer_reports(&self) -> Vec<ObserverReport> {
         self.core.feed_server.observer_reports.all()
     }
@@ -222,7 +224,7 @@ impl Cluster {
         self.core.feed_server.observer_reports.changes()
     }
 
-    /// Waits until an observer is fed by a node that is in touch with the quorum.
+    /// Waits until this observer is following an upstream node.
     pub async fn is_fed(&self) {
         if let Some(part) = &self.core.observer {
             let mut following = part.following.subscribe();
@@ -230,25 +232,24 @@ impl Cluster {
         }
     }
 
-    /// Tells the node that is followed what this one says of itself, and what those behind it said.
+    /// Sends this observer's report upstream, together with the reports of the observers that it feeds.
     pub async fn report(&self, said: Arc<[u8]>) -> Result<(), FollowError> {
         self.tell("/feed/v1/report", self.observer_reports(), said).await
     }
 
-    /// What the observers told of what they are asked for that are fed by this node, directly or
-    /// through others.
+    /// Returns the query demand reported by the observers that this node feeds, directly or through relays.
     pub fn observer_demands(&self) -> Vec<ObserverReport> {
         self.core.feed_server.demands.all()
     }
 
-    /// Takes over what observers told other members, so that it outlives these.
+    /// Stores the demand that observers reported to other members, so that it survives the loss of those members.
     pub fn remember_demands(&self, told: Vec<ObserverReport>) {
         let state = self.state();
         let of_observer = |observer: &ObserverReport| state.observers.contains_key(&observer.id);
         self.core.feed_server.demands.note(told.into_iter().filter(of_observer).collect());
     }
 
-    /// Tells the node that is followed what this one is asked for, and what those behind it told.
+    /// Sends this observer's query demand upstream, together with the demand of the observers that it feeds.
     pub async fn tell_demand(&self, said: Arc<[u8]>) -> Result<(), FollowError> {
         self.tell("/feed/v1/demand", self.observer_demands(), said).await
     }
@@ -270,21 +271,22 @@ impl Cluster {
         sent.await.map_err(|error| lost(&error))?
     }
 
-    /// Which place data the node decides by that is followed, with every change.
+    /// Returns a receiver for the GeoIP edition that the upstream node uses. `None` on a member.
     pub fn fed_places(&self) -> Option<watch::Receiver<Places>> {
         self.core.observer.as_ref().map(|part| part.places.subscribe())
     }
 
-    /// What the probes of the node that is followed say of endpoints, as far as it answers by that, with every change
-    /// and the revision from which on it holds.
+    /// Returns a receiver for the probe results on which the upstream node bases its answers, with the revision from
+    /// which they apply. `None` on a member.
     pub fn fed_probes(&self) -> Option<watch::Receiver<(Revision, BTreeMap<EndpointId, bool>)>> {
         self.core.observer.as_ref().map(|part| part.probes.subscribe())
     }
 
-    /// Fetches place files from the node that is followed, as far as they are not here.
+    /// Downloads the missing GeoIP files from the upstream node.
     ///
     /// # Errors
-    /// Nobody is followed, or a file did not come whole: what has come stays for the next time.
+    /// Fails if there is no upstream node, or if a download is incomplete. A partial file is kept, so that the next
+    /// call can resume it.
     pub async fn fetch_places(&self, files: Vec<PlaceFile>) -> Result<Vec<PathBuf>, String> {
         let (part, upstream) = self.upstream().map_err(|error| error.to_string())?;
         let (dialer, store) = (Arc::clone(&part.dialer), part.place_store.clone());
@@ -313,7 +315,7 @@ impl Cluster {
         self.fetch(Method::GET, "/feed/v1/cookie-secrets", Vec::new()).await
     }
 
-    /// Asks the node that is followed at a path of the daemon's own.
+    /// Sends a POST request to one of the daemon's own routes on the upstream node.
     pub async fn post_upstream(&self, path: &'static str, body: Vec<u8>) -> Result<Bytes, String> {
         self.fetch(Method::POST, path, body).await
     }

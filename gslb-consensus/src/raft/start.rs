@@ -1,4 +1,4 @@
-//! Starts a node's Raft: the shared state, then the tasks.
+//! Starts Raft on a node: builds the shared state, then spawns the tasks.
 
 use std::net::TcpListener;
 use std::panic::AssertUnwindSafe;
@@ -37,10 +37,10 @@ use crate::raft::transport::search;
 use gslb_model::limits::PROPOSALS_MAX;
 use gslb_state::nodes::Space;
 
-/// Snapshots that are received at once: a leader's, and that of the one before it for a moment.
+/// Maximum number of snapshots received concurrently: one from the leader, and briefly one from the previous leader.
 const RECEIVING: usize = 2;
 
-/// What the tasks share; `world` is what is around the node in a simulation.
+/// Builds the state that the Raft tasks share. `world` is the node's environment in a simulation.
 pub(super) fn new_core(
     config: &ClusterConfig,
     folder: &Folder,
@@ -116,7 +116,7 @@ pub(super) async fn serve(
     Ok(tasks)
 }
 
-/// Has a task go on until the node closes: one that panics is told of and started anew.
+/// Runs a task until the node shuts down. If the task panics, logs an error and restarts it.
 async fn lasting<F>(core: Arc<Core>, run: fn(Arc<Core>) -> F)
 where
     F: Future<Output = ()>,
@@ -127,7 +127,7 @@ where
     }
 }
 
-/// Starts Raft, then what tends it; on an observer what it has in the place of Raft.
+/// Starts Raft and its background tasks. On an observer, starts the feed tasks instead.
 pub(super) async fn start_tasks(
     core: &Arc<Core>,
     folder: Folder,

@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 use gslb_state::nodes::DiskPace;
 use gslb_state::nodes::Space;
 
-/// What a node does in Raft just now.
+/// A node's current role in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// Takes writes and brings them to the others.
+    /// The node accepts writes and replicates them to the other members.
     Leader,
-    /// Asks the others for their vote.
+    /// The node is requesting votes from the other voters.
     Candidate,
     Follower,
-    /// Follows a leader and has no vote (yet).
+    /// The node replicates the leader's log but has no vote.
     Learner,
-    /// Has no part in Raft: it follows the feed of another node.
+    /// The node takes no part in Raft, and follows another node's feed.
     Observer,
-    /// Raft does not run; the node goes on answering with what it has.
+    /// Raft is not running. The node keeps answering DNS queries from its last state.
     Stopped,
 }
 
@@ -28,43 +28,44 @@ pub enum Role {
 pub struct Member {
     pub id: u64,
     pub voter: bool,
-    /// `host:port` of its Raft listener.
+    /// The `host:port` of the member's Raft listener.
     pub raft: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftStatus {
     pub node_id: u64,
-    /// Who leads, as far as this node knows.
+    /// ID of the leader, as far as this node knows.
     pub leader: Option<u64>,
     pub role: Role,
     pub term: u64,
     pub last_log_index: u64,
     pub applied_index: u64,
     pub members: Vec<Member>,
-    /// How long ago this node last knew of a quorum, ms; none if never since it started.
+    /// Time since this node last confirmed a quorum, in ms. `None` if there has been no quorum since startup.
     ///
-    /// In what [`super::Cluster::status_changes`] gives it is as old as the last other change.
+    /// In statuses from [`super::Cluster::status_changes`], this value is updated only when another field changes.
     pub quorum_age_ms: Option<u64>,
-    /// Why applying or Raft as a whole has stopped.
+    /// The reason why the state machine or Raft as a whole has stopped.
     pub halted: Option<String>,
-    /// Whether the data folder is another one than that which joined the cluster under this number: it was
-    /// emptied or swapped, and the node gets nothing and votes for nobody.
+    /// Whether the data directory differs from the directory with which this node ID joined the cluster, because it was
+    /// emptied or swapped. Such a node receives no log entries and does not vote.
     pub has_wrong_data_folder: bool,
-    /// A node that is no member any more, removed or of before a restore, and spoke to this one lately.
+    /// A node that recently contacted this node although it is no longer a member, because it was removed or predates a
+    /// restore.
     pub stray: Option<u64>,
-    /// The nodes that lately lacked log entries which they had confirmed to this one.
+    /// The nodes that recently lost log entries that they had acknowledged to this node.
     pub lost_entries: BTreeSet<u64>,
     pub space: Space,
-    /// How long it takes until the log is on disk.
+    /// Latency statistics of log writes.
     pub disk: DiskPace,
-    /// On the leader: the nodes whose clocks are more than 2 s from the voters' median, and by how
-    /// many seconds they are ahead.
+    /// The nodes whose clocks are more than 2 s from the voters' median, with the number of seconds by which each is
+    /// ahead. Set only on the leader.
     pub clocks_apart_s: BTreeMap<u64, i64>,
 }
 
 impl RaftStatus {
-    /// The status of a node whose Raft does not run yet.
+    /// Returns the status of a node on which Raft is not running.
     pub(crate) fn stopped(node_id: u64) -> Self {
         Self {
             node_id,

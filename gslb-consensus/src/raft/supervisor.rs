@@ -1,4 +1,5 @@
-//! Keeps Raft running: a failed disk or a panic ends one Raft, never the node.
+//! Keeps Raft running. A disk failure or a panic stops one Raft instance, which is then restarted, and never stops the
+//! node.
 //!
 //! ```text
 //!  start --> running -- storage error, panic, full disk --> stopped -- room, 1..60 s --> start again
@@ -28,7 +29,7 @@ use crate::raft::disk::log_age::LogAge;
 use crate::raft::transport::network::Network;
 use gslb_state::nodes::{Space, SpaceLevel};
 
-/// The shortest and the longest pause before Raft is started again.
+/// Minimum and maximum delay before Raft is restarted.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 const STOP: Duration = Duration::from_secs(5);
@@ -41,9 +42,9 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Opens log and state and starts Raft; what was committed is applied when this returns.
+    /// Opens the log and the state machine, and starts Raft. All committed entries have been applied when this returns.
     pub(crate) async fn start(core: &Core, folder: &Folder) -> Result<Self, StartError> {
-        // The storage library may panic over a damaged file.
+        // redb may panic on a corrupt file.
         let panicked = |_| StartError::Raft("it panicked".to_owned());
         let open = AssertUnwindSafe(|| LogStore::open(folder, &core.disk));
         let store = in_place(|| std::panic::catch_unwind(open)).map_err(panicked)??;
@@ -96,7 +97,7 @@ impl Running {
         let id = core.identity.node_id;
         core.view.set_halted(None);
         let mut halted = core.view.watch_halted();
-        // The log is applied up to what is committed; a command that is not known stops it there.
+        // Raft applies the log up to the commit index during startup. An unsupported command halts it at that entry.
         let raft = tokio::select! {
             raft = Raft::new(id, Arc::new(config), network, store, machine) => {
                 raft.map_err(|error| raft_error(&error))?
@@ -115,7 +116,8 @@ impl Running {
                                         would go unnoticed");
             }
         }
-        // Alone there is nobody whose lead it could disturb, and DNS waits for a leader.
+        // A sole voter starts an election immediately. It cannot disrupt another leader, and DNS service is waiting for
+        // a leader.
         let alone = raft
             .with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]));
         if alone.await.map_err(|error| raft_error(&error))? {
@@ -124,10 +126,10 @@ impl Running {
         Ok(raft)
     }
 
-    /// Purges the entries that a new snapshot holds, if they are large.
+    /// Purges the log entries covered by a new snapshot, if those entries are large.
     ///
-    /// The log is in memory, and Raft keeps thousands of entries for followers that lag: cheap if
-    /// they are small. Of large ones the snapshot is no more to send.
+    /// The log is held in memory, and Raft keeps thousands of entries for lagging followers. That is cheap only for
+    /// small entries. If they are large, sending the snapshot costs no more than sending the entries.
     async fn forget_large_entries(&self, snapshot: Option<u64>) {
         if let Some(upto) = snapshot
             && self.store.command_bytes(upto) > SNAPSHOT_BYTES
@@ -142,10 +144,11 @@ impl Running {
     }
 }
 
-/// Watches over Raft until the node closes; then log and folder are free for another process.
+/// Supervises Raft until the node shuts down, then releases the log and the data directory.
 pub(crate) async fn supervise(core: Arc<Core>, mut folder: Folder, first: Option<Running>) {
     let Some(mut running) = first else {
-        // Only an upgrade helps; until then the node answers with the state up to there.
+        // Raft halted on an unsupported command, which only an upgrade can fix. Until then, the node answers from the
+        // last applied state.
         core.refresh_status();
         core.closed().await;
         return;
@@ -170,7 +173,7 @@ pub(crate) async fn supervise(core: Arc<Core>, mut folder: Folder, first: Option
     drop(folder);
 }
 
-/// Tries until Raft runs again; none if the node closes meanwhile.
+/// Restarts Raft, retrying with backoff until it runs. Returns `None` if the node shuts down first.
 async fn start_again(core: &Core, folder: &mut Folder) -> Option<Running> {
     let mut pause = BACKOFF.0;
     loop {
@@ -196,7 +199,8 @@ async fn start_again(core: &Core, folder: &mut Folder) -> Option<Running> {
     }
 }
 
-/// Publishes the status as it changes; ends with why Raft failed, or none if the node closes.
+/// Publishes status changes and triggers snapshots while Raft runs. Returns the reason why Raft failed, or `None` if
+/// the node shuts down.
 async fn watch_over(core: &Core, running: &Running) -> Option<String> {
     let raft = &running.raft;
     let mut metrics = raft.metrics();
@@ -224,7 +228,8 @@ async fn watch_over(core: &Core, running: &Running) -> Option<String> {
                 }
             }
             _ = applied.changed() => {
-                // What is staged is in the state once more: a snapshot of it would soon be of no use.
+                // Allow for staged chunks. They are also part of the state, so a snapshot that contains them would soon
+                // be obsolete.
                 let staged = core.view.state().staged.bytes() as u64;
                 if core.view.unsaved_bytes() > SNAPSHOT_BYTES + staged {
                     core.view.saved();
@@ -247,7 +252,7 @@ async fn watch_over(core: &Core, running: &Running) -> Option<String> {
     }
 }
 
-/// Resolves when the disk is full, with what to say of it.
+/// Waits until the disk is full, and returns a message that describes the condition.
 async fn until_full(space: &mut watch::Receiver<Space>) -> String {
     let found = space.wait_for(|space| space.level == SpaceLevel::Full).await.map(|space| *space);
     match found {

@@ -1,4 +1,4 @@
-//! A cluster of up to four nodes in one process, over real sockets with mutual TLS: for tests.
+//! A test cluster of up to four in-process nodes that communicate over real sockets with mutual TLS.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use gslb_slowdown::scaled;
 use gslb_state::command::PassTime;
 use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 
-/// No step of a test takes longer, even on a machine that is busy.
+/// Timeout for any step of a test, long enough for a busy machine.
 pub(super) const SOON: Duration = Duration::from_secs(30);
 
 pub(super) struct TestCluster {
@@ -27,13 +27,13 @@ pub(super) struct TestCluster {
     pub(super) authority: Authority,
     host: Ipv4Addr,
     pub(super) ports: Vec<u16>,
-    /// Where the others reach each node; its own port, if not said otherwise.
+    /// The port at which other nodes reach each node. Defaults to the node's listening port.
     pub(super) advertised: Vec<u16>,
-    /// The nodes that take their disk for short.
+    /// The nodes that are configured to consider their disk short of space.
     pub(super) short: Vec<u64>,
-    /// The nodes that take their disk for full.
+    /// The nodes that are configured to consider their disk full.
     pub(super) full: Vec<u64>,
-    /// How far each node's clock is ahead of this machine's, ms.
+    /// Offset of each node's clock from the system clock, in ms.
     pub(super) ahead_ms: Vec<Arc<AtomicI64>>,
 }
 
@@ -41,7 +41,8 @@ impl TestCluster {
     pub(super) fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::create("lab").unwrap();
-        // What is let go here until a node takes it is given to nobody else.
+        // Give each cluster its own loopback address, so that no other test can take a port between its release here
+        // and the node's bind.
         static LABS: AtomicU8 = AtomicU8::new(1);
         let [_, _, high, low] = std::process::id().to_be_bytes();
         let host = Ipv4Addr::new(127, 1 + high % 128, low, LABS.fetch_add(1, Ordering::Relaxed));
@@ -63,7 +64,7 @@ impl TestCluster {
         }
     }
 
-    /// Lets the others reach a node by another port, from its next start on.
+    /// Sets the port that a node advertises from its next start onwards.
     pub(super) fn advertise(&mut self, id: u64, port: u16) {
         self.advertised[id as usize] = port;
     }
@@ -133,7 +134,7 @@ impl TestCluster {
         }
         for cluster in [&one, &two, &three] {
             until(cluster, "all three vote", |s, _| voters(s) == [1, 2, 3]).await;
-            // While the two that were voters before have to agree as well, none of them may be lost.
+            // Wait for joint consensus to end. Until then, the cluster cannot lose either of the two previous voters.
             let is_over = |raft: &Metrics| {
                 let configs = raft.committed_membership_config.membership().get_joint_config();
                 matches!(&configs[..], [all] if all.len() == 3)
@@ -170,15 +171,15 @@ pub(super) async fn until(
     assert!(waited.await.is_ok(), "not in time: {what}: {:?}", cluster.status());
 }
 
-/// A small change; gives its log index. A machine that is busy may need longer for an election than
-/// a node waits before it refuses: then it is asked again, as a caller would.
+/// Commits a small change and returns its log index. Retries after a refusal, as a real client would, because an
+/// election on a busy machine can outlast the node's own timeout.
 pub(super) async fn write(cluster: &Cluster) -> u64 {
     let mut status = cluster.status_changes();
     let written = timeout(scaled(SOON), async {
         loop {
             match cluster.propose(Command::PassTime(PassTime {}), Origin::new("test")).await {
                 Ok(Reply::Done { revision, .. }) => return revision.index,
-                // It may be written twice, which changes nothing.
+                // Retry, because committing this command twice is harmless.
                 Err(ProposeError::Unknown { .. }) => {}
                 Err(ProposeError::NoQuorum { .. } | ProposeError::NoLeader) => {
                     status.changed().await.unwrap();
@@ -190,7 +191,7 @@ pub(super) async fn write(cluster: &Cluster) -> u64 {
     written.await.unwrap_or_else(|_| panic!("not written in time: {:?}", cluster.status()))
 }
 
-/// A state that knows these nodes.
+/// Returns a state that contains nodes with the given IDs.
 pub(super) fn knowing(ids: impl IntoIterator<Item = u64>) -> State {
     let record = |id: u64| {
         let (name, raft) = (format!("n{id}"), format!("n{id}:1"));
@@ -205,7 +206,7 @@ pub(super) async fn shutdown(nodes: impl IntoIterator<Item = Cluster>) {
     }
 }
 
-/// Waits until a founder has written all that it writes of its own accord.
+/// Waits until a founder has committed all of its own startup commands.
 pub(super) async fn founded(cluster: &Cluster) {
     until(cluster, "the founder is recorded", |_, state| {
         !state.nodes.is_empty() && state.generation == Generation::NEWEST

@@ -1,30 +1,30 @@
-//! Heartbeat and election timeouts, by the longest round trip between the nodes.
+//! Heartbeat and election timeouts, chosen by the highest RTT between the nodes.
 
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 
-/// How patient the nodes are with each other; all nodes of a cluster use the same.
+/// A profile of Raft timeouts. All nodes of a cluster use the same profile.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Timers {
-    /// Round trips up to 10 ms: writes resume within 3 s of losing a leader.
+    /// For RTTs up to 10 ms. Writes resume within 3 s of losing a leader.
     #[default]
     Region,
-    /// Round trips up to 80 ms: within 5 s.
+    /// For RTTs up to 80 ms. Writes resume within 5 s of losing a leader.
     Continent,
-    /// Round trips up to 300 ms: within 12 s.
+    /// For RTTs up to 300 ms. Writes resume within 12 s of losing a leader.
     Global,
-    /// For tests on a machine that is busy with other things.
+    /// For tests on a heavily loaded machine.
     Patient,
 }
 
 pub(crate) const SNAPSHOT_ENTRIES: u64 = 2_000;
 
-/// Bytes of commands after which a snapshot is made, if fewer entries hold them.
+/// Total command size in bytes that triggers a snapshot, even before the entry count does.
 pub(crate) const SNAPSHOT_BYTES: u64 = 8 << 20;
 
 impl Timers {
-    /// Heartbeat interval, and the least and most time without one before a node campaigns, ms.
+    /// Returns the heartbeat interval and the minimum and maximum election timeout, in ms.
     fn ms(self) -> (u64, u64, u64) {
         match self {
             Self::Region => (100, 500, 900),
@@ -45,12 +45,12 @@ impl Timers {
         Duration::from_millis(self.ms().0)
     }
 
-    /// How long a node waits for the clocks of the others.
+    /// Returns the timeout for reading another node's clock.
     pub(crate) fn clock_reading(self) -> Duration {
         Duration::from_millis(self.ms().0 * 2)
     }
 
-    /// When it has read them, or will not get them.
+    /// Returns the time after which a node has either read the other clocks or given up.
     pub fn clocks_read(self) -> Duration {
         Duration::from_millis(self.ms().0 * 2 + 200)
     }
@@ -64,23 +64,23 @@ impl Timers {
         }
     }
 
-    /// The least patient ones for a round trip; none: it is too long for any.
+    /// Returns the fastest profile that supports the given RTT, or `None` if the RTT is too high for every profile.
     pub fn for_round_trip(longest: Duration) -> Option<Self> {
         let all = [Self::Region, Self::Continent, Self::Global];
         all.into_iter().find(|timers| longest <= timers.longest_round_trip())
     }
 
-    /// The longest round trip between two nodes with which a connection can be made in time.
+    /// Returns the highest RTT between two nodes at which a connection can be established in time.
     pub fn longest_round_trip(self) -> Duration {
         Duration::from_millis(self.ms().0 / 4)
     }
 
-    /// The longest time without the leader after which a node campaigns.
+    /// Returns the maximum election timeout.
     pub(crate) fn election(self) -> Duration {
         Duration::from_millis(self.ms().2)
     }
 
-    /// How long a learner must have been caught up before it votes, if there are three voters.
+    /// Returns how long a learner must stay caught up before it is promoted, once the cluster has three voters.
     pub(crate) const fn stable(self) -> Duration {
         match self {
             Self::Region | Self::Continent => Duration::from_secs(10),
@@ -89,16 +89,16 @@ impl Timers {
         }
     }
 
-    /// How long a node without a quorum may take it for an election before it refuses writes.
+    /// Returns how long a node without a quorum waits for an election before it refuses writes.
     ///
-    /// A node campaigns after up to two of the longest times without the leader; if the votes are split, once
-    /// more after up to another one.
+    /// A node campaigns after at most two maximum election timeouts. After a split vote, it campaigns again after at
+    /// most one more.
     pub fn patience(self) -> Duration {
         Duration::from_millis(self.ms().2 * 4)
     }
 
-    /// The settings of openraft, with a snapshot after so many entries. Pitfalls by the issue numbers of
-    /// databendlabs/openraft.
+    /// Returns the openraft configuration, with a snapshot every `entries` log entries. Issue numbers in the comments
+    /// refer to databendlabs/openraft.
     pub(crate) fn openraft(self, cluster: &str, entries: u64) -> Config {
         let (heartbeat, min, max) = self.ms();
         Config {
@@ -106,25 +106,26 @@ impl Timers {
             heartbeat_interval: heartbeat,
             election_timeout_min: min,
             election_timeout_max: max,
-            // A node that comes back does not depose a working leader.
+            // Pre-vote keeps a returning node from deposing a working leader.
             enable_pre_vote: Some(true),
-            // A leader restored from disk would serve a state that is half restored (#1511).
+            // A leader restored from disk would serve a partly restored state (#1511).
             enable_leader_restore: Some(false),
-            // A leader that reaches too few others steps down, else a third may never win (#2080).
+            // A leader that cannot reach a quorum must step down, or a third node may never win an election (#2080).
             quorum_loss_probe_interval: Some(2 * max),
-            // The default of 200 ms would begin a large snapshot again and again.
+            // With the default of 200 ms, the transfer of a large snapshot would restart forever.
             install_snapshot_timeout: 60_000,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(entries),
-            // Kept for followers that lag, so that they need no snapshot (#1706).
+            // Keep entries for lagging followers, so that they need no snapshot (#1706).
             max_in_snapshot_log_to_keep: entries,
             max_payload_entries: 300,
-            // The default queue of 65,536 proposals is minutes deep.
+            // The default queue of 65,536 proposals would hold minutes of work.
             api_channel_size: Some(1_024),
-            // A node that comes back is sent what it missed before it gives up waiting for that.
+            // Keep the backoff short, so that a returning node receives missed entries before it stops waiting for
+            // them.
             backoff: "200ms 400ms ...1s".to_owned(),
-            // A follower whose disk lost what it had confirmed is sent it again and reported
-            // (`LostEntries`); without this it would get nothing until the next election. An emptied or
-            // swapped data folder never comes to this: its messages are refused.
+            // If a follower's disk loses acknowledged entries, the leader resends them and reports the loss
+            // (`LostEntries`). Without this option, the follower would receive nothing until the next election. An
+            // emptied or swapped data directory never gets this far, because its node refuses the leader's messages.
             allow_log_reversion: Some(true),
             ..Config::default()
         }

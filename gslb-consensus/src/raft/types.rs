@@ -1,4 +1,4 @@
-//! The types that openraft is given, and short names for its own.
+//! The openraft type configuration, and short aliases for openraft's types.
 
 use std::fmt;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 pub(crate) type Snapshot =
     openraft::alias::SnapshotOf<TypeConfig, crate::raft::disk::snapshots::SnapshotFile>;
 
-/// One command as openraft sees it: the bytes of an encoded envelope, opaque to Raft.
+/// The payload of a command in the log: an encoded envelope that is opaque to Raft.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogData(pub(crate) Arc<[u8]>);
 
@@ -43,7 +43,7 @@ impl fmt::Display for LogData {
     }
 }
 
-/// Length of the command of an entry, bytes.
+/// Returns the size of an entry's command in bytes, or 0 if the entry has no command.
 pub(crate) fn command_len(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(command) => command.0.len(),
@@ -51,15 +51,16 @@ pub(crate) fn command_len(entry: &Entry) -> usize {
     }
 }
 
-/// What applying an entry gave: nothing for the entries that Raft writes for itself.
+/// The result of applying a log entry. It contains no reply for Raft's own blank and membership entries.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome(pub(crate) Option<Reply>);
 
-/// How a member is dialled, as it stands in the membership.
+/// A member's connection details, as stored in the Raft membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Dial {
-    /// `host:port` of its Raft listener, unresolved.
+    /// The unresolved `host:port` of the member's Raft listener.
     pub(crate) raft: String,
-    /// The unique id of its data folder; a wiped node has another one and is not the same member.
+    /// The UUID of the member's data directory. A wiped node has a different UUID, and does not count as the same
+    /// member.
     pub(crate) data_uuid: String,
 }

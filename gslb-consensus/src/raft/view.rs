@@ -1,4 +1,4 @@
-//! What the rest of the node sees of the applied state; it outlives a rebuild of Raft.
+//! The applied state as published to the rest of the node. It remains available across Raft restarts.
 
 use gslb_sync::IgnorePoison;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use gslb_state::{PreparedConfig, State};
 
-/// How far the state machine has applied: nothing yet, or up to a log index.
+/// The last log index that the state machine has applied, or `None` if it has applied nothing.
 type Applied = Option<u64>;
 
 #[derive(Default)]
@@ -16,14 +16,15 @@ pub(crate) struct View {
     state: watch::Sender<Arc<State>>,
     applied: watch::Sender<Applied>,
     halted: watch::Sender<Option<String>>,
-    /// Bytes applied since the last snapshot, so that few large commands bring one about too.
+    /// Command bytes applied since the last snapshot. Counting them lets a few large commands trigger a snapshot too.
     unsaved_bytes: AtomicU64,
     /// The configuration that the leader has announced as the next one.
     prepared: Mutex<Option<PreparedConfig>>,
 }
 
 impl View {
-    /// Publishes a state, unless a later one is there already: a rebuilt Raft catches up first.
+    /// Publishes a state, unless a later state is already published. That happens while a restarted Raft replays its
+    /// log.
     pub(crate) fn publish(&self, state: &State, applied: Applied) {
         if applied < *self.applied.borrow() {
             return;
@@ -57,7 +58,7 @@ impl View {
         self.applied.subscribe()
     }
 
-    /// Says that applying has stopped, and why; `None`: it goes on.
+    /// Records the reason why applying has stopped, or clears it with `None`.
     pub(crate) fn set_halted(&self, why: Option<String>) {
         self.halted.send_if_modified(|halted| {
             let changed = *halted != why;
@@ -87,7 +88,7 @@ impl View {
         self.unsaved_bytes.load(Ordering::Relaxed)
     }
 
-    /// Says that a snapshot holds all that has been applied.
+    /// Resets the count of unsaved bytes, because a snapshot covers everything applied so far.
     pub(crate) fn saved(&self) {
         self.unsaved_bytes.store(0, Ordering::Relaxed);
     }

@@ -1,4 +1,4 @@
-//! Deletes expired records from the start of the trail.
+//! Deletes expired records from the start of the audit trail.
 //!
 //! Whole files are deleted oldest first, and then the oldest remaining file is replaced by its unexpired part. A crash
 //! at any step leaves a chain without gaps.
@@ -12,13 +12,13 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-/// A file is rewritten only if one in this many of its records has expired, which bounds the write amplification.
+/// A file is rewritten only if at least one in this many of its records has expired, which bounds write amplification.
 const REWRITE_ONE_IN: usize = 10;
 
-/// The position of the record with which the trail will start.
+/// The position of the record that will be the first in the audit trail after the deletion.
 pub(super) struct Start {
     file: u64,
-    /// The line in that file, if the file is to be rewritten.
+    /// The record's line number in its file. `None` if the file is not to be rewritten.
     line: Option<usize>,
 }
 
@@ -60,7 +60,7 @@ impl Writer {
         let Some(first_line) = start.line else { return Ok(()) };
         let path = read::path(self.dir(), start.file);
         let mut kept = line::head().into_bytes();
-        // Copied unparsed, so that `verify` still finds altered records.
+        // Copy the lines without parsing them, so that `verify` still detects altered records.
         for line in fs::read(&path)?.split_inclusive(|byte| *byte == b'\n').skip(first_line - 1) {
             kept.extend_from_slice(line);
         }

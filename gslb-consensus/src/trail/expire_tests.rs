@@ -13,7 +13,7 @@ fn through(through: u64) -> Cutoff {
     Cutoff { through, ..Cutoff::default() }
 }
 
-/// Returns a cutoff by age under which record `number` of [`chain`] is the newest expired one.
+/// Returns an age-based cutoff under which record `number` of [`chain`] is the newest expired record.
 fn aged(number: u64) -> Cutoff {
     Cutoff { through: 0, before_ms: number + 10, by_age_through: 600 }
 }
@@ -21,7 +21,8 @@ fn aged(number: u64) -> Cutoff {
 #[tokio::test]
 async fn expired_records_are_deleted_and_the_chain_continues() {
     let (all, audit) = chain(1_600);
-    // By age, the newest expired record stays as proof, and so do the records of the state.
+    // With an age-based cutoff, the newest expired record is kept as proof of the expiry. Records that the state still
+    // holds are kept too.
     for (cutoff, first) in [(through(500), 501), (aged(500), 500), (aged(1_500), 601)] {
         for file_bytes in [3_000, 8 << 20] {
             let (dir, own) = trail(&all, file_bytes);
@@ -68,7 +69,7 @@ async fn a_backdated_record_cannot_justify_a_deletion() {
     own.delete_expired(aged(500)).await.unwrap();
     let verdict = verify(dir.path(), &audit, &aged(500)).unwrap();
     assert_eq!((verdict.first, verdict.broken.unwrap().number), (500, 551));
-    // With a matching hash, its link to the next record breaks.
+    // If the forged record gets a matching hash, its link to the next record breaks instead.
     forged.hash = forged.computed_hash();
     all[550] = Arc::new(forged);
     let (dir, _) = trail(&all[550..], 8 << 20);

@@ -1,4 +1,4 @@
-//! Parts of the chain that the files lack, and the records of another node that fill them.
+//! Finds gaps in the audit trail's hash chain, and verifies the records from another node that fill them.
 //!
 //! ```text
 //!  files:  ... n-1  n  |  gap  |  m  m+1 ...  head of the agreed state
@@ -6,8 +6,8 @@
 //!                  n must be what the lowest names: then the gap is closed
 //! ```
 //!
-//! A gap is filled from above: each record is known by its hash before it arrives, by a chain that ends
-//! in the agreed state, so that nobody can put in one that was not there.
+//! A gap is filled from newest to oldest. Each record's hash is known before the record arrives, through a chain that
+//! ends in the committed state, so no node can insert a forged record.
 
 use super::{line, read};
 use gslb_state::audit_retention::Cutoff;
@@ -17,26 +17,26 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-/// Most records that may be missing between two and still be counted: more means a forged number.
+/// Maximum plausible number of records in a gap. A larger jump indicates a forged record number.
 pub(super) const LACK_MAX: u64 = 10_000_000;
 
 pub(super) const PAGE_RECORDS: usize = 500;
 
-/// About how many bytes of one page at most; a page has one record at least.
+/// Approximate maximum size of a page in bytes. A page always has at least one record.
 pub(super) const PAGE_BYTES: usize = 512 << 10;
 
-/// A part of the chain that the files lack.
+/// A range of audit records that is missing from the local files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
     pub first: u64,
     pub last: u64,
     pub hash: AuditHash,
-    /// The hash of the record before the first; zeros: the chain begins with it.
+    /// Hash of the record before the gap. All zeros if the gap is at the start of the chain.
     pub(super) before: AuditHash,
-    /// The file that goes on behind the gap, and the line where.
+    /// The file number and line number of the first record after the gap.
     pub(super) file: u64,
     pub(super) line: usize,
-    /// Expired records are not fetched.
+    /// The retention cutoff. Expired records are not fetched.
     cutoff: Cutoff,
 }
 
@@ -69,17 +69,17 @@ impl From<io::Error> for FillError {
     }
 }
 
-/// Finds the gaps, newest first: what was written last is asked for first.
+/// Finds the gaps and returns them newest first, so that recent records are fetched first.
 pub(super) fn find(dir: &Path, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
     let mut found = Vec::new();
     let mut last: Option<(u64, AuditHash, u32)> = None;
     for (file, path) in read::files(dir)? {
         for (line, record) in read::records(&path)? {
             let Ok(entry) = record else { continue };
-            // What stands behind a restore goes on from an earlier record; that is no gap.
+            // After a restore, the chain continues from an earlier record. That is not a gap.
             let (number, before, history) = last.unwrap_or((0, AuditHash::default(), 0));
             let lacks = entry.number.saturating_sub(number + 1);
-            // With a retention, any number of the earlier records may have expired.
+            // If a retention limit is set, any number of earlier records may have expired.
             let is_plausible = lacks < LACK_MAX || cutoff.is_set();
             let is_gap = lacks > 0 && is_plausible && entry.history >= history;
             if (is_gap || !found.is_empty()) && cutoff.allows_start_at(&entry) {
@@ -96,7 +96,7 @@ pub(super) fn find(dir: &Path, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
 }
 
 impl Gap {
-    /// Reads a page that leads up to the gap's last record, and checks every record of it.
+    /// Parses a page that ends with the gap's last record, and verifies every record against the hash chain.
     pub(super) fn check(&self, page: &[u8]) -> Result<Vec<AuditEntry>, FillError> {
         let forged = |why: String| Err(FillError::Forged(why));
         let read = read::lines(page).into_iter().map(|(line, record)| {
@@ -122,18 +122,19 @@ impl Gap {
         Ok(entries)
     }
 
-    /// What is left of the gap once these records stand in a file of this number.
+    /// Returns the remaining gap after `entries` have been written to file number `file`, or `None` if nothing is left
+    /// to fetch.
     pub(super) fn without(&self, entries: &[AuditEntry], file: u64) -> Option<Self> {
         let lowest = entries.first()?;
         let last = lowest.number.checked_sub(1)?;
-        // Behind the head line.
+        // The first record is on line 2, after the header line.
         let rest = Self { last, hash: lowest.previous, file, line: 2, ..self.clone() };
         (last >= self.first && !self.cutoff.allows_start_at(lowest)).then_some(rest)
     }
 }
 
-/// The records from one to another of this hash, as lines of a file: as many of the last ones as a
-/// page takes; empty: it is not here.
+/// Returns a page with the newest records of the range `numbers`, in the file format. The last record must have the
+/// given hash. The result is empty if this node lacks that record.
 pub(super) fn page(
     dir: &Path,
     numbers: &RangeInclusive<u64>,
@@ -145,7 +146,7 @@ pub(super) fn page(
         if read::first(&path)?.is_none_or(|first| first.number > number) {
             continue;
         }
-        // From one record to the one that it names: what a restore gave up is passed over.
+        // Follow the hash links backwards, which skips records that a restore has abandoned.
         for (_, record) in read::records(&path)?.into_iter().rev() {
             let Ok(entry) = record else { continue };
             if entry.number != number || entry.hash != hash {
@@ -162,7 +163,7 @@ pub(super) fn page(
                 break 'files;
             }
         }
-        // A page is read from one file: the next begins where it ends.
+        // A page never spans files. The next page continues where this page ends.
         if !newest_first.is_empty() {
             break;
         }

@@ -1,4 +1,4 @@
-//! What is missing is fetched page by page, whatever lies there, and nothing forged gets in.
+//! Tests that missing audit records are fetched page by page for any file layout, and that forged records are rejected.
 
 use super::gap;
 use super::tests::{checked, entries, grow};
@@ -11,7 +11,8 @@ use std::path::Path;
 use std::sync::Arc;
 use tempfile::TempDir;
 
-/// A chain of so many records, all of them, and the newest as the state has them.
+/// Builds a chain of `records` audit records. Returns all records, and the state's audit log with only the newest
+/// records.
 pub(super) fn chain(records: u64) -> (Vec<Arc<AuditEntry>>, Audit) {
     let (mut audit, mut all) = (Audit::default(), Vec::new());
     for _ in 0..records {
@@ -31,7 +32,7 @@ pub(super) fn trail(entries: &[Arc<AuditEntry>], file_bytes: u64) -> (TempDir, T
     (dir, trail)
 }
 
-/// As a version before files ended at a gap wrote them: all in one.
+/// Writes all records into one file, like older versions that did not start a new file after a gap.
 fn in_one_file(entries: &[Arc<AuditEntry>]) -> (TempDir, Trail) {
     let dir = tempfile::tempdir().unwrap();
     let lines: String = entries.iter().map(|entry| line::write(entry).unwrap()).collect();
@@ -40,7 +41,7 @@ fn in_one_file(entries: &[Arc<AuditEntry>]) -> (TempDir, Trail) {
     (dir, trail)
 }
 
-/// Fills every gap from a trail that has all; how many pages that took.
+/// Fills every gap from a complete audit trail, and returns the number of pages fetched.
 pub(super) async fn fill(own: &Trail, from: &Trail, cutoff: Cutoff) -> usize {
     let mut pages = 0;
     for found in own.gaps(cutoff).await.unwrap() {
@@ -67,7 +68,8 @@ async fn what_is_missing_is_fetched_from_a_trail_that_has_it_and_every_link_hold
         ranges.iter().flat_map(|(from, to)| all[*from..*to].to_vec()).collect()
     };
     for ranges in [
-        // Away for long; twice; joined late; joined late and away; nothing but the newest.
+        // The cases: one long absence, two absences, a late join, a late join and an absence, and only the newest
+        // records.
         &[(0, 50), (1_100, 1_600)][..],
         &[(0, 50), (300, 320), (1_100, 1_600)],
         &[(800, 1_600)],
@@ -84,7 +86,7 @@ async fn what_is_missing_is_fetched_from_a_trail_that_has_it_and_every_link_hold
             assert!(numbers(dir.path()).into_iter().eq(1..=1_600), "{what}");
             let verdict = checked(dir.path(), &audit);
             assert_eq!((verdict.broken, verdict.records), (None, 1_600), "{what}");
-            // And the trail goes on.
+            // New records can still be appended after the gaps are filled.
             let mut later = audit.clone();
             grow(&mut later, 3);
             own.append_for_test(&entries(&later));
@@ -119,7 +121,7 @@ async fn a_forged_record_is_refused_wherever_it_stands_and_nothing_is_written() 
             let mut forged = good.clone();
             change(&mut forged[at]);
             forgeries.push(("changed", forged.clone()));
-            // With a hash that fits, and every later one made to follow.
+            // Also forge a matching hash, and relink all later records to the forged record.
             for next in at..forged.len() {
                 if next > at {
                     forged[next].previous = forged[next - 1].hash;
@@ -150,7 +152,7 @@ async fn a_forged_record_is_refused_wherever_it_stands_and_nothing_is_written() 
 async fn records_that_do_not_meet_what_is_here_are_refused() {
     let (all, _) = chain(300);
     let (_whole, other) = trail(&all, 1 << 20);
-    // Below the gap lies what somebody wrote there: a chain of its own.
+    // The records before the gap are a separate, forged chain.
     let mut foreign = Audit::default();
     (0..20).for_each(|index| {
         foreign.add(AuditEntry { index, actor: "eve".to_owned(), ..AuditEntry::default() });
@@ -180,7 +182,7 @@ async fn a_node_gives_only_the_record_that_is_meant_and_what_leads_up_to_it() {
 #[tokio::test]
 async fn what_a_restore_gave_up_is_passed_over() {
     let (all, mut audit) = chain(30);
-    // A restored cluster goes on behind record 20.
+    // A restored cluster continues the chain after record 20.
     audit.entries.truncate(20);
     (audit.count, audit.head) = (20, all[19].hash);
     for index in 0..10 {
@@ -204,7 +206,7 @@ fn a_split_that_a_crash_cut_short_is_ended_at_the_next_start() {
     let text = fs::read_to_string(&path).unwrap();
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let tail = line::head() + &lines[11..].concat();
-    // Before the copy is whole; before the end is cut off; before the copy has its name.
+    // Simulate a crash before the copy is complete, before the original is truncated, and before the copy is renamed.
     let steps: [(&str, &str, &str); 3] = [
         ("part", &tail[..tail.len() / 2], &text),
         ("tail", &tail, &text),

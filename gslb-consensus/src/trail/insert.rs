@@ -1,4 +1,4 @@
-//! Puts records between those that are there: into a file of their own.
+//! Inserts audit records into a gap, by writing them to a new file between the existing files.
 //!
 //! ```text
 //!  00000007 | gap | 00000008       no number is free between: all from 8 on move up, the newest first
@@ -6,8 +6,8 @@
 //!  a gap within 00000007:          what is behind it is copied to NUMBER.tail, cut off, then renamed
 //! ```
 //!
-//! After each step, whatever comes next, the files in the order of their numbers hold the records in
-//! the order of the chain, each once; [`finish`] ends what a crash left half done.
+//! After every step, the files in numeric order contain each record exactly once, in chain order. [`finish`] completes
+//! an operation that a crash interrupted.
 
 use super::gap::Gap;
 use super::writer::Writer;
@@ -18,19 +18,19 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::Path;
 
-/// How far files move up to make place for those that come between.
+/// Amount added to file numbers to make room for inserted files.
 const ROOM: u64 = 10_000;
 
-/// What released versions called a file that is not whole yet: of no use after a crash.
+/// The extension that older releases gave to incomplete files. Such files are deleted after a crash.
 const OLD_PART: &str = "part";
 
-/// What the copy of the end of a file is called until that end is cut off.
+/// The extension of the copy of a file's tail, until the original file has been truncated.
 const TAIL: &str = "tail";
 
 impl Writer {
-    /// Writes records into a gap, from above; gives the number of the file.
+    /// Writes records into the newest part of a gap, and returns the number of the new file.
     pub(super) fn insert(&mut self, gap: &Gap, entries: &[AuditEntry]) -> io::Result<u64> {
-        // The file that goes on behind the gap must begin there: the head is line 1.
+        // The records after the gap must start a file, so split the file otherwise. Line 1 is the header.
         let at = if gap.line > 2 { self.split(gap.file, gap.line)? } else { gap.file };
         let number = self.free_below(at)?;
         let mut text = line::head();
@@ -41,7 +41,7 @@ impl Writer {
         Ok(number)
     }
 
-    /// A number that is free right below a file's; files move up if there is none.
+    /// Returns a free file number directly below `next_file`. Renumbers the later files if there is none.
     fn free_below(&mut self, at: u64) -> io::Result<u64> {
         let files = read::files(self.dir())?;
         let below = files.iter().map(|(number, _)| *number).filter(|number| *number < at).max();
@@ -56,7 +56,7 @@ impl Writer {
         Ok(at + ROOM - 1)
     }
 
-    /// Makes what stands in a file from a line on a file of its own; gives its number.
+    /// Moves the lines from `line` onwards into a new file, and returns that file's number.
     fn split(&mut self, file: u64, line: usize) -> io::Result<u64> {
         let next = read::files(self.dir())?.into_iter().map(|(number, _)| number);
         let tail = match next.filter(|number| *number > file).min() {
@@ -65,7 +65,7 @@ impl Writer {
         };
         let bytes = fs::read(read::path(self.dir(), file))?;
         let mut ends = (1..).zip(&bytes).filter(|(_, byte)| **byte == b'\n').map(|(end, _)| end);
-        // The line before it ends here: lines count from 1.
+        // Cut at the end of the preceding line. Line numbers start at 1.
         let cut = ends.nth(line - 2).unwrap_or(bytes.len());
         let behind = bytes.get(cut..).unwrap_or_default();
         let text = line::head() + &String::from_utf8_lossy(behind);
@@ -81,7 +81,7 @@ impl Writer {
     }
 }
 
-/// Ends what a crash left half done: files that are not whole go, ends that were copied are cut off.
+/// Completes operations that a crash interrupted. Deletes incomplete files, and truncates files whose tail was copied.
 pub(super) fn finish(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();
@@ -94,7 +94,7 @@ pub(super) fn finish(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes what a copied end holds from the file below it, and gives the copy its name.
+/// Removes the copied tail from the preceding file, and gives the copy its final name.
 fn cut_off(dir: &Path, tail: &Path) -> io::Result<()> {
     let number = tail.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());
     let (Some(number), Some(first)) = (number, read::first(tail)?) else {

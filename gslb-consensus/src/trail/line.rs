@@ -1,4 +1,4 @@
-//! One record as a line of JSON, and the head line of a file.
+//! The JSON line format of an audit record, and the header line of an audit file.
 
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::{AuditEntry, Caller, Proof, Revision};
@@ -11,7 +11,7 @@ struct Head {
     gslb_audit: u32,
 }
 
-/// A record. The order of the fields is for people; the hash does not depend on it.
+/// An audit record as stored in a file. The field order is chosen for readability, and does not affect the hash.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Line {
@@ -35,7 +35,7 @@ pub(super) fn head() -> String {
     format!("{{\"gslb_audit\":{FORMAT}}}\n")
 }
 
-/// Refuses a file that does not begin as this version writes it.
+/// Checks that a file's header line has the format that this version writes.
 pub(super) fn check_head(line: &str) -> Result<(), String> {
     match serde_json::from_str::<Head>(line) {
         Ok(Head { gslb_audit: FORMAT }) => Ok(()),
@@ -95,7 +95,7 @@ pub(super) fn read(text: &str) -> Result<AuditEntry, String> {
     })
 }
 
-/// The words of the files; a word is never used again for another proof.
+/// The name of each kind of proof in the audit files. A name is never reused for another kind.
 const PROOFS: [(Proof, &str); 4] = [
     (Proof::Node, "node"),
     (Proof::AdminCertificate, "admin certificate"),

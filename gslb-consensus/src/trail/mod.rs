@@ -1,4 +1,4 @@
-//! The audit trail, in files of this node's data folder.
+//! The audit trail, stored in files in this node's data directory.
 //!
 //! ```text
 //!  applied state --> follow --> writer --> audit/00000001.jsonl  00000002.jsonl ...
@@ -6,12 +6,13 @@
 //!                     newest, verify <--------+   8 MiB at most, then the next
 //! ```
 //!
-//! The records come from the state that every node applies, so that all nodes hold the same ones. A
-//! record that a crash took from the end of a file is in the state still and is written again. A node
-//! that joined late begins with the oldest record of the state that it was given; one that was away for
-//! more than the state holds lacks the records between. [`Trail::verify`] says which; another node's
-//! [`Trail::page`]s fill the [`Gap`], and are checked record by record before they are written.
-//! [`Trail::delete_expired`] shortens the trail at its start.
+//! The records come from the replicated state, so all nodes hold the same records. If a crash removes a record from the
+//! end of a file, the record is still in the state and is written again.
+//!
+//! A node that joins late starts with the oldest record in the state that it receives. A node that misses more records
+//! than the state holds has a gap. [`Trail::verify`] reports missing records. Another node's [`Trail::page`]s fill the
+//! [`Gap`], and every record is verified before it is written. [`Trail::delete_expired`] removes records from the start
+//! of the trail.
 
 mod expire;
 mod gap;

@@ -1,4 +1,4 @@
-//! Reads the files of the trail.
+//! Reads the audit trail's files.
 
 use super::line;
 use gslb_state::AuditEntry;
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 pub(super) const EXTENSION: &str = "jsonl";
 
-/// The files of a folder, oldest first, by their numbers.
+/// Returns the audit files in a directory with their numbers, oldest first.
 pub(super) fn files(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir)? {
@@ -28,23 +28,24 @@ pub(super) fn path(dir: &Path, number: u64) -> PathBuf {
     dir.join(format!("{number:08}.{EXTENSION}"))
 }
 
-/// One line of a file: which, and the record or what is wrong with it.
+/// A line number, with the record on that line or a parse error.
 pub(super) type Numbered = (usize, Result<AuditEntry, String>);
 
-/// Every whole line of a file behind its head. What stands behind the last line end is not there yet.
+/// Parses every complete line of a file after the header. An unterminated last line is ignored, because it is still
+/// being written.
 pub(super) fn records(path: &Path) -> io::Result<Vec<Numbered>> {
     Ok(lines(&fs::read(path)?))
 }
 
-/// The first record of a file; none: it has none that can be read.
+/// Returns the first record of a file, or `None` if that record is missing or unreadable.
 pub(super) fn first(path: &Path) -> io::Result<Option<AuditEntry>> {
     let mut lines = BufReader::new(File::open(path)?).lines().skip(1);
     Ok(lines.next().transpose()?.and_then(|text| line::read(&text).ok()))
 }
 
-/// The same as [`records`], of bytes.
+/// Like [`records`], but parses the bytes of a file.
 pub(super) fn lines(bytes: &[u8]) -> Vec<Numbered> {
-    // Bytes that are no text make a line that is no record.
+    // Invalid UTF-8 only makes the affected line fail to parse.
     let text = String::from_utf8_lossy(bytes);
     let Some(whole) = text.rfind('\n').and_then(|end| text.get(..end)) else {
         return Vec::new();
@@ -60,11 +61,11 @@ pub(super) fn lines(bytes: &[u8]) -> Vec<Numbered> {
     found
 }
 
-/// The newest records that were made at `since_ms` or later, at most `limit`, oldest first.
+/// Returns up to `limit` of the newest records created at or after `since_ms`, oldest first.
 pub(super) fn newest(dir: &Path, since_ms: u64, limit: usize) -> io::Result<Vec<AuditEntry>> {
     let mut found: Vec<AuditEntry> = Vec::new();
     'files: for (_, path) in files(dir)?.into_iter().rev() {
-        // What is broken is for `verify` to tell.
+        // Skip corrupt records. Reporting them is the job of `verify`.
         for entry in records(&path)?.into_iter().rev().filter_map(|(_, record)| record.ok()) {
             if entry.at_ms < since_ms || found.len() >= limit {
                 break 'files;

@@ -1,4 +1,4 @@
-//! The files of the trail: what is written is found again, and what is broken is named.
+//! Tests that audit records round-trip through the files, and that corruption is detected and located.
 
 use super::read;
 use super::writer::Writer;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-/// Adds so many records, as an apply would.
+/// Adds `records` audit records, as applying commands would.
 pub(super) fn grow(audit: &mut Audit, records: u64) {
     for _ in 0..records {
         let index = audit.count + 10;
@@ -29,7 +29,7 @@ pub(super) fn checked(dir: &Path, audit: &Audit) -> gslb_state::trail::Verdict {
     verify::verify(dir, audit, &Cutoff::default()).unwrap()
 }
 
-/// A trail of so many records in files of at most so many bytes.
+/// Writes a trail of `records` records, starting a new file after `file_bytes` bytes.
 fn written(records: u64, file_bytes: u64) -> (TempDir, Audit) {
     let dir = tempfile::tempdir().unwrap();
     let mut audit = Audit::default();
@@ -183,7 +183,7 @@ fn what_the_disk_did_not_take_is_written_when_it_does() {
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("audit");
     let mut writer = Writer::open(folder.clone()).unwrap();
-    // A file where the folder was: nothing can be written, by root neither.
+    // Replace the directory with a file, so that writes fail even for root.
     fs::remove_dir(&folder).unwrap();
     fs::write(&folder, "").unwrap();
     let mut audit = Audit::default();

@@ -1,4 +1,4 @@
-//! The handle on the files of the trail.
+//! The handle through which the node writes and reads its audit trail.
 
 use super::gap::{self, FillError, Gap};
 use super::verify::verify;
@@ -17,25 +17,26 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// After records could not be written: how long until the next trial.
+/// Delay before a failed write of audit records is retried.
 const AGAIN: Duration = Duration::from_secs(5);
 
-/// How long checking and reading wait for the files to hold what the state holds.
+/// How long verification waits for the files to catch up with the state.
 const CATCH_UP: Duration = Duration::from_secs(5);
 
-/// Most records that wait for a disk that does not take them; older ones are then missing in the files.
+/// Maximum number of records that are queued while writes fail. Older records are dropped, which leaves a gap in the
+/// files.
 const WAITING_MAX: usize = 100_000;
 
-/// The audit trail in the data folder of this node. Copies are the same trail.
+/// A handle to the audit trail in this node's data directory. Clones share the same trail.
 #[derive(Clone)]
 pub struct Trail {
     dir: PathBuf,
     writer: Arc<Mutex<Writer>>,
-    /// Counts what was written, so that those who wait look again.
+    /// Number of successful writes. It wakes the tasks that wait for the files to catch up.
     written: watch::Sender<u64>,
-    /// Counts the records that were written without those before them.
+    /// Number of times that records were written after a gap.
     gaps: watch::Sender<u64>,
-    /// Held by who reads all files, so that none gets another number meanwhile.
+    /// Lock that readers hold while reading the files, so that no file is renumbered in the meantime.
     order: Arc<RwLock<()>>,
 }
 
@@ -51,7 +52,7 @@ impl Trail {
         self.writer.lock().ignore_poison()
     }
 
-    /// Reads the files, none of which gets another number meanwhile, off the runtime's threads.
+    /// Runs `work` on the blocking pool, while no file can be renumbered.
     async fn read<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
@@ -64,12 +65,12 @@ impl Trail {
         spawn_blocking(read).await.map_err(io::Error::other)?
     }
 
-    /// Writes the records of the applied state as they come, until the state's sender is gone.
+    /// Writes new audit records from the applied state, until the state's sender is dropped.
     ///
-    /// Taking them and writing them are apart, so that a slow disk lets none of them go by.
+    /// Collecting and writing run separately, so that a slow disk does not cause records to be missed.
     pub async fn follow(self, mut states: watch::Receiver<Arc<State>>) {
         let (records, arriving) = channel();
-        // Ends by itself once nobody can send any more.
+        // The writer task ends when the channel's sender is dropped.
         drop(spawn_blocking(move || self.write_what_arrives(&arriving)));
         let mut seen = (0, 0, 0);
         loop {
@@ -89,7 +90,7 @@ impl Trail {
         }
     }
 
-    /// Writes all that has arrived at once; what the disk does not take waits and is tried again.
+    /// Writes incoming records in batches. After a failed write, the records stay queued and are retried.
     fn write_what_arrives(&self, arriving: &Receiver<Arc<AuditEntry>>) {
         let mut waiting: Vec<Arc<AuditEntry>> = Vec::new();
         let mut failing = false;
@@ -108,7 +109,7 @@ impl Trail {
             waiting.extend(first.into_iter().chain(arriving.try_iter()));
             let surplus = waiting.len().saturating_sub(WAITING_MAX);
             waiting.drain(..surplus);
-            // Let go of before the news: who waits for them looks at the writer meanwhile.
+            // Release the writer lock before notifying, because the waiters lock the writer to check its progress.
             let (done, gaps) = {
                 let mut writer = self.writer();
                 (writer.append(&waiting), writer.gaps())
@@ -133,7 +134,7 @@ impl Trail {
         }
     }
 
-    /// Waits until the files hold the newest record of `audit`, but not for long.
+    /// Waits, with a timeout, until the files contain the newest record of `audit`.
     async fn caught_up(&self, audit: &Audit) {
         let Some(newest) = audit.after(0).last() else { return };
         let holds = || self.writer().holds(newest);
@@ -147,7 +148,8 @@ impl Trail {
         self.read(move |dir| verify(dir, &audit, &cutoff)).await
     }
 
-    /// Deletes expired records. It must not run between [`Self::gaps`] and [`Self::fill`]: a gap refers to a line.
+    /// Deletes expired records. Must not run between [`Self::gaps`] and [`Self::fill`], because a gap refers to a line
+    /// number.
     pub async fn delete_expired(&self, cutoff: Cutoff) -> io::Result<()> {
         if !cutoff.is_set() {
             return Ok(());
@@ -178,22 +180,23 @@ impl Trail {
         Ok(())
     }
 
-    /// Returns the records with these numbers, as far as the files contain them.
+    /// Returns the records with these numbers, skipping any that the files lack.
     pub async fn numbered(&self, numbers: Vec<u64>) -> io::Result<Vec<AuditEntry>> {
         self.read(move |dir| read::numbered(dir, &numbers)).await
     }
 
-    /// The newest records of the files that were made at `since_ms` or later, oldest first.
+    /// Returns up to `limit` of the newest records created at or after `since_ms`, oldest first.
     pub async fn newest(&self, since_ms: u64, limit: usize) -> io::Result<Vec<AuditEntry>> {
         self.read(move |dir| read::newest(dir, since_ms, limit)).await
     }
 
-    /// Checks the files of a folder alone, link by link, whether or not a node uses it.
+    /// Verifies the hash chain of the files in a directory without a state, whether or not a node is using the
+    /// directory.
     pub fn verify_files(dir: &Path) -> io::Result<Verdict> {
         verify(dir, &Audit::default(), &Cutoff::default())
     }
 
-    /// Counts the times that records were written without those before them: who fills gaps waits on it.
+    /// Returns a receiver that is notified when records are written after a gap. The task that fills gaps waits on it.
     pub fn watch_gaps(&self) -> watch::Receiver<u64> {
         self.gaps.subscribe()
     }
@@ -208,16 +211,16 @@ impl Trail {
         self.read(move |dir| gap::find(dir, cutoff)).await
     }
 
-    /// The records of these numbers, the last of which has this hash, for another node that lacks them:
-    /// the last ones, as many as a page takes; empty: it is not here.
+    /// Returns a page with the newest records of the range `numbers`, for another node that lacks them. The last record
+    /// must have the given hash. The result is empty if this node lacks that record.
     pub async fn page(&self, numbers: RangeInclusive<u64>, hash: AuditHash) -> io::Result<Vec<u8>> {
         self.read(move |dir| gap::page(dir, &numbers, hash)).await
     }
 
-    /// Writes another node's page into a gap, if it is what the chain names; gives what is left of it.
+    /// Verifies a page from another node against the hash chain, and writes it into a gap. Returns the remaining gap.
     ///
     /// # Errors
-    /// A record is not the one that the chain names, or the files cannot be written. Nothing was then.
+    /// Fails if a record does not match the chain, or if the files cannot be written. No record is added in that case.
     pub async fn fill(&self, gap: Gap, page: Vec<u8>) -> Result<Option<Gap>, FillError> {
         let trail = self.clone();
         let fill = move || {

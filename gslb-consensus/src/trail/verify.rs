@@ -1,4 +1,4 @@
-//! Recomputes the chain: in the state, in the files, and one against the other.
+//! Verifies the audit trail's hash chain in the state and in the files, and compares the two.
 
 use super::gap::LACK_MAX;
 use super::read;
@@ -9,7 +9,7 @@ use gslb_state::{Audit, AuditEntry, AuditHash};
 use std::io;
 use std::path::Path;
 
-/// Checks the files and the state's records; the files must hold all that the state holds.
+/// Verifies the audit records in the files and in the state. The files must contain every record that the state holds.
 pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<Verdict> {
     let mut verdict = Verdict { head: hex(&audit.head), ..Verdict::default() };
     let mut chain = Chain::default();
@@ -48,7 +48,7 @@ pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<V
     Ok(verdict)
 }
 
-/// Keeps the first fault that is found.
+/// Records an error in the result, unless an earlier error is already recorded.
 fn note(verdict: &mut Verdict, number: u64, place: String, why: String) {
     verdict.broken.get_or_insert(Broken { number, place, why });
 }
@@ -56,7 +56,8 @@ fn note(verdict: &mut Verdict, number: u64, place: String, why: String) {
 #[derive(Default)]
 struct Chain {
     first: u64,
-    /// The hashes from there on: a restored cluster goes on behind an earlier record.
+    /// The hashes of all records from `first` onwards. They are needed because a restored cluster continues from an
+    /// earlier record.
     hashes: Vec<AuditHash>,
     last: Option<(u64, AuditHash)>,
     history: u32,
@@ -65,7 +66,7 @@ struct Chain {
 impl Chain {
     fn add(&mut self, entry: &AuditEntry) -> Result<(), (u64, String)> {
         let before = match self.last {
-            // A restore took the cluster back to a record that is known here.
+            // A restore has rolled the cluster back to a record that is in the chain.
             Some(_) if entry.history > self.history && entry.number > self.first => {
                 let number = entry.number - 1;
                 self.hash_of(number).map(|hash| (number, *hash)).or(self.last)
@@ -76,10 +77,10 @@ impl Chain {
         if self.hashes.is_empty() {
             self.first = entry.number;
         }
-        // Behind a broken one too, so that only what is broken itself is named.
+        // Continue the chain after a broken record too, so that only the broken record itself is reported.
         let at = usize::try_from(entry.number.saturating_sub(self.first)).unwrap_or(usize::MAX);
         self.hashes.truncate(at);
-        // What is missing between holds no hash that a record could have.
+        // Fill the positions of missing records with a zero hash, which matches no real record.
         if (at.saturating_sub(self.hashes.len()) as u64) < LACK_MAX {
             self.hashes.resize(at, AuditHash::default());
         }

@@ -1,4 +1,4 @@
-//! Appends records to the files, each once.
+//! Appends audit records to the files, writing each record exactly once.
 
 use super::{insert, line, read};
 use gslb_identity::{create_new, create_private_folder};
@@ -8,23 +8,23 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// A file that has grown to this many bytes is followed by the next.
+/// File size in bytes after which the writer starts a new file.
 const FILE_BYTES: u64 = 8 << 20;
 
 pub(super) struct Writer {
     dir: PathBuf,
-    /// Number and length of the file that grows; none: the next record begins one.
+    /// Number and length of the file being appended to. `None` if the next record starts a new file.
     file: Option<(u64, u64)>,
     newest_file: u64,
-    /// The place of the newest record, and its hash.
+    /// The position and hash of the newest record.
     last: Option<((u32, u64, u64), AuditHash)>,
     file_bytes: u64,
-    /// How often records did not follow those before them.
+    /// Number of times that a record did not link to the previously written record.
     gaps: u64,
 }
 
 impl Writer {
-    /// Opens the folder; a line that a crash cut short is taken from the end of the newest file.
+    /// Opens the audit directory, and removes a line that a crash left incomplete at the end of the newest file.
     pub(super) fn open(dir: PathBuf) -> io::Result<Self> {
         create_private_folder(&dir)?;
         insert::finish(&dir)?;
@@ -59,7 +59,7 @@ impl Writer {
         self.gaps
     }
 
-    /// A file has another number now.
+    /// Updates the writer after a file was renumbered.
     pub(super) fn has_moved(&mut self, from: u64, to: u64) {
         if let Some((number, _)) = self.file.as_mut().filter(|(number, _)| *number == from) {
             *number = to;
@@ -67,40 +67,41 @@ impl Writer {
         self.newest_file = self.newest_file.max(to);
     }
 
-    /// The end of a file is a file of its own now, of this number and length.
+    /// Updates the writer after file `from` was cut at `cut` bytes, and its tail became a new file with the given
+    /// number and length.
     pub(super) fn has_split(&mut self, from: u64, cut: u64, tail: u64, length: u64) {
         if let Some((number, own)) = self.file.as_mut().filter(|(number, _)| *number == from) {
-            // Only the newest grows: that is the tail, if there is no later one.
+            // Only the newest file is appended to. That is the tail, unless a later file exists.
             (*number, *own) = if tail > self.newest_file { (tail, length) } else { (from, cut) };
         }
         self.newest_file = self.newest_file.max(tail);
     }
 
-    /// Notes the new length of a file whose first records were deleted.
+    /// Updates the length of a file whose first records were deleted.
     pub(super) fn has_shrunk(&mut self, file: u64, length: u64) {
         if let Some((_, own)) = self.file.as_mut().filter(|(number, _)| *number == file) {
             *own = length;
         }
     }
 
-    /// Whether it holds this record or a later one.
+    /// Returns whether the files contain this record or a later record.
     pub(super) fn holds(&self, entry: &AuditEntry) -> bool {
         self.last.is_some_and(|(place, _)| place >= entry.place())
     }
 
-    /// Appends those records that are not there yet, and syncs them.
+    /// Appends the records that are not yet in the files, and syncs them to disk.
     ///
-    /// After an error what is on disk is found out again before anything else is written.
+    /// After an error, the writer rereads the files before it writes anything else.
     pub(super) fn append(&mut self, entries: &[Arc<AuditEntry>]) -> io::Result<()> {
         let done = self.try_append(entries);
         if done.is_err() {
-            // The end of the file may be half a line now.
+            // The file may now end with an incomplete line.
             match Self::open(self.dir.clone()) {
                 Ok(again) => {
                     let (file_bytes, gaps) = (self.file_bytes, self.gaps);
                     *self = Self { file_bytes, gaps, ..again };
                 }
-                // Never behind half a line: the next record begins a file.
+                // Never append after an incomplete line. Make the next record start a new file.
                 Err(_) => self.file = None,
             }
         }
@@ -114,7 +115,7 @@ impl Writer {
             let follows = self.follows(first);
             let (number, mut length) = match self.file {
                 Some((number, length)) if length < self.file_bytes && follows => (number, length),
-                // What is missing may come later: it then stands between two files.
+                // Start a new file after a gap, so that the missing records can later be inserted between two files.
                 _ => self.begin_file()?,
             };
             self.gaps += u64::from(!follows);
@@ -138,7 +139,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether a record follows the newest one; the first of all has none to follow.
+    /// Returns whether a record links to the newest written record. In an empty trail, only the chain's first record
+    /// qualifies.
     fn follows(&self, entry: &AuditEntry) -> bool {
         self.last.map_or(entry.number <= 1, |(_, hash)| hash == entry.previous)
     }
@@ -158,9 +160,9 @@ impl Writer {
     }
 }
 
-/// Takes half a line from the end of a file, and gives the length that is left.
+/// Removes an incomplete line from the end of a file, and returns the remaining length.
 ///
-/// A file without a whole line holds no head: nothing can be appended to it, and it counts as full.
+/// A file without a complete line has no header and cannot be appended to, so it is reported as full.
 fn cut_to_whole_lines(path: &Path) -> io::Result<u64> {
     let bytes = fs::read(path)?;
     let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);

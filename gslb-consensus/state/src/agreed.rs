@@ -1,4 +1,4 @@
-//! The agreed state.
+//! The replicated state.
 
 use crate::anycast::{Anycast, SiteDrills};
 use crate::audit_retention::AuditRetention;
@@ -21,13 +21,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// All that the nodes agree on. Its parts are shared, so that a copy costs a few counters.
+/// The state that Raft replicates to all nodes. Its parts are reference-counted, so clones are cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     pub history: u32,
     /// Log index of the last command applied.
     pub index: u64,
-    /// Agreed time, ms since 1970; never goes back.
+    /// Cluster time, in ms since 1970. It never decreases.
     pub time_ms: u64,
     pub config: Arc<Config>,
     /// Log index at which the configuration last changed.
@@ -42,35 +42,36 @@ pub struct State {
     pub audit: Arc<Audit>,
     pub access: Arc<Access>,
     pub desired_roles: Arc<DesiredRoles>,
-    /// How nodes come in by themselves.
+    /// Invitations and the issuing key that let new nodes join on their own.
     pub joining: Arc<Joining>,
     pub generation: Generation,
-    /// The observers by id; they share the numbers of the nodes.
+    /// Observers by ID. Observers and nodes share one ID sequence.
     pub observers: Arc<BTreeMap<u64, ObserverRecord>>,
-    /// Chunks of configurations that are on their way.
+    /// Staged chunks of large objects that have not been applied yet.
     pub staged: Arc<Staged>,
     pub drills: Arc<Drills>,
-    /// What no command may bring about, by name.
+    /// Safety rules by name. Commands that would violate a rule are refused.
     pub rules: Arc<BTreeMap<String, SafetyRule>>,
-    /// Where the nodes are, for those that tell it.
+    /// Site names by node ID, for nodes that report a site.
     pub sites: Arc<BTreeMap<u64, String>>,
     pub brakes: Arc<Brakes>,
     pub health_transitions: Arc<HealthTransitions>,
-    /// What regions keep of their answers for their capacity, per mille; who is not named keeps all.
+    /// Share of its traffic that each overloaded region keeps, per mille. Regions that are not listed keep all traffic.
     pub load_shedding: Arc<BTreeMap<RegionId, u16>>,
-    /// Regions that were left for another, and wait for an operator.
+    /// Regions that have failed over and wait for a manual failback.
     pub awaiting_failback: Arc<AwaitingFailback>,
-    /// Regions of pools with a slow start that are out or get their answers back.
+    /// Regions in slow-start pools that are out of service or ramping up.
     pub slow_starts: Arc<SlowStarts>,
-    /// Endpoints of which a probing node says another thing than what is agreed.
+    /// Endpoints for which a probing node's vote differs from the committed health.
     pub disputed: Arc<BTreeSet<EndpointId>>,
-    /// Endpoints that fell while an operator or a drill kept them out, as by a restart: they were not lost.
+    /// Endpoints that failed while an operator or a drill had taken them out of service, for example during a restart.
+    /// They do not count as lost.
     pub failed_while_out: Arc<BTreeSet<EndpointId>>,
-    // What follows stands behind the others in a snapshot, for old formats have none of it.
-    /// The newest configurations that were applied.
+    // Old snapshot formats lack the remaining fields, so snapshots store them separately after the fields above.
+    /// History of the most recently applied configurations.
     #[serde(skip)]
     pub applied: Arc<AppliedConfigs>,
-    /// What undoes the newest other changes.
+    /// Commands that undo the most recent changes other than configurations.
     #[serde(skip)]
     pub inverses: Arc<Inverses>,
     #[serde(skip)]
@@ -79,29 +80,31 @@ pub struct State {
     pub dnssec: Arc<SignedZones>,
     #[serde(skip)]
     pub site_drills: Arc<SiteDrills>,
-    /// When caches have forgotten what applied configurations changed or removed, by zone.
+    /// For each zone, the time at which changed or removed records have expired from caches, in ms of cluster time.
     #[serde(skip)]
     pub replaced_until_ms: Arc<SharedMap<DnsName, u64>>,
-    /// Endpoints that were set by somebody who may not change their monitor: see `access`.
+    /// Endpoints that get no secret headers, because they were configured by a user who may not change their monitor.
+    /// See `access`.
     #[serde(skip)]
     pub secrets_withheld: Arc<BTreeSet<EndpointId>>,
     #[serde(skip)]
     pub probe_pauses: Arc<BTreeMap<RegionId, ProbePause>>,
-    /// What load balancers measured.
+    /// RTT measurements reported from load balancers.
     #[serde(skip)]
     pub latency: Arc<Latency>,
     #[serde(skip)]
     pub places: Arc<PlaceData>,
-    /// The addresses behind host names of endpoints.
+    /// Resolved addresses of endpoints that are configured by host name.
     #[serde(skip)]
     pub hosts: Arc<Hosts>,
-    /// Which part of its servers a load balancer has up, percent; who is not named has all.
+    /// Percentage of backend servers that are up behind each load balancer endpoint. Endpoints that are not listed have
+    /// 100 %.
     #[serde(skip)]
     pub server_shares: Arc<BTreeMap<EndpointId, u8>>,
-    /// What was set beside the traffic file.
+    /// Dynamic records, which are set outside the traffic file.
     #[serde(skip)]
     pub single_records: Arc<SingleRecords>,
-    /// By which clients sign DNS updates.
+    /// TSIG keys with which clients sign DNS updates.
     #[serde(skip)]
     pub tsig_keys: Arc<TsigKeys>,
     #[serde(skip)]
@@ -122,8 +125,8 @@ impl State {
         Revision { history: self.history, index: self.index }
     }
 
-    /// Whether a number was given to a node or an observer that was removed since: its certificate may be
-    /// valid still, and means nothing.
+    /// Returns whether `id` belonged to a node or observer that has been removed. Its certificate may still be valid
+    /// but must not be accepted.
     pub fn has_removed(&self, id: u64) -> bool {
         let is_given = !self.nodes.is_empty() && id <= self.last_node_id;
         is_given && !self.nodes.contains_key(&id) && !self.observers.contains_key(&id)

@@ -1,4 +1,4 @@
-//! One command, applied.
+//! Applies one command to the replicated state.
 
 use super::audit::AuditEntry;
 use super::command::change::Sender;
@@ -6,10 +6,11 @@ use super::{Command, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, Sta
 use std::sync::Arc;
 
 impl State {
-    /// Applies the command at `index` of the log. The same state and input give the same state and reply, everywhere.
+    /// Applies the command at `index` of the log. The same state and input produce the same state and reply on every
+    /// node.
     ///
-    /// A refused command changes nothing but the agreed time, the sender's session and, if a drill or a
-    /// safety rule refused it, the reports of the drills that run.
+    /// A refused command changes only the cluster time and the sender's session. If a drill or a safety rule refused
+    /// it, the refusal is also added to the reports of running drills.
     pub fn apply(&mut self, index: u64, envelope: &Envelope) -> Reply {
         self.apply_prepared(index, envelope, None)
     }
@@ -33,7 +34,7 @@ impl State {
         {
             Ok(None) => None,
             Ok(Some(proposal)) => Some(Envelope { proposal, ..envelope.clone() }),
-            // What can be tried again is not remembered as the answer.
+            // Do not cache a refusal that a retry could overcome.
             Err(refused) if is_not_staged(&refused) => return refused,
             Err(refused) => return self.settle(index, envelope, refused),
         };
@@ -50,11 +51,11 @@ impl State {
         self.settle(index, envelope, reply)
     }
 
-    /// What a command comes to that names a configuration by its chunks, or a change by its revision; none: it
-    /// stands for itself.
+    /// Resolves a command that refers to staged chunks or to an earlier revision into the actual change. Returns `None`
+    /// for commands that need no resolution.
     pub fn resolved(&self, proposal: &Proposal) -> Result<Option<Proposal>, Reply> {
         Ok(match &proposal.command {
-            // Such conditions are refused when it applies.
+            // Staged configurations and rollbacks with these conditions are refused later, when they are applied.
             _ if proposal.expect.is_some() || proposal.override_safety.is_some() => None,
             Command::PutStaged(put) => Some(Command::PutConfig(self.put_together(put)?).into()),
             Command::Revert(revert) => Some(self.reverted(revert)?),
@@ -62,20 +63,20 @@ impl State {
         })
     }
 
-    /// The state that a command would make of this one; changes nothing.
+    /// Returns the state that a command would produce, without modifying this state.
     ///
     /// # Errors
-    /// The refusal. Who may give the command is not asked: see [`State::may`].
+    /// Returns the refusal. The caller's rights are not checked; see [`State::authorize`].
     pub fn tried(&self, proposal: impl Into<Proposal>) -> Result<Self, Reply> {
         self.tried_by("", proposal)
     }
 
-    /// The same with the name of whom it is to be of.
+    /// Like `dry_run`, but attributes the command to `actor`.
     pub fn tried_by(&self, actor: &str, proposal: impl Into<Proposal>) -> Result<Self, Reply> {
         let mut copy = self.clone();
         let envelope = Envelope {
             client: 0,
-            // A try of what was tried must not be taken for a repetition.
+            // Use a new sequence number, so that a dry run on the result of another is not treated as a retry.
             seq: self.index + 1,
             actor: actor.to_owned(),
             caller: None,
@@ -88,7 +89,7 @@ impl State {
         }
     }
 
-    /// Remembers what became of a command, so that a retry is answered the same.
+    /// Releases the command's chunks and caches its reply, so that a retry gets the same reply.
     fn settle(&mut self, index: u64, envelope: &Envelope, reply: Reply) -> Reply {
         match &envelope.proposal.command {
             Command::StageChunk(_) => return reply,
@@ -106,7 +107,8 @@ impl State {
         reply
     }
 
-    /// Applies a command that its sender may give, and takes it down; `sent` is what it follows from.
+    /// Applies an authorized command and adds it to the audit trail. `sent` is the proposal as it was before
+    /// resolution.
     fn apply_allowed(&mut self, envelope: &Envelope, role: String, sent: &Proposal) -> Reply {
         let proposal = &envelope.proposal;
         let before = proposal.command.is_audited().then(|| self.clone());
@@ -130,7 +132,7 @@ impl State {
                 Reply::Done { revision: self.revision(), id }
             }
             Err(refused) => {
-                // Nothing half done stays.
+                // Roll back any partial changes.
                 if let Some(before) = before {
                     *self = before;
                 }
@@ -140,7 +142,7 @@ impl State {
         }
     }
 
-    /// Refuses what would disturb a running drill; who may overrule it ends it by that.
+    /// Refuses a command that would interfere with a running drill. With a safety override, aborts the drill instead.
     fn respect_drills(&mut self, envelope: &Envelope) -> Result<(), Reply> {
         let Proposal { command, override_safety, .. } = &envelope.proposal;
         let Some(drill) = self.disturbed_drill(command) else { return Ok(()) };
@@ -159,7 +161,7 @@ impl State {
         )
     }
 
-    /// Has the reports of running drills tell what was refused on account of a drill or a rule.
+    /// Adds a refusal caused by a drill or a safety rule to the reports of the running drills.
     fn note_refused(&mut self, envelope: &Envelope, refused: &Reply) {
         if let Reply::Refused {
             code: RefusalCode::Drill | RefusalCode::SafetyRule, message, ..
@@ -191,7 +193,8 @@ impl State {
             ..AuditEntry::default()
         };
         let Some(caller) = &envelope.caller else {
-            // Every node must get the same record of it, whether it applied it or had it in a snapshot.
+            // Old entries have no caller and stay outside the hash chain. Every node must hold the same record, whether
+            // it applied the entry or loaded it from a snapshot.
             Arc::make_mut(&mut self.audit).add_unchained(entry);
             return;
         };
@@ -201,7 +204,7 @@ impl State {
     }
 }
 
-/// Whether a refusal says no more than that chunks must be staged again.
+/// Returns whether the reply is a refusal that only requires staging the chunks again.
 fn is_not_staged(reply: &Reply) -> bool {
     matches!(reply, Reply::Refused { code: RefusalCode::NotStaged, .. })
 }

@@ -1,12 +1,12 @@
-//! The audit trail: who changed what, when, from where and why, each record bound to the one before.
+//! The audit trail: a hash chain of records with the author, content, time, origin and reason of each change.
 //!
 //! ```text
 //!  record n-1 --hash--> record n: number, revision, time, who, what, before, after | previous | hash
 //! ```
 //!
-//! The hash is SHA-256 over the previous hash and the canonical bytes of the record, so that no record
-//! can be changed, added or left out without every later one telling. The state holds the newest
-//! records; `gslb_consensus::trail` keeps them in files until they expire (see [`crate::audit_retention`]).
+//! Each hash is SHA-256 over the previous hash and the canonical bytes of the record, so changing, inserting or
+//! removing a record invalidates all later records. The state holds the newest records; `gslb_consensus::trail` keeps
+//! them in files until they expire (see [`crate::audit_retention`]).
 
 use super::State;
 use super::caller::{Caller, Proof};
@@ -17,38 +17,38 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Begins what is hashed of a record; the number is the version of the canonical bytes.
+/// Prefix of the hash input of a record. The number is the version of the canonical encoding.
 const CANONICAL: &[u8] = b"gslb audit 1";
 
-/// SHA-256 of a record and all before it.
+/// SHA-256 hash that covers a record and all earlier records.
 pub type AuditHash = [u8; 32];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {
-    /// Counts the records of the chain, from 1; 0: from before there was a chain.
+    /// Position in the hash chain, starting at 1. 0 for records that predate the chain.
     pub number: u64,
     pub history: u32,
     pub index: u64,
     pub at_ms: u64,
     pub actor: String,
-    /// The role by which it was allowed; empty: the cluster's own act.
+    /// The role that authorized the change. Empty if the cluster itself made the change.
     pub role: String,
-    /// How the caller proved who it is, and from where it asked.
+    /// The caller's authentication method and source address.
     pub caller: Caller,
     pub change: String,
     pub reason: String,
-    /// What was changed, as it was before; cut if it is long.
+    /// Description of the changed object before the change, truncated if it is long.
     pub before: String,
     pub after: String,
-    /// The hash of the record before; zeros for the first.
+    /// Hash of the previous record. All zeros for the first record.
     pub previous: AuditHash,
     pub hash: AuditHash,
 }
 
-/// The newest accepted changes, and where the chain stands.
+/// The newest audit records and the head of the hash chain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Audit {
-    /// How many records the chain has.
+    /// Total number of records in the chain.
     pub count: u64,
     pub head: AuditHash,
     /// The newest records, oldest first.
@@ -75,14 +75,14 @@ impl AuditEntry {
         Revision { history: self.history, index: self.index }
     }
 
-    /// Its place in the order of all records, over restores of the cluster too.
+    /// Returns a key that orders all records, even across cluster restores.
     pub fn place(&self) -> (u32, u64, u64) {
         (self.history, self.index, self.number)
     }
 }
 
 impl Audit {
-    /// Adds a record to the chain; the oldest makes place.
+    /// Appends a record to the chain, evicting the oldest record if the state holds too many.
     pub fn add(&mut self, mut entry: AuditEntry) {
         let long = [&mut entry.before, &mut entry.after, &mut entry.reason, &mut entry.change];
         long.into_iter().for_each(|text| cut(text, AUDIT_TEXT_MAX));
@@ -95,12 +95,12 @@ impl Audit {
         self.add_unchained(entry);
     }
 
-    /// Adds what an entry of the log says that is from before there was a chain.
+    /// Appends a record without chaining it, as needed for log entries that predate the hash chain.
     pub(super) fn add_unchained(&mut self, entry: AuditEntry) {
         push_newest(&mut self.entries, Arc::new(entry), AUDIT_MAX);
     }
 
-    /// The record of the change at a revision, if it is still held here.
+    /// Returns the record of the change at `revision`, if the state still holds it.
     pub fn at(&self, revision: Revision) -> Option<&AuditEntry> {
         let is_at = |entry: &&Arc<AuditEntry>| {
             (entry.history, entry.index) == (revision.history, revision.index)
@@ -108,12 +108,12 @@ impl Audit {
         self.entries.iter().rev().find(is_at).map(AsRef::as_ref)
     }
 
-    /// The records of the chain behind a number.
+    /// Returns the chained records with a number greater than `number`.
     pub fn after(&self, number: u64) -> impl Iterator<Item = &Arc<AuditEntry>> {
         self.entries.iter().filter(move |entry| entry.number > number)
     }
 
-    /// Recomputes every hash and link; gives the number of the first broken record, and why.
+    /// Recomputes every hash and link. The error holds the number of the first broken record and the reason.
     pub fn verify(&self) -> Result<(), (u64, String)> {
         let mut last: Option<(u64, AuditHash)> = None;
         for entry in self.entries.iter().filter(|entry| entry.number > 0) {
@@ -131,7 +131,7 @@ impl Audit {
 }
 
 impl AuditEntry {
-    /// Checks the record's own hash, and that it follows the one before.
+    /// Checks the record's own hash and its link to the previous record.
     pub fn check_link(&self, before: Option<(u64, AuditHash)>) -> Result<(), (u64, String)> {
         let broken = |why: String| Err((self.number, why));
         if self.hash != self.computed_hash() {
@@ -153,14 +153,14 @@ impl AuditEntry {
 }
 
 impl State {
-    /// Adds an act of the cluster itself to the audit trail, as of now.
+    /// Adds an action of the cluster itself to the audit trail, with the current revision and time.
     pub(super) fn tell_act(&mut self, act: AuditEntry) {
         let (history, index, at_ms) = (self.history, self.index, self.time_ms);
         Arc::make_mut(&mut self.audit).add(AuditEntry { history, index, at_ms, ..act });
     }
 }
 
-/// An act of the cluster itself, such as an end by time.
+/// Builds the audit record for an action of the cluster itself, such as an expiry.
 pub(super) fn own_act(change: String, before: String) -> AuditEntry {
     AuditEntry {
         actor: "cluster".to_owned(),
@@ -172,7 +172,7 @@ pub(super) fn own_act(change: String, before: String) -> AuditEntry {
     }
 }
 
-/// Adds an item behind the others; over the bound the oldest make place.
+/// Appends an item, then drops the oldest items until at most `max_len` remain.
 pub(super) fn push_newest<T>(items: &mut VecDeque<T>, newest: T, most: usize) {
     items.push_back(newest);
     while items.len() > most {
@@ -180,7 +180,7 @@ pub(super) fn push_newest<T>(items: &mut VecDeque<T>, newest: T, most: usize) {
     }
 }
 
-/// Cuts a text at a bound, between characters, and says so.
+/// Truncates `text` to `max` bytes at a character boundary and marks the truncation with "...".
 pub(super) fn cut(text: &mut String, max: usize) {
     if text.len() > max {
         let mut end = max.saturating_sub(3);
@@ -212,7 +212,7 @@ mod tests {
         assert_eq!(hex, GOLDEN);
     }
 
-    /// The hash of the first record of [`audit`]: another one would mean that old trails break.
+    /// The hash of the first record of [`audit`]. If it changes, existing audit trails no longer verify.
     const GOLDEN: &str = "5fdf131c8aa92d62c37332a29b1a2f50852c1431db0ec513c84c5844e29ceede";
 
     #[test]
@@ -254,7 +254,7 @@ mod tests {
         let mut shorter = audit(5);
         shorter.entries.pop_back();
         assert_eq!(shorter.verify().unwrap_err().0, 4);
-        // One that was changed with a hash that fits is betrayed by the next.
+        // A modified record with a recomputed hash is detected through the link of the next record.
         let mut forged = audit(5);
         let mut entry = AuditEntry::clone(&forged.entries[2]);
         entry.actor = "bob".to_owned();

@@ -11,10 +11,10 @@ use gslb_model::limits::AUDIT_MAX;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The state holds this many records, and the files must contain them all.
+/// Minimum number of records to retain. The state holds this many records, and the files must contain them all.
 pub const RECORDS_MIN: u64 = AUDIT_MAX as u64;
 
-/// One day, so that `6m` for six months is refused instead of deleting the trail.
+/// Minimum retention period: one day, so that `6m` meant as six months is refused instead of deleting the trail.
 pub const AGE_MS_MIN: u64 = 86_400_000;
 
 /// A record expires when it exceeds either limit. Without limits, all records are kept.
@@ -46,12 +46,12 @@ pub struct AuditRetention {
     reached: Cutoff,
 }
 
-/// The boundary between expired and retained records. By default, nothing has expired.
+/// The boundary between expired and retained audit records. By default, no record has expired.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cutoff {
     /// Records up to this number have expired.
     pub through: u64,
-    /// Records older than this have expired, in ms since 1970, up to the number `by_age_through`.
+    /// Records older than this time (ms since 1970) have expired, but only up to the number `by_age_through`.
     pub before_ms: u64,
     pub by_age_through: u64,
 }
@@ -84,7 +84,8 @@ impl State {
         cutoff
     }
 
-    /// Sets the default limits if the cluster is new, which it is while it has its first generation and no configuration.
+    /// Sets the default retention limits if the cluster is new, meaning that it is at generation 1 and has no
+    /// configuration.
     pub(crate) fn limit_audit_if_new(&mut self) {
         let is_new = self.generation == Generation::FIRST && self.config_index == 0;
         if is_new && self.history == 0 {

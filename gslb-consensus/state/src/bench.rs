@@ -1,4 +1,4 @@
-//! For tests: an agreed state that commands reach as they come from the log, and the commands that many tests send.
+//! Test harness that applies commands to a state as the log would, with builders for common commands.
 
 use crate::audit::AuditEntry;
 use crate::command::{ClearOverride, PassTime, PutConfig, PutUser, SetOverride, SetWeight};
@@ -14,9 +14,9 @@ use std::sync::Arc;
 pub(crate) struct Bench {
     pub(crate) state: State,
     pub(crate) now_ms: u64,
-    /// What passes before each command.
+    /// Time that passes before each command, in ms.
     pub(crate) tick_ms: u64,
-    /// Who sends what is not sent as somebody else.
+    /// The default sender of commands.
     pub(crate) actor: &'static str,
 }
 
@@ -26,7 +26,7 @@ impl Bench {
         Self { state, now_ms: 1_000, tick_ms: 0, actor: "ann" }
     }
 
-    /// A cluster of so many nodes with this file.
+    /// Builds a cluster of `nodes` nodes and applies the traffic file `text`.
     pub(crate) fn new(generation: Generation, nodes: u64, text: &str) -> Self {
         let mut bench = Self::empty(generation);
         for node in 1..=nodes {
@@ -58,12 +58,12 @@ impl Bench {
             stamp_ms: self.now_ms,
             proposal: proposal.into(),
         };
-        // What goes through the log comes out of it as it was.
+        // Every command must survive a round trip through the log encoding.
         assert_eq!(Envelope::decode(&envelope.encode()).as_ref(), Ok(&envelope));
         self.state.apply(index, &envelope)
     }
 
-    /// Gives the number of a new node or drill.
+    /// Sends a command that must succeed. Returns the ID of the node or drill that it created, if any.
     pub(crate) fn done(&mut self, proposal: impl Into<Proposal>) -> Option<u64> {
         self.done_as(Proof::AdminCertificate, self.actor, proposal)
     }
@@ -84,7 +84,7 @@ impl Bench {
         self.refused_as(Proof::AdminCertificate, self.actor, proposal)
     }
 
-    /// Why it is refused, which changes nothing that was agreed.
+    /// Sends a command that must be refused without changing the state. Returns the refusal code and message.
     pub(crate) fn refused_as(
         &mut self,
         proof: Proof,
@@ -101,7 +101,7 @@ impl Bench {
         (code, message)
     }
 
-    /// That it is refused with this code and a message that holds these words.
+    /// Asserts that the command is refused with `code` and a message that contains `expected`.
     pub(crate) fn refused_because(
         &mut self,
         proposal: impl Into<Proposal>,
@@ -121,12 +121,12 @@ impl Bench {
         self.done(Command::PassTime(PassTime {}));
     }
 
-    /// The newest entry of the audit trail.
+    /// Returns the newest audit record.
     pub(crate) fn audited(&self) -> &AuditEntry {
         self.state.audit.entries.back().unwrap()
     }
 
-    /// A node's verdict on some endpoints, all in one report.
+    /// Reports a node's verdict on several endpoints in one command.
     pub(crate) fn vote(&mut self, node: u64, up: bool, endpoints: &[&str]) {
         let reason = if up { "connected" } else { "refused" };
         let change = |id: &&str| (id.parse().unwrap(), up, reason.to_owned());
@@ -139,7 +139,7 @@ impl Bench {
         self.state.endpoint_state(pool, endpoint)
     }
 
-    /// What a region keeps of its answers of pool `web`, per mille.
+    /// Returns the share of its traffic that `region` keeps in pool `web`, per mille.
     pub(crate) fn kept(&self, region: &str) -> u16 {
         self.state.kept(&"web".parse().unwrap(), &region.parse().unwrap())
     }
@@ -184,7 +184,7 @@ pub(crate) fn say(
     Command::SetOverride(SetOverride { target, kind, reason, for_ms })
 }
 
-/// For a minute.
+/// Builds a command that drains `target` for one minute.
 pub(crate) fn drain(target: OverrideTarget) -> Command {
     say(target, OverrideKind::Drain, 60_000)
 }
@@ -193,7 +193,7 @@ pub(crate) fn clear(target: OverrideTarget) -> Command {
     Command::ClearOverride(ClearOverride { target, reason: String::new() })
 }
 
-/// Ten seconds, of which three each way.
+/// Builds a drill of ten seconds, including a ramp of three seconds in each direction.
 pub(crate) fn drill(region: &str) -> StartDrill {
     StartDrill {
         region: region.parse().unwrap(),
@@ -206,7 +206,7 @@ pub(crate) fn drill(region: &str) -> StartDrill {
     }
 }
 
-/// Sets a safety rule, or removes it.
+/// Builds a command that sets a safety rule, or removes it if `rule` is `None`.
 pub(crate) fn rule(name: &str, rule: Option<&str>) -> Command {
     let (name, reason) = (name.to_owned(), "CHG-1".to_owned());
     Command::SetRule(SetRule { name, rule: rule.map(|rule| rule.parse().unwrap()), reason })
@@ -221,7 +221,7 @@ pub(crate) fn overriding(reason: &str, command: Command) -> Proposal {
     Proposal { override_safety: Some(reason.to_owned()), ..command.into() }
 }
 
-/// That a command has these bytes in the log, and comes back from them.
+/// Asserts that a command encodes to the given kind and body, and decodes back to itself.
 pub(crate) fn golden(proposal: impl Into<Proposal>, kind: u8, body: &[u8]) {
     let (actor, proposal) = ("ann".to_owned(), proposal.into());
     let envelope = Envelope { client: 1, seq: 2, actor, caller: None, stamp_ms: 300, proposal };

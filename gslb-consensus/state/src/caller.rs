@@ -1,33 +1,33 @@
-//! Who asked for a change, and how that was proved.
+//! The identity and authentication method of the caller that requested a change.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// How a caller proved who it is. The order is part of the stored format.
+/// How a caller authenticated. The order of the variants is part of the stored format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Proof {
-    /// It is a node, or the leader by itself: trusted, for a node holds the state itself.
+    /// A node, or the leader acting on its own. Nodes are trusted because each holds the whole state.
     #[default]
     Node,
-    /// The certificate of an admin, as `cluster init` and `cluster add-admin` make it.
+    /// An admin certificate, as issued by `cluster init` and `cluster add-admin`.
     AdminCertificate,
-    /// The certificate of a user: what it may do is said by the agreed state alone.
+    /// A user certificate. Its rights are defined only by the replicated state.
     UserCertificate,
     Token,
 }
 
-/// How a caller proved who it is, and where it was.
+/// A caller's authentication method and source address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
     pub proof: Proof,
-    /// Which certificate: the first 16 hexadecimal digits of its SHA-256; empty for others.
+    /// The first 16 hexadecimal digits of the certificate's SHA-256 hash. Empty if no certificate was used.
     pub certificate: String,
-    /// The address that the node saw, without a port; empty for nodes.
+    /// The source address as seen by the node, without a port. Empty for nodes.
     pub from: String,
 }
 
 impl Caller {
-    /// Whether it is a person or a machine that asks through the API.
+    /// Returns whether the caller is an API client rather than a node.
     pub fn is_operator(&self) -> bool {
         self.proof != Proof::Node
     }

@@ -1,4 +1,4 @@
-//! What ends by agreed time alone: a row for each kind.
+//! Expiry of timed objects in cluster time, with one table row per kind of object.
 
 use super::State;
 use super::audit::own_act;
@@ -6,9 +6,9 @@ use super::audit::own_act;
 pub(crate) type Ended = (String, String);
 
 struct Kind {
-    /// When the first of them ends, agreed ms since 1970.
+    /// Returns the earliest expiry of this kind, in cluster time (ms since 1970).
     first_ms: fn(&State) -> Option<u64>,
-    /// Takes away those whose time has passed.
+    /// Removes and returns the expired objects of this kind.
     end: fn(&mut State) -> Vec<Ended>,
 }
 
@@ -21,7 +21,7 @@ const KINDS: [Kind; 5] = [
 ];
 
 impl State {
-    /// When the next thing happens by agreed time alone, an end or a step of a ramp, agreed ms since 1970.
+    /// Returns the time of the next expiry or ramp step, in cluster time (ms since 1970).
     pub fn next_expiry(&self) -> Option<u64> {
         KINDS
             .iter()
@@ -33,8 +33,8 @@ impl State {
             .min()
     }
 
-    /// Ends what has expired by agreed time, and takes due steps of drills; each but the end of what was staged is an act
-    /// that the audit trail tells.
+    /// Removes expired objects and executes the due steps of drills, slow starts and brakes. Expiries other than those
+    /// of staged chunks are audited if `is_audited` is set.
     pub(crate) fn end_what_has_expired(&mut self, is_told: bool) {
         if self.next_expiry().is_none_or(|at| at > self.time_ms) {
             return;
@@ -48,7 +48,7 @@ impl State {
         self.advance_drills();
         self.advance_starts();
         self.release_brakes();
-        // The command that brings the time may be refused, or be applied already.
+        // Evaluate drills here, because the command that advanced the time may be refused or may be a retry.
         self.judge_drills();
     }
 }

@@ -1,4 +1,4 @@
-//! Which formats the members may write: those that all of them read.
+//! Format generations, which ensure that members write only formats that all members can read.
 //!
 //! ```text
 //! generation 1:  commands of the kinds up to 25, states of format 3 and before
@@ -8,11 +8,11 @@
 //! generation 15: all commands, states of format 13, backups of format 3
 //! ```
 //!
-//! No released version wrote those between 2 and 13.
+//! No release wrote generations 3 to 12.
 //!
-//! Each member reads every generation up to its newest. The agreed state says which one is written;
-//! the leader raises it once every member has told that it reads the next one. It never falls: until
-//! it rises a member may go back to the version before, afterwards it may not.
+//! Each member can read every generation up to its newest. The replicated state records which generation is written.
+//! The leader raises it once every member has reported support for the next one. It never decreases, so a member can be
+//! downgraded only until the generation is raised.
 
 use super::command::UnknownFormat;
 use super::command::change::{Change, InLog, Sender, both};
@@ -24,19 +24,19 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// A set of formats that are written together.
+/// A set of formats that are introduced together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Generation(u16);
 
 impl Generation {
-    /// What every version reads; one that tells nothing reads no more.
+    /// Readable by every release. Assumed for nodes that report no generation.
     pub const FIRST: Self = Self(1);
     pub const SECOND: Self = Self(2);
     pub const THIRTEENTH: Self = Self(13);
     pub const FOURTEENTH: Self = Self(14);
     pub const FIFTEENTH: Self = Self(15);
-    /// The newest that this version reads.
+    /// The newest generation that this version can read.
     pub const NEWEST: Self = Self::FIFTEENTH;
 
     pub fn is_known(self) -> bool {
@@ -47,7 +47,7 @@ impl Generation {
         self.0
     }
 
-    /// The generation that writes commands of this kind; see `envelope` for the kinds.
+    /// Returns the generation that introduced a command kind. See `command::table` for the kinds.
     pub(super) fn of_kind(kind: u16) -> Self {
         match kind {
             0..30 => Self::FIRST,
@@ -58,7 +58,7 @@ impl Generation {
         }
     }
 
-    /// The generation whose members know all that a configuration says.
+    /// Returns the first generation that supports all settings in `config`.
     pub(super) fn of_config(config: &Config) -> Self {
         Self(check::since(config))
     }
@@ -86,7 +86,7 @@ impl FromStr for Generation {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetGeneration {
-    /// The new one; never a lower one.
+    /// The new generation, which must be higher than the current one.
     pub to: Generation,
 }
 
@@ -95,7 +95,8 @@ impl InLog for SetGeneration {
         60
     }
 
-    /// A generation that this version does not read is as unknown as a kind: from there on it could not follow.
+    /// Decodes the command. An unsupported generation fails like an unknown kind, because this node could not apply
+    /// later entries.
     fn read(kind: u16, body: &[u8]) -> Result<Self, UnknownFormat> {
         let set: Self = from_bytes(kind, body)?;
         if set.to.is_known() {
@@ -127,7 +128,7 @@ impl Change for SetGeneration {
             state.limit_audit_if_new();
         }
         state.generation = self.to;
-        // What members of the version before did not take down.
+        // Compute the disputed endpoints, which generation 1 did not track.
         let health = Arc::clone(&state.health);
         health.votes.keys().for_each(|endpoint| state.follow_dispute(endpoint));
         Ok(None)

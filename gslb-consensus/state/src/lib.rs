@@ -1,4 +1,4 @@
-//! What the nodes agree on while they run, and how a command changes it.
+//! The replicated state of the cluster and the commands that change it.
 //!
 //! ```text
 //! Envelope (who, when, once, what) --> apply(&mut State, index, ..) --> Reply
@@ -8,19 +8,19 @@
 //!                 effective: what of an endpoint counts now, and why
 //! ```
 //!
-//! A large configuration comes in chunks: `config::staging` keeps them until one command puts them together.
+//! A large configuration arrives in chunks, which `config::staging` holds until one command applies them.
 //!
-//! `apply` is deterministic: it reads no clock, random source, float or unordered map. Time is agreed:
-//! each envelope carries the leader's stamp, and the state keeps the largest seen. Every accepted command
-//! of an operator, every change of the nodes and every end by time is a record of [`audit`]; what nodes
-//! report of health is none. [`feed`] is what observers are told of the state.
+//! `apply` is deterministic: it uses no clock, random source, floating point or unordered map. Each envelope carries
+//! the leader's timestamp, and the largest one seen is the cluster time. [`audit`] records every accepted operator
+//! command, every change to the nodes and every expiry, but not health reports. [`feed`] is the part of the state that
+//! observers receive.
 
 #![allow(
     clippy::cast_possible_truncation,
     reason = "numbers are read within their declared bounds"
 )]
 
-// It has the macros by which the others word their texts.
+// Declared first because the other modules use its macros for replicated texts.
 #[macro_use]
 mod wording;
 

@@ -7,42 +7,43 @@ use std::fmt;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// It applied; nodes that serve this revision or a later one follow it.
+    /// The command was applied. Nodes that serve this or a later revision reflect it.
     Done {
         revision: Revision,
-        /// What it was given: the id of a node that was added.
+        /// The ID of the node or drill that the command created, if any.
         id: Option<u64>,
     },
     Refused {
         code: RefusalCode,
-        /// For people: what is wrong and what to do.
+        /// A human-readable description of the problem and its remedy.
         message: String,
-        /// Each fault, if there are several.
+        /// The individual errors, if there are several.
         faults: Vec<Fault>,
     },
 }
 
-/// Why a command was refused; the names are stable.
+/// The category of a refusal. The serialized names are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RefusalCode {
-    /// The object changed since the caller saw it.
+    /// The object changed since the caller read it.
     Conflict,
     NotFound,
-    /// It breaks a rule of the model.
+    /// The command violates a rule of the configuration model.
     Invalid,
     Limit,
-    /// The leader's disk runs full; no command is refused for it once it is in the log.
+    /// The leader is low on disk space. This is checked only before a command is logged.
     NoSpace,
     Forbidden,
-    /// Not every member reads it yet; no command is refused for it once it is in the log.
+    /// Some members do not support the command yet. This is checked only before a command is logged.
     UpgradeUnfinished,
-    /// What it puts is not staged, or was made from what is no more; the same may be tried again.
+    /// Chunks are missing, or the base configuration has changed. The command is safe to retry.
     NotStaged,
-    /// A drill stands against it, or something stands against a drill.
+    /// The command conflicts with a running drill, or a drill cannot start.
     Drill,
     SafetyRule,
-    /// A region would be asked for more than it can take; the nodes refuse for it, no state does.
+    /// A region would receive more demand than its capacity. The node that handles the request checks this, not
+    /// `apply`.
     Overload,
 }
 
@@ -71,7 +72,7 @@ impl fmt::Display for RefusalCode {
 }
 
 impl Reply {
-    /// A refusal without a list of faults.
+    /// Builds a refusal without a list of individual errors.
     pub fn refused(code: RefusalCode, message: impl Into<String>) -> Self {
         Self::Refused { code, message: message.into(), faults: Vec::new() }
     }

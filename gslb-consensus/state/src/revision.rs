@@ -1,15 +1,15 @@
-//! A position in the agreed history.
+//! A position in the history of the replicated state.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// A point in the life of the agreed state, ordered; a restored cluster starts a higher history.
+/// An ordered version of the replicated state. A restore from a backup starts a higher history number.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Revision {
-    /// Counts restores of the cluster.
+    /// History number, which increases with each restore of the cluster.
     pub history: u32,
     /// Raft log index of the last command.
     pub index: u64,

@@ -1,6 +1,7 @@
-//! An ordered map whose copies share what they have in common.
+//! An ordered map whose clones share their unchanged parts.
 //!
-//! Look-ups allocate nothing, so that queries can use it: the persistent maps of libraries do when they look for a neighbour.
+//! Lookups do not allocate, so the query path can use this map. The persistent maps of existing crates allocate when
+//! they search for a neighbouring key.
 
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -10,10 +11,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// Most entries of a piece. A change copies one piece, and a pointer for each of the others.
+/// Maximum number of entries in a piece of the map. A change copies one piece and a pointer for each other piece.
 const PIECE: usize = if cfg!(test) { 4 } else { 512 };
 
-/// In order, and never empty.
+/// A sorted, non-empty run of entries.
 type Piece<K, V> = Arc<Vec<(K, V)>>;
 
 pub struct SharedMap<K, V> {
@@ -21,7 +22,7 @@ pub struct SharedMap<K, V> {
     len: usize,
 }
 
-/// A key whose values are not the same in two maps.
+/// A key whose values differ between two maps.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Differing<'m, K, V> {
     pub key: &'m K,
@@ -29,7 +30,7 @@ pub struct Differing<'m, K, V> {
     pub new: Option<&'m V>,
 }
 
-/// Where an entry stands, or would.
+/// The position of an entry, or the position at which it would be inserted.
 #[derive(Clone, Copy, Default)]
 struct Place {
     piece: usize,
@@ -76,13 +77,14 @@ impl<K, V> SharedMap<K, V> {
         (found.borrow() == key).then_some(value)
     }
 
-    /// The last entry that `is_before`, which holds for all keys up to some point.
+    /// Returns the last entry whose key satisfies `is_before`. The predicate must be true for a prefix of the keys and
+    /// false for the rest.
     pub fn last_where(&self, is_before: impl Fn(&K) -> bool) -> Option<&(K, V)> {
         let Place { piece, entry } = self.behind(is_before);
         self.pieces.get(piece)?.get(entry.checked_sub(1)?)
     }
 
-    /// The entries behind that one.
+    /// Returns the entries after the prefix of keys that satisfy `is_before`.
     pub fn skipping<F: Fn(&K) -> bool>(
         &self,
         is_before: F,
@@ -92,13 +94,13 @@ impl<K, V> SharedMap<K, V> {
         pieces.iter().flat_map(|piece| piece.iter()).skip(entry)
     }
 
-    /// Counts the entries that `is_before` holds for, without visiting them.
+    /// Counts the entries whose keys satisfy `is_before`, without visiting them.
     pub fn count_before(&self, is_before: impl Fn(&K) -> bool) -> usize {
         let Place { piece, entry } = self.behind(is_before);
         self.pieces.iter().take(piece).map(|entries| entries.len()).sum::<usize>() + entry
     }
 
-    /// The place behind the last entry that `is_before`, in the piece of that entry.
+    /// Returns the position just after the last entry whose key satisfies `is_before`, within that entry's piece.
     fn behind(&self, is_before: impl Fn(&K) -> bool) -> Place {
         let begins_before = |of: &Piece<K, V>| of.first().is_some_and(|(key, _)| is_before(key));
         let piece = self.pieces.partition_point(begins_before).saturating_sub(1);
@@ -119,7 +121,7 @@ impl<K, V> SharedMap<K, V> {
 }
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
-    /// Gives the value that the key had.
+    /// Inserts an entry and returns the key's previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let Place { piece, entry } = self.behind(|known| *known <= key);
         let pieces = Arc::make_mut(&mut self.pieces);
@@ -163,7 +165,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
 }
 
 impl<K: Ord, V: PartialEq> SharedMap<K, V> {
-    /// What turns this map into `new`, in order. Pieces that both share are not looked into.
+    /// Returns the entries that differ between this map and `new`, in key order. Shared pieces are skipped.
     pub fn differing<'m>(&'m self, new: &'m Self) -> impl Iterator<Item = Differing<'m, K, V>> {
         let (mut here, mut there) = (Place::default(), Place::default());
         std::iter::from_fn(move || {

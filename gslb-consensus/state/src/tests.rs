@@ -1,4 +1,4 @@
-//! The rules of the state, one table each.
+//! Tests for the core rules of the state.
 
 use super::{
     Command, EndpointState, Envelope, Generation, OverrideKind, Proposal, RefusalCode, Reply,
@@ -44,7 +44,7 @@ impl Bench {
 
 #[test]
 fn a_strict_majority_of_live_votes_decides_and_a_tie_keeps_what_was() {
-    // Votes in order of arrival, and whether the endpoint is up after each.
+    // Each case has the votes in order of arrival and whether the endpoint is up after each vote.
     for (votes, expected) in [
         (vec![(1, false)], vec![false]),
         (vec![(1, false), (2, true)], vec![false, false]),
@@ -141,7 +141,7 @@ fn the_override_that_is_about_less_goes_first_unless_a_wider_one_takes_out_what_
         bench.done(clear(target));
         assert_eq!(bench.state_of("f1"), expected);
     }
-    // A pool that is not there, and one that leaves the region, has no override.
+    // A pool override requires endpoints in the region, and is removed when the pool leaves the region.
     bench.done(drain(in_pool));
     let nowhere = drain(crate::bench::in_pool("web", "sin"));
     assert_eq!(bench.refused(nowhere).0, RefusalCode::NotFound);
@@ -248,26 +248,26 @@ fn what_compares_applies_only_to_what_was_seen_and_objects_are_compared_alone() 
         Reply::Done { revision, .. } => Ok(revision),
         Reply::Refused { code, .. } => Err(code),
     };
-    // Nothing is set, and then it is.
+    // Expecting an unset weight succeeds the first time and conflicts the second time.
     let first = at(bench.send(if_seen(None, weigh(Some(10))))).unwrap();
     assert_eq!(at(bench.send(if_seen(None, weigh(Some(11))))), Err(RefusalCode::Conflict));
     assert_eq!(bench.weight(), 10);
-    // Health, other objects and refused changes are no conflict.
+    // Health reports, changes to other objects and refused commands cause no conflict.
     bench.report(1, 1, false);
     let drained = at(bench.send(if_seen(None, drain(Some(60_000))))).unwrap();
     let second = at(bench.send(if_seen(Some(first), weigh(Some(12))))).unwrap();
     assert_eq!(at(bench.send(if_seen(Some(first), weigh(Some(13))))), Err(RefusalCode::Conflict));
     assert_eq!(bench.weight(), 12);
-    // A change that does not compare counts too; clearing makes it as if never set.
+    // A change without a precondition also causes a conflict. A cleared weight counts as never set.
     bench.done(weigh(Some(14)));
     assert_eq!(at(bench.send(if_seen(Some(second), weigh(Some(15))))), Err(RefusalCode::Conflict));
     bench.done(weigh(None));
     assert!(at(bench.send(if_seen(None, weigh(Some(16))))).is_ok());
-    // An override that ran out is gone for who saw it.
+    // An expired override counts as unset, so expecting its old revision is a conflict.
     bench.now_ms += 60_000;
     let again = bench.send(if_seen(Some(drained), drain(None)));
     assert_eq!(at(again), Err(RefusalCode::Conflict));
     assert!(at(bench.send(if_seen(None, drain(None)))).is_ok());
-    // Nothing else compares.
+    // A configuration does not accept this kind of precondition.
     assert_eq!(at(bench.send(if_seen(None, put(DOCUMENT)))), Err(RefusalCode::Invalid));
 }

@@ -2,35 +2,35 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What came of checking a node's trail.
+/// The result of verifying a node's audit trail.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
-    /// Records in the files.
+    /// Number of records in the files.
     pub records: u64,
-    /// Files.
+    /// Number of files.
     pub files: u64,
-    /// The number of the oldest record in the files; a node that joined later has none before; 0: none.
+    /// Number of the oldest record in the files, or 0 if there is none. A node that joined later lacks earlier records.
     pub first: u64,
     /// The number of records before `first` that have expired under the retention setting.
     #[serde(default)]
     pub expired: u64,
-    /// The number of the newest.
+    /// Number of the newest record in the files.
     pub last: u64,
-    /// Records that the state holds as well.
+    /// Number of records that the state also holds.
     pub in_state: u64,
-    /// The hash of the newest record of the state: equal on all nodes at one revision.
+    /// Hash of the newest record in the state, which is equal on all nodes at the same revision.
     pub head: String,
-    /// The first record that does not hold.
+    /// The first record that fails verification, if any.
     pub broken: Option<Broken>,
 }
 
-/// A record that does not hold.
+/// An audit record that fails verification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Broken {
-    /// Its number; 0: it cannot be read.
+    /// The record number, or 0 if the record cannot be read.
     pub number: u64,
-    /// Where it stands: `the state`, or a file with the line.
+    /// The record's location: `the state`, or a file and line.
     pub place: String,
-    /// What is wrong.
+    /// Description of the problem.
     pub why: String,
 }

@@ -1,17 +1,18 @@
-//! Texts that are part of the agreed state: refusals and audit records.
+//! Macros for the texts that are part of the replicated state: refusals and audit records.
 //!
-//! Members of older versions put some of them in other words, and all members must come to the same state. So a text
-//! that is reworded keeps its old form for clusters that have such members.
+//! Older versions word some of these texts differently, and all members must reach the same state. A reworded text
+//! therefore keeps its old form in clusters that have such members.
 
-/// `worded!(generation, "as it is", "as it was up to generation 2")`, both with the names of variables in braces.
+/// Selects a text by generation: `worded!(generation, "current text", "text up to generation 2")`. Both texts may
+/// contain variable names in braces.
 macro_rules! worded {
     ($generation:expr, $now:literal, $before:literal) => {
         if $generation >= $crate::Generation::THIRTEENTH { format!($now) } else { format!($before) }
     };
 }
 
-/// Ends a function with a refusal: `refuse!(NotFound, "there is no region {id}")`, or with a generation and two texts as
-/// `worded!` takes them.
+/// Returns a refusal from the enclosing function: `refuse!(NotFound, "there is no region {id}")`. It also accepts a
+/// generation and two texts, like `worded!`.
 macro_rules! refuse {
     ($code:ident, $what:literal $(, $value:expr)* $(,)?) => {
         refuse!($code, format!($what $(, $value)*))

@@ -1,4 +1,4 @@
-//! The answer to a change.
+//! The response to a change request.
 
 use super::{StayingNames, revision};
 use gslb_model::RegionId;
@@ -6,56 +6,56 @@ use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What a change did to the answers.
+/// The effect of a change on the DNS answers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Effect {
-    /// It in one sentence.
+    /// A one-sentence summary of the effect.
     pub summary: String,
-    /// The part of all answers that leads to another region, 0 to 1.
+    /// The fraction of all answers that moves to another region, from 0 to 1.
     pub moved: f64,
-    /// The part of all answers that leads to endpoints that fail their health checks, to a fallback or to no address
-    /// after it, 0 to 1.
+    /// The fraction of all answers that, after the change, contains failing endpoints, a fallback or no address, from 0
+    /// to 1.
     #[serde(default)]
     pub failing: f64,
-    /// Whether nobody had asked yet, so that every country counts alike.
+    /// True if no queries have been observed yet, so the estimate gives every country the same weight.
     pub assumed: bool,
-    /// The share of each region in all answers, 0 to 1.
+    /// Each region's share of all answers, from 0 to 1.
     pub shares: BTreeMap<RegionId, RegionShare>,
 }
 
-/// The share of a region in all answers, 0 to 1.
+/// A region's share of all answers before and after a change, from 0 to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RegionShare {
-    /// Before the change.
+    /// The region's share before the change.
     pub before: f64,
-    /// After it.
+    /// The region's share after the change.
     pub after: f64,
 }
 
-/// A change was agreed on.
+/// The result of a committed change.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Applied {
-    /// Nodes that serve this revision or a later one follow the change.
+    /// The revision of the change. The change is in effect on nodes that serve this revision or a later one.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// What was done, in words.
+    /// A human-readable description of the change.
     pub change: String,
-    /// The number that a new node or drill was given.
+    /// The ID assigned to a new node or drill. Absent for other changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<u64>,
-    /// What it did to the answers, if it is about a region.
+    /// The effect on the DNS answers. Present only for changes that concern a region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<Effect>,
-    /// What the caller should know about it.
+    /// Human-readable notes about the change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Names that no other region can take over, so that they stay.
+    /// The names that no other region can take over from a region that is taken out of service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
 }
 
 impl Applied {
-    /// A change without anything else to know about it.
+    /// Creates a result that has only a revision and a description.
     pub fn new(revision: Revision, change: String) -> Self {
         Self { revision, change, id: None, effect: None, notes: Vec::new(), stays: Vec::new() }
     }

@@ -1,20 +1,20 @@
-//! What went wrong, for programs and people.
+//! Error responses, with a machine-readable code and a human-readable message.
 
 use gslb_model::Fault;
 use gslb_state::RefusalCode;
 use serde::{Deserialize, Serialize};
 
-/// The body of every answer that is no success.
+/// The body of every error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorBody {
-    /// For programs; the names are stable.
+    /// A stable, machine-readable error code.
     pub code: ErrorCode,
-    /// For people: what is wrong and what to do.
+    /// A human-readable description of the problem and its remedy.
     pub message: String,
-    /// Each fault of what was sent, if there are several.
+    /// The individual errors found in the request, if there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
-    /// Who leads, where that would help.
+    /// The current leader. Present only if contacting the leader would help.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<Box<LeaderHint>>,
 }
@@ -25,14 +25,14 @@ impl ErrorBody {
     }
 }
 
-/// Who leads the cluster.
+/// The identity and address of the cluster's leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaderHint {
-    /// Its number.
+    /// The node ID of the leader.
     pub id: u64,
-    /// Its name and API address, if the agreed state has it.
+    /// The name of the leader; null if the leader is not in this node's replicated state.
     pub name: Option<String>,
-    /// `host:port` of its API.
+    /// The API address of the leader, as `host:port`; null if unknown.
     pub api: Option<String>,
 }
 

@@ -1,18 +1,20 @@
-//! The JSON of the API: what is sent, what comes back. `gslbctl --json` prints these as they are.
+//! The JSON requests and responses of the API. `gslbctl --json` prints the responses unchanged.
 //!
-//! Within /v1 fields are only ever added. Times are milliseconds since 1970 by agreed time; `served`
-//! and `revision` are texts such as `1.42`.
+//! Within /v1, fields are only ever added. Times are in ms since 1970, in cluster time. `served` and `revision` are
+//! strings such as `1.42`.
 
-/// The header of all answers of a node that was removed from the cluster: they are outdated.
+/// The header that a node adds to every response once it has been removed from the cluster, to mark the data as
+/// outdated.
 pub const REMOVED_HEADER: &str = "gslb-removed";
 
-/// How an exported file begins: behind it stands the configuration that it has.
+/// The start of the first line of an exported traffic file. The revision of the exported configuration follows.
 pub const EXPORTED: &str = "# exported from configuration ";
 
-/// The address of the person for whom a console asks, and of the proxy that it came through, if there is one.
+/// The header in which a console passes on the address of its user, and of the proxy that the user came through, if
+/// any.
 pub const PERSON_HEADER: &str = "gslb-person";
 
-/// The OpenAPI 3.1 document of the API, made from this crate and the routes.
+/// The OpenAPI 3.1 document of the API, generated from this crate and the routes.
 pub const OPENAPI: &str = include_str!("openapi.json");
 
 #[macro_use]
@@ -43,6 +45,6 @@ pub use traffic::*;
 pub use wait::*;
 pub use zones::*;
 
-// What the members themselves say, too.
+// Types that the replicated state defines and the API reuses.
 pub use gslb_state::nodes::{DiskPace, Space, SpaceLevel};
 pub use gslb_state::trail::{Broken, Verdict};

@@ -1,32 +1,32 @@
-//! How current an answer is.
+//! The consistency and freshness of reads.
 
 use serde::{Deserialize, Serialize};
 
-/// Which state a request reads.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Consistency {
-    /// What the contacted node has: always available, with its age.
+    /// Reads the queried node's own state. This is always possible, and the response reports the state's age.
     #[default]
     Local,
-    /// Includes every change accepted before the request; fails without a quorum.
+    /// Includes every change accepted before the request. Fails without a quorum.
     Linearizable,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReadParams {
-    /// Which state to read.
+    /// The consistency level of the read.
     #[serde(default)]
     pub consistency: Consistency,
 }
 
-/// How current an answer is, beside its revision.
+/// The freshness of a response, reported next to its revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadLabel {
-    /// Which state was read.
+    /// The consistency level of the read.
     pub consistency: Consistency,
-    /// All that was accepted longer ago than this is in it; none: the node has not met a quorum since
-    /// it started, and the state is as old as it is.
+    /// The maximum staleness of the response, in ms: it includes every change accepted longer ago than this. null if
+    /// the node has not reached a quorum since it started, so the age is unknown.
     pub age_ms: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! Revisions as one text, `1.42`.
+//! Serializes a revision as a single string, such as `1.42`.
 
 use gslb_state::Revision;
 use serde::de::Error;

@@ -1,4 +1,4 @@
-//! Waiting until the nodes serve a revision.
+//! Types for waiting until the nodes serve a revision.
 
 use super::revision;
 use gslb_state::Revision;
@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WaitParams {
-    /// The revision, as `1.42`.
+    /// The revision to wait for, such as `1.42`.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// For how long, as `10s`; at most 5m.
+    /// The maximum time to wait, such as `10s`, at most 5m.
     #[serde(default = "ten_seconds")]
     pub timeout: String,
 }
@@ -20,40 +20,40 @@ fn ten_seconds() -> String {
     "10s".to_owned()
 }
 
-/// The parameters of `GET /v1/node`: without any it answers at once.
+/// The parameters of `GET /v1/node`. Without parameters, the node responds immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeParams {
-    /// Answer only once this revision is served.
+    /// Delays the response until the node serves this revision.
     pub at_least: Option<String>,
-    /// But no later than after so long, ms; at most 3000.
+    /// The maximum time to wait for `at_least`, in ms, at most 3000.
     #[serde(default)]
     pub wait_ms: u64,
 }
 
-/// The answer to `GET /v1/wait`.
+/// The response to `GET /v1/wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WaitReply {
-    /// Whether every node heard from within 5 s serves it.
+    /// Whether every node that was reachable within the last 5 s serves the revision.
     pub done: bool,
-    /// What was waited for.
+    /// The revision that was waited for.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// How long it took.
+    /// The time spent waiting, in ms.
     pub waited_ms: u64,
-    /// The names of the nodes that serve it.
+    /// The names of the nodes that serve the revision.
     pub serving: Vec<String>,
-    /// Nodes that were heard but do not serve it yet.
+    /// The reachable nodes that do not serve the revision yet.
     pub behind: Vec<NodeBehind>,
-    /// The names of the nodes that were not heard for 5 s: nobody waited for them.
+    /// The names of the nodes that have been unreachable for 5 s. The request did not wait for them.
     pub silent: Vec<String>,
 }
 
 /// A node that does not serve a revision yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeBehind {
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// What it served when it was last heard, as `1.41`.
+    /// The revision that the node last reported serving, such as `1.41`.
     pub served: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! What probing costs: CPU and memory of 10,000 HTTP endpoints, each probed every 10 s.
+//! Measures the CPU and memory cost of probing 10,000 HTTP endpoints, each every 10 s.
 //!
 //! ```text
 //! cargo bench -p gslb-node --bench probes             tells what it takes
@@ -6,8 +6,8 @@
 //! cargo bench -p gslb-node --bench probes -- --names  half of them by host names, looked up every 60 s
 //! ```
 //!
-//! The endpoints are addresses of 127.0.0.0/8, all served by another process, so that what answers
-//! does not count. Everything else is as in a node: the scheduler, the checks, the verdicts.
+//! The endpoints are addresses in 127.0.0.0/8. A separate process serves them, so that the cost of responding is not
+//! measured. The scheduler, the checks and the verdicts work as they do in a node.
 
 #![allow(
     clippy::unwrap_used,
@@ -33,13 +33,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// Endpoints that are probed, and how many of them a pool has.
+/// Total number of endpoints, and number of endpoints per pool.
 const ENDPOINTS: (usize, usize) = (10_000, 250);
 
-/// Time until every endpoint has been probed, and time that is measured.
+/// Warm-up time, in which every endpoint is probed once, and duration of the measurement.
 const TIMES: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(60));
 
-/// Most CPU, percent of one core, and most memory, MiB.
+/// Limits on CPU usage, in percent of one core, and on memory, in MiB.
 const MOST: (f64, f64) = (30.0, 300.0);
 
 fn main() -> ExitCode {
@@ -56,7 +56,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Ends the server when it goes.
+/// The server process, which is killed on drop.
 struct Server(Child);
 
 impl Drop for Server {
@@ -66,7 +66,8 @@ impl Drop for Server {
     }
 }
 
-/// Starts the endpoints in a process of their own; gives their port, and that of the DNS server which has their names.
+/// Starts the server process. Returns it with the HTTP port of the endpoints and the port of the DNS server that
+/// resolves their host names.
 fn start_server() -> (Server, u16, u16) {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .arg("--serve")
@@ -80,7 +81,7 @@ fn start_server() -> (Server, u16, u16) {
     (Server(child), http.parse().unwrap(), dns.parse().unwrap())
 }
 
-/// Answers 200 at every address of this machine.
+/// Responds with HTTP 200 on every address of this machine.
 fn serve() -> ExitCode {
     let listener = TcpListener::bind("0.0.0.0:0").unwrap();
     let dns = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -99,7 +100,7 @@ fn serve() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Answers for `eN.hosts.example` with the address of endpoint N, and nothing for IPv6.
+/// Answers A queries for `eN.hosts.example` with the address of endpoint N. AAAA queries get an empty answer.
 fn answer_dns(socket: &UdpSocket) {
     let mut buffer = [0; 1_232];
     while let Ok((length, from)) = socket.recv_from(&mut buffer) {
@@ -131,7 +132,8 @@ fn answer(mut stream: TcpStream) {
         stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok");
 }
 
-/// The configuration: pools of endpoints, each with an address of its own; half of them may have a name instead.
+/// Builds a traffic file with pools of endpoints, each with its own probe address. With `by_name`, every second
+/// endpoint has a host name instead.
 fn traffic(port: u16, by_name: bool) -> String {
     let mut file = TrafficFile::default();
     file.region("here");
@@ -156,7 +158,7 @@ fn traffic(port: u16, by_name: bool) -> String {
 fn measure(is_held: bool, by_name: bool) -> ExitCode {
     let (_server, port, dns) = start_server();
     let config = document::read(&traffic(port, by_name), None, &|_| Err(String::new())).unwrap();
-    // As a node has it: a few threads for all that is no DNS.
+    // Like a node, use only a few threads for all work other than answering DNS queries.
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let (passed, failed) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
@@ -185,7 +187,7 @@ fn measure(is_held: bool, by_name: bool) -> ExitCode {
     let (before, start, cpu) = (count(), Instant::now(), cpu_ticks());
     runtime.block_on(pass(TIMES.1));
     let (after, seconds) = (count(), start.elapsed().as_secs_f64());
-    // A tick is a hundredth of a second on every Linux that gslb-node runs on.
+    // A clock tick is 1/100 s on every Linux system that gslb-node runs on.
     let percent = (cpu_ticks() - cpu) as f64 / seconds;
     let memory = memory_mib();
     let (probes, failures) = (after.0 - before.0, after.1 - before.1);
@@ -200,7 +202,7 @@ fn measure(is_held: bool, by_name: bool) -> ExitCode {
     if is_held && !is_well { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
-/// Has the names looked up from now on, and gives their addresses once all are there.
+/// Starts resolving the endpoints' host names, and returns their addresses once all names have resolved.
 async fn found(state: &State, dns: u16) -> Hosts {
     let names = Arc::new(HostNames::default());
     let (sender, states) = watch::channel(Arc::new(state.clone()));
@@ -220,20 +222,20 @@ async fn found(state: &State, dns: u16) -> Hosts {
     }
 }
 
-/// Lets probes run for so long.
+/// Waits for `time` while the probes run.
 async fn pass(time: Duration) {
     let _ = tokio::time::timeout(time, std::future::pending::<()>()).await;
 }
 
-/// CPU time of this process so far, user and system, in ticks.
+/// Returns the user and system CPU time of this process so far, in clock ticks.
 fn cpu_ticks() -> u64 {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap();
-    // The name of the program may hold spaces; the fields are counted behind it.
+    // The process name may contain spaces, so count the fields from its closing parenthesis.
     let fields: Vec<&str> = stat[stat.rfind(')').unwrap() + 2..].split(' ').collect();
     fields[11].parse::<u64>().unwrap() + fields[12].parse::<u64>().unwrap()
 }
 
-/// The most memory that this process ever had, MiB.
+/// Returns the peak resident memory of this process, in MiB.
 fn memory_mib() -> f64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find(|line| line.starts_with("VmHWM:")).unwrap();

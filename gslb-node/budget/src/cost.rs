@@ -3,28 +3,29 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// With this many objects recorded, further ones are recorded only if they are large or slow.
+/// Once this many objects are recorded, further objects are recorded only if they are large or slow.
 const OBJECTS_MAX: usize = 10_000;
 const LARGE_BYTES: i64 = 64 << 10;
 const SLOW: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Debug, Default)]
 pub struct Cost {
-    /// The most memory that the work held at one time, or announced.
+    /// Peak memory that the work held or reserved in advance, in bytes.
     pub peak_bytes: u64,
-    /// The memory that the result of the work holds.
+    /// Memory that the result of the work still holds, in bytes.
     pub retained_bytes: u64,
     pub cpu: Duration,
-    /// By kind and name, such as `zone shop.example.`. Work for several objects counts for each of them.
+    /// Cost of each object, keyed by kind and name, such as `zone shop.example.`. Work done for several objects counts
+    /// in full for each of them.
     pub objects: HashMap<String, Share>,
 }
 
 /// The part of a cost that one object causes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Share {
-    /// Allocated minus freed.
+    /// Bytes allocated minus bytes freed.
     pub bytes: i64,
-    /// Wall time: reading the CPU time for each object would take a system call.
+    /// Elapsed wall-clock time. CPU time is not used, because reading it would take a system call for each object.
     pub time: Duration,
 }
 
@@ -41,7 +42,8 @@ impl Cost {
         }
     }
 
-    /// Returns the cost of this work followed by `later`, while the result of this work is kept.
+    /// Returns the combined cost of this work followed by `later`, assuming that the result of this work stays in
+    /// memory.
     pub fn then(mut self, later: Self) -> Self {
         self.peak_bytes = self.peak_bytes.max(self.retained_bytes + later.peak_bytes);
         self.retained_bytes += later.retained_bytes;

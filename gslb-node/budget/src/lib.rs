@@ -1,4 +1,4 @@
-//! Runs work within limits of memory and CPU time, and abandons it at a limit.
+//! Runs work within memory and CPU time limits, and aborts the work when it exceeds a limit.
 //!
 //! ```text
 //! sys     the global allocator counts the bytes of each thread
@@ -7,8 +7,8 @@
 //! memory  the limits of this process (RAM, cgroups, rlimits) and its distance from them
 //! ```
 //!
-//! The work runs in this process, so it shares the active state and its results can be kept. Linking this crate installs
-//! the allocator.
+//! The work runs in this process, so it shares the active state and its results can be reused. Linking this crate
+//! installs the counting global allocator.
 
 #![cfg(target_os = "linux")]
 

@@ -1,4 +1,4 @@
-//! The memory limits of this process, and its distance from them.
+//! The memory limits of this process, and the headroom that remains below them.
 
 use gslb_sync::IgnorePoison;
 use rustix::process::{Resource, getrlimit};
@@ -8,15 +8,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// This part of each limit is left to the rest of the process while measured work runs.
+/// Percentage of each memory limit that is reserved for the rest of the process while measured work runs.
 const RESERVED_PERCENT: u64 = 10;
-/// The least that is left. Thread stacks and hash tables grow by megabytes between two readings of the headroom.
+/// Minimum memory reserved for the rest of the process. Thread stacks and hash tables can grow by megabytes between two
+/// headroom checks.
 const RESERVED_MIN_BYTES: u64 = 24 << 20;
 
 /// How long a limit that was read from files is reused. It can change, since a container can be resized.
 const LIMIT_MAX_AGE: Duration = Duration::from_secs(1);
 
-/// Returns the contents of a file, or an empty string if it cannot be read.
+/// A function that returns the contents of a file, or an empty string if the file cannot be read.
 type Read<'r> = &'r dyn Fn(&Path) -> String;
 
 fn read_file(path: &Path) -> String {
@@ -49,13 +50,13 @@ impl SystemLimit {
     }
 }
 
-/// The memory of this process, in bytes.
+/// The memory usage of this process, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Usage {
     address_space: u64,
-    /// Private writable mappings, as `RLIMIT_DATA` counts them.
+    /// Size of the private writable mappings, as counted by `RLIMIT_DATA`.
     data: u64,
-    /// Resident and not backed by a file.
+    /// Resident memory that is not backed by a file.
     pub(crate) anonymous: u64,
 }
 
@@ -96,7 +97,7 @@ impl fmt::Display for Room {
     }
 }
 
-/// Returns the limit that this process is closest to.
+/// Returns the memory limit that this process is closest to reaching, with the current usage.
 pub fn room() -> Room {
     let usage = Usage::now();
     let below = |limit_bytes, used_bytes| Room { limit_bytes, used_bytes };
@@ -135,7 +136,7 @@ struct Cgroup {
 }
 
 impl Cgroup {
-    /// Returns the memory of all its processes that the kernel cannot reclaim.
+    /// Returns the memory of all processes in the cgroup that the kernel cannot reclaim, in bytes.
     fn used(&self, read: Read<'_>) -> u64 {
         let stat = read(&self.directory.join("memory.stat"));
         let sum = |[anonymous, shared]: [&str; 2]| {
@@ -145,9 +146,10 @@ impl Cgroup {
     }
 }
 
-/// Returns the cgroup with the smallest memory limit among that of this process and its ancestors.
+/// Returns the cgroup with the smallest memory limit among the cgroup of this process and its ancestors.
 ///
-/// In a container the mount point is often the container's own cgroup. It is found as the last ancestor.
+/// In a container, the mount point is often the container's own cgroup. The search reaches the mount point as the last
+/// ancestor.
 fn tightest_cgroup(read: Read<'_>) -> Option<Cgroup> {
     let mut cgroups = Vec::new();
     for line in read("/proc/self/cgroup".as_ref()).lines() {

@@ -1,4 +1,4 @@
-//! Measures work on its own thread, and stops it at the first checkpoint beyond a limit.
+//! Runs work on a dedicated thread, measures it, and stops it at the first checkpoint after a limit is exceeded.
 
 use crate::cost::{Cost, Share};
 use crate::memory::{Usage, headroom};
@@ -11,14 +11,15 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The headroom of the process is read whenever the work has grown by this much.
+/// The memory headroom of the process is checked each time the work has grown by this many bytes.
 const HEADROOM_EVERY_BYTES: i64 = 4 << 20;
-/// The wall clock is read at every such step, and the CPU clock once the wall clock allows an overrun.
+/// Number of checkpoint steps between two readings of the wall clock. The CPU clock is read only once enough wall time
+/// has passed for the CPU limit to be exceeded.
 const CLOCK_EVERY_STEPS: u32 = 64;
-/// Measured work yields to queries, probes and Raft.
+/// Nice value of the measured thread, so that queries, probes and Raft take priority.
 const NICE: i32 = 5;
 
-/// The approximate memory that all measured work in progress holds.
+/// Approximate memory held by all measured work in progress, in bytes.
 static IN_PROGRESS_BYTES: AtomicI64 = AtomicI64::new(0);
 
 thread_local! {
@@ -32,7 +33,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Stops the work only if the process is about to run out of memory.
+    /// Limits that stop the work only if the process is about to run out of memory.
     pub const NONE: Self = Self { memory_bytes: u64::MAX, cpu: Duration::MAX };
 }
 
@@ -48,7 +49,7 @@ pub enum Stop {
 #[derive(Debug)]
 pub struct Measured<T> {
     pub result: Result<T, Stop>,
-    /// Up to the stop, if there was one.
+    /// Cost of the work. If the work was stopped, this is the cost up to that point.
     pub cost: Cost,
 }
 
@@ -74,7 +75,7 @@ pub fn run<T: Send>(limits: Limits, work: impl FnOnce() -> T + Send) -> Measured
         METER.set(Some(Meter::new(limits)));
         let outcome = catch_unwind(AssertUnwindSafe(work));
         let (stop, cost) = METER.take()?.finish();
-        // The meter decides, because the work may have caught the unwinding.
+        // Check the meter instead of the outcome, because the work may have caught the unwind.
         let result = match stop {
             Some(stop) => Err(stop),
             None => Ok(outcome.unwrap_or_else(|panic| resume_unwind(panic))),
@@ -95,7 +96,7 @@ fn on_checkpoint(event: Event<'_>) {
         meter.as_mut().is_some_and(|meter| uncounted(|| meter.must_stop(event)))
     };
     if METER.try_with(must_stop) == Ok(true) && !thread::panicking() {
-        // Unlike `panic!`, this prints nothing.
+        // Unlike `panic!`, `resume_unwind` prints no message.
         resume_unwind(Box::new(()));
     }
 }
@@ -108,19 +109,19 @@ struct Meter {
     limits: Limits,
     stop: Option<Stop>,
     cost: Cost,
-    /// The net allocation of the thread before the work began.
+    /// Net bytes that the thread had allocated before the work began.
     base_bytes: i64,
-    /// The net allocation at the last reading of the headroom. It is included in [`IN_PROGRESS_BYTES`].
+    /// Net bytes allocated at the last headroom check. This amount is included in [`IN_PROGRESS_BYTES`].
     published_bytes: i64,
     steps: u32,
-    /// The CPU limit cannot be reached before this time; `None`: never.
+    /// Earliest time at which the CPU limit can be reached. `None` if the limit can never be reached.
     cpu_due: Option<Instant>,
     section: Section,
 }
 
-/// The work since the last [`Event::Begin`].
+/// The work done since the last [`Event::Begin`].
 struct Section {
-    /// One object on each line. The buffer is reused, since there may be 100,000 sections.
+    /// Names of the objects being worked on, one per line. The buffer is reused, since there may be 100,000 sections.
     objects: String,
     net_bytes: i64,
     since: Instant,
@@ -176,7 +177,7 @@ impl Meter {
         }
         IN_PROGRESS_BYTES.fetch_add(net - self.published_bytes, Ordering::Relaxed);
         self.published_bytes = net;
-        // The largest block may be a vector that doubles before the next checkpoint.
+        // The largest block may belong to a vector that doubles before the next checkpoint.
         let needed = unsigned(reserved.max(thread.largest_block));
         (headroom() < needed.max(unsigned(HEADROOM_EVERY_BYTES))).then_some(Stop::OutOfMemory)
     }
@@ -193,7 +194,8 @@ impl Meter {
         None
     }
 
-    /// Attributes the section that ends, with `reserved` bytes that it did not get to allocate.
+    /// Charges the current section to its objects and starts a new section. `reserved` is the number of bytes that the
+    /// current section requested but was not allowed to allocate.
     fn begin_section(&mut self, objects: &[Object<'_>], reserved: i64) {
         let (net_bytes, now, section) = (self.net_bytes(), Instant::now(), &mut self.section);
         let bytes = net_bytes - section.net_bytes + reserved;

@@ -9,15 +9,15 @@ use std::time::Duration;
 /// The allocations of one thread since it started, in bytes.
 #[derive(Clone, Copy)]
 pub(crate) struct Allocated {
-    /// Allocated minus freed; negative if the thread freed memory of other threads.
+    /// Bytes allocated minus bytes freed. Negative if the thread freed memory that other threads allocated.
     pub(crate) net: i64,
     pub(crate) peak: i64,
-    /// The largest block that was resized.
+    /// Size of the largest block that resulted from a reallocation.
     pub(crate) largest_block: i64,
 }
 
 thread_local! {
-    // Constant and without a destructor, so that an access never allocates.
+    // The thread-local is const-initialized and has no destructor, so accessing it never allocates.
     static ALLOCATED: Cell<Allocated> =
         const { Cell::new(Allocated { net: 0, peak: 0, largest_block: 0 }) };
 }
@@ -26,7 +26,7 @@ pub(crate) fn allocated() -> Allocated {
     ALLOCATED.get()
 }
 
-/// Runs bookkeeping whose allocations must not count as those of the measured work.
+/// Runs `bookkeeping` without charging its allocations to the measured work.
 pub(crate) fn uncounted<T>(bookkeeping: impl FnOnce() -> T) -> T {
     let before = ALLOCATED.get();
     let result = bookkeeping();
@@ -37,7 +37,7 @@ pub(crate) fn uncounted<T>(bookkeeping: impl FnOnce() -> T) -> T {
 #[inline]
 fn count(freed: usize, block: usize) {
     let Allocated { net, peak, largest_block } = ALLOCATED.get();
-    // A layout has at most `isize::MAX` bytes.
+    // The casts cannot overflow, because a layout has at most `isize::MAX` bytes.
     let (freed, block) = (freed as i64, block as i64);
     let net = net.wrapping_add(block - freed);
     let largest_block = if freed > 0 { largest_block.max(block) } else { largest_block };

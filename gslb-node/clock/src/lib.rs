@@ -1,4 +1,4 @@
-//! The clocks of the node, and the only place that reads them.
+//! The clocks of the node. All other code reads the time through this crate.
 //!
 //! ```text
 //! now      monotonic: intervals, deadlines, ages; follows tokio's paused time in tests
@@ -9,18 +9,18 @@
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-/// The monotonic clock; inside a paused tokio runtime, that runtime's time.
+/// Returns the time of the monotonic clock. Inside a paused tokio runtime, returns the time of that runtime.
 pub fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
-/// The wall clock, ms since 1970; 0 if it is set before that.
+/// Returns the wall-clock time in ms since the Unix epoch, or 0 if the clock is set to an earlier time.
 pub fn unix_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Ticks at once and then `every` so often.
+/// Returns a timer that ticks immediately and then once per `period`.
 pub fn ticks(every: Duration) -> Interval {
     let mut ticks = interval(every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -1,4 +1,4 @@
-//! From the agreed state to the answer of a query.
+//! The DNS data path: compiles the committed state into a serving set, and answers queries from it.
 //!
 //! ```text
 //! state --[steer: which region a client is led to]--> compile --> Published
@@ -6,8 +6,8 @@
 //! demand: what is asked for, and where it would go after a change
 //! ```
 //!
-//! All of it is pure: no clock, socket, file, thread or random source. Each module uses those to its left only:
-//! `wire < steer < compile < demand < answer`.
+//! The whole crate is pure: it uses no clock, socket, file, thread or random source. Each module may use only the
+//! modules to its left in `wire < steer < compile < demand < answer`.
 
 pub mod answer;
 pub mod compile;

@@ -1,4 +1,4 @@
-//! What unit tests begin with: names, the state of a configuration, and queries for it.
+//! Fixtures for unit tests: names, states built from a configuration, and queries.
 
 use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool_view::Kind;
@@ -10,14 +10,14 @@ use gslb_state::command::SetOverride;
 use gslb_state::{Command, Health, OverrideKind, State};
 use std::sync::Arc;
 
-/// A zone for names, behind each configuration.
+/// The zone for the test names, which is appended to every configuration.
 const ZONE: &str = r#"
 [[zones]]
 name = "g.example"
 records = "@ 60 SOA ns1 host 10 3600 600 86400 60\n@ 60 NS ns1\nns1 60 A 192.0.2.53"
 "#;
 
-/// Two regions of one pool, and clients near each of them: 10.1.0.0/16 and 10.2.0.0/16.
+/// A pool with two regions, and a client network near each: 10.1.0.0/16 and 10.2.0.0/16.
 pub(crate) const TWO_REGIONS: &str = r#"
     regions = [
         { id = "fra", location = { lat = 50.11, lon = 8.68 } },
@@ -52,7 +52,7 @@ pub(crate) const TWO_REGIONS: &str = r#"
     ]
 "#;
 
-/// The wire form of a name.
+/// Returns a name in wire format.
 pub(crate) fn name(text: &str) -> Vec<u8> {
     text.parse::<DnsName>().unwrap().wire().to_vec()
 }
@@ -63,20 +63,20 @@ pub(crate) fn state(configuration: &str) -> State {
     State { config: Arc::new(config), ..State::default() }
 }
 
-/// Has the nodes agree that endpoints are up or down by their probes.
+/// Sets the committed probe verdict of these endpoints to up or down.
 pub(crate) fn agree(state: &mut State, endpoints: &[&str], up: bool) {
     let agreed = &mut Arc::make_mut(&mut state.health).agreed;
     agreed.extend(endpoints.iter().map(|id| (id.parse().unwrap(), Health { up, since_ms: 1 })));
 }
 
-/// The same state with a region drained or forced up.
+/// Returns the state with an override, such as a drain, on a region or endpoint.
 pub(crate) fn with_override(state: &State, region: &str, kind: OverrideKind) -> State {
     let (target, reason) = (state.override_target(region).unwrap(), "test".into());
     let set = SetOverride { target, kind, reason, for_ms: Some(60_000) };
     state.tried(Command::SetOverride(set)).unwrap()
 }
 
-/// Why a client gets the IPv4 addresses that it gets; none: no steered name answers it.
+/// Explains the IPv4 answer that a client gets for a name. Returns `None` if no steered name matches.
 pub(crate) fn explained(
     state: &State,
     places: &Arc<PlaceTable>,
@@ -87,7 +87,7 @@ pub(crate) fn explained(
     explain(state, places, &name.parse().unwrap(), asker, Kind::V4, Lookup::OwnTable)
 }
 
-/// A query for A records.
+/// Returns a sampled A query.
 pub(crate) fn asked(name: u64, client: &str) -> SampledQuery {
     SampledQuery { name, client: ClientPrefix::of(client.parse().unwrap()), qtype: 1 }
 }

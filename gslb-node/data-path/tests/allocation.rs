@@ -1,4 +1,4 @@
-//! Nothing is allocated between a query and its answer.
+//! Checks that answering a query never allocates.
 
 #![allow(
     clippy::unwrap_used,
@@ -35,16 +35,16 @@ thread_local! {
     static ALLOCATIONS: Cell<u64> = const { Cell::new(0) };
 }
 
-// SAFETY: every call goes to the system's allocator unchanged; counting allocates nothing.
+// SAFETY: Every call is forwarded unchanged to the system allocator, and counting does not allocate.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);
-        // SAFETY: the caller's promises are passed on.
+        // SAFETY: The caller upholds the contract of `alloc`, which the system allocator shares.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        // SAFETY: as above.
+        // SAFETY: The caller upholds the contract of `dealloc`, and the memory came from the system allocator.
         unsafe { System.dealloc(pointer, layout) }
     }
 }

@@ -1,4 +1,4 @@
-//! One question to one server, over UDP and, if the answer is cut, over TCP.
+//! Sends one DNS query to one server over UDP, and retries over TCP if the response is truncated.
 
 use crate::{QueryError, QueryErrorKind, transport};
 use gslb_data_path::wire::{header, records::Reader};
@@ -10,19 +10,20 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A try that takes longer has failed.
+/// The timeout of one attempt.
 const WITHIN: Duration = Duration::from_secs(2);
-/// One packet may get lost.
+/// Number of attempts per query, which allows for one lost packet.
 const TRIES: usize = 2;
-/// Largest answer over UDP that fits nearly every path (as the nodes').
+/// The advertised EDNS UDP payload size, in bytes. It avoids fragmentation on nearly every path, and the nodes use the
+/// same value.
 pub const PAYLOAD: u16 = 1232;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Wanted {
-    /// What the server itself has.
+    /// A non-recursive query for the server's own data.
     Own,
     Signed,
-    /// What it finds out for us.
+    /// A recursive query (RD bit set).
     Resolved,
 }
 
@@ -46,7 +47,7 @@ pub async fn ask(
     })
 }
 
-/// It gets its id when it is sent.
+/// Builds a query message. The message ID is set when the query is sent.
 pub fn query(name: &Name, rtype: RecordType, wanted: Wanted) -> Message {
     let mut query = Message::new(0, MessageType::Query, OpCode::Query);
     query.metadata.recursion_desired = wanted == Wanted::Resolved;
@@ -92,15 +93,15 @@ pub fn is_truncated(answer: &[u8]) -> bool {
     answer.get(2).is_some_and(|flags| flags & header::TC != 0)
 }
 
-/// One try.
+/// Sends a query once over UDP and waits for the matching response.
 pub async fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
-    // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
+    // Ignore responses that do not match the query: they are stray or forged (RFC 5452 9.1).
     let accept = |answer: &[u8]| fits(answer, query).then(|| answer.to_vec());
     let exchange = transport::over_udp(server, query, usize::from(u16::MAX), accept);
     timeout(WITHIN, exchange).await.map_err(|_| silence("no answer"))?
 }
 
-/// One try.
+/// Sends a query once over TCP and reads the response.
 pub async fn over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     let exchange = async {
         let answer = transport::over_tcp(server, query).await?;
@@ -121,7 +122,7 @@ fn fits(answer: &[u8], query: &[u8]) -> bool {
         && question(answer) == question(query)
 }
 
-/// A word for an answer that is no success.
+/// Returns the name of the response's RCODE, or `None` for NOERROR.
 pub fn refusal(answer: &Message) -> Option<String> {
     match answer.metadata.response_code {
         ResponseCode::NoError => None,

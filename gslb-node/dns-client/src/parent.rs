@@ -1,4 +1,4 @@
-//! The servers of the parent zone, and what they say of the child.
+//! Finds the servers of the parent zone and queries them for the delegation.
 
 use crate::QueryError;
 use crate::ask::{Wanted, ask, refusal};
@@ -9,30 +9,31 @@ use hickory_proto::rr::{Name, RData, Record, RecordType};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-/// Most servers of the parent that are asked.
+/// Maximum number of parent servers that are queried.
 const SERVERS_MAX: usize = 8;
 /// The type number of DS records (RFC 4034 5).
 const DS: u16 = 43;
 
-/// What one server of the parent says of the child.
+/// The delegation as one server of the parent zone reports it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParentView {
     pub ns: BTreeSet<Name>,
-    /// Their addresses, as far as it gives them.
+    /// The glue addresses that the server returned for each name server.
     pub glue: BTreeMap<Name, BTreeSet<IpAddr>>,
-    /// The key tags of its DS records.
+    /// The key tags of the DS records.
     pub ds: BTreeSet<u16>,
-    /// The TTL of its DS records, s.
+    /// The TTL of the DS records, in seconds.
     pub ds_ttl: u32,
-    /// Whether it has the child itself, so that it answers from there and shows no delegation.
+    /// Whether the server also hosts the child zone. It then answers from the child zone and does not show the
+    /// delegation.
     pub has_child: bool,
 }
 
-/// The tags of the keys for which the parent of a zone has DS records, and their TTL in seconds; `parents` are its
-/// servers, if they are known.
+/// Returns the key tags of the zone's DS records at the parent, and their TTL in seconds. If `parents` is empty, finds
+/// the parent's servers through the system resolver.
 ///
 /// # Errors
-/// Its servers cannot be found, or one of them does not say.
+/// Fails if the parent's servers cannot be found, or if any of them gives no usable answer.
 pub async fn ds_at_parent(
     zone: &str,
     parents: &[SocketAddr],
@@ -45,7 +46,7 @@ pub async fn ds_at_parent(
         parents.to_vec()
     };
     let (mut tags, mut ttl) = (BTreeSet::new(), 0);
-    // Each must say that there is none: they may differ for a while.
+    // Merge the answers of all servers. They may differ for a while, so a DS record is gone only when no server has it.
     for result in join_all(servers.iter().map(|server| view(*server, &zone))).await {
         let view = result.map_err(|error| error.message)?;
         tags.extend(view.ds);
@@ -54,7 +55,7 @@ pub async fn ds_at_parent(
     Ok((tags, ttl))
 }
 
-/// The addresses of the servers of the zone above `zone`, through the system's resolver.
+/// Finds the parent zone of `zone` and the addresses of its servers, using the system resolver.
 pub async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), QueryError> {
     let resolver = resolver()?;
     let mut above = zone.base_name();
@@ -66,7 +67,7 @@ pub async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), QueryError> {
                     kind: error.kind,
                 }
             })?;
-        // A private name may have no public parent.
+        // NXDOMAIN is not an error: a private name may have no public parent, so continue upwards.
         let exists = answer.metadata.response_code != ResponseCode::NXDomain;
         if let Some(refusal) = refusal(&answer).filter(|_| exists) {
             return Err(format!(
@@ -109,7 +110,7 @@ fn resolver() -> Result<SocketAddr, String> {
         .ok_or_else(|| format!("{path} names no resolver; use --parent ADDRESS"))
 }
 
-/// The addresses of a host, through the system's resolver; none if it finds none.
+/// Looks up the addresses of a host with the system resolver. Returns an empty list on failure.
 pub async fn addresses_of(host: &Name) -> Vec<IpAddr> {
     let Ok(resolver) = resolver() else { return Vec::new() };
     addresses(resolver, host).await
@@ -125,13 +126,14 @@ async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
     found
 }
 
-/// What one server of the parent says of the child.
+/// Queries one server of the parent zone for the NS, glue and DS records of `zone`.
 pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryError> {
     let answer = ask(server, zone, RecordType::NS, Wanted::Own).await?;
     if let Some(refusal) = refusal(&answer) {
         return Err(format!("it answers {refusal} for {zone}").into());
     }
-    // A referral, or the answer of a server that also has the child.
+    // The NS records are in the authority section of a referral, or in the answer section if the server also hosts the
+    // child.
     let both = || answer.authorities.iter().chain(&answer.answers);
     let ns = both().filter(|r| r.name == *zone).filter_map(ns_host).collect();
     let mut glue: BTreeMap<Name, BTreeSet<IpAddr>> = BTreeMap::new();
@@ -144,7 +146,7 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
     if ds.authorities.iter().any(|r| r.record_type() == RecordType::SOA && r.name == *zone) {
         return Err(format!("it answers for {zone} alone, not for its parent zone").into());
     }
-    // A referral would look as if there was none.
+    // Do not mistake a referral for the absence of DS records.
     if ds.answers.is_empty() && !ds.metadata.authoritative {
         return Err(format!("it is no server of the parent zone of {zone}").into());
     }
@@ -169,7 +171,7 @@ pub fn address(record: &Record) -> Option<IpAddr> {
     }
 }
 
-/// The key tag of a DS record: its first two bytes (RFC 4034 5.1).
+/// Returns the key tag of a DS record, which is the first two bytes of its RDATA (RFC 4034 5.1).
 fn key_tag(record: &Record) -> Option<u16> {
     if u16::from(record.record_type()) != DS {
         return None;

@@ -1,27 +1,29 @@
-//! A node that is busy says when to ask again (`Retry-After`): `gslbctl` waits and does so, within a bound.
+//! Retries for busy nodes. A busy node sends `Retry-After`, and `gslbctl` retries after that delay, up to a total
+//! limit.
 
 use crate::print::Output;
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// Longest that one request waits for busy nodes, in all.
+/// Maximum total time that one request waits for busy nodes.
 const WAIT_MAX: Duration = Duration::from_secs(60);
-/// Shortest pause, whatever a node says.
+/// Minimum delay before a retry, even if `Retry-After` is shorter.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
-/// How much longer one request may wait.
+/// The time that one request may still spend waiting for busy nodes.
 pub(super) struct Patience {
     until: Instant,
 }
 
 impl Patience {
-    /// The patience of a request that begins.
+    /// Creates the retry budget for a new request.
     pub(super) fn new() -> Self {
         Self { until: Instant::now() + WAIT_MAX }
     }
 
-    /// Waits as long as a node asked for, and says so on a terminal; false: that is longer than is left.
+    /// Sleeps for the delay that the node requested, and reports the wait on a terminal. Returns `false` without
+    /// sleeping if the delay exceeds the remaining budget.
     pub(super) async fn wait(&self, server: &str, pause: Duration, output: Option<Output>) -> bool {
         let pause = pause.max(PAUSE_MIN);
         if Instant::now() + pause > self.until {
@@ -36,7 +38,7 @@ impl Patience {
     }
 }
 
-/// After how long a node wants to be asked again, if it says so.
+/// Returns the delay in the `Retry-After` header, or `None` if the header is missing or not a number of seconds.
 pub(super) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let seconds = headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse().ok()?;
     Some(Duration::from_secs(seconds))

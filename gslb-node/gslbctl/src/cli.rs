@@ -1,4 +1,4 @@
-//! The command line: global options, and a row for each command.
+//! The command line: global options and the list of commands.
 
 use crate::access::{UserCommand, tokens, whoami};
 use crate::anycast::AnycastCommand;
@@ -62,13 +62,13 @@ pub struct Cli {
     /// Print every row and column of tables, even if they do not fit the terminal.
     #[arg(long, global = true)]
     pub wide: bool,
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub command: Command,
 }
 
 commands! {
-    /// What to do.
+    /// The top-level commands.
     pub enum Command {
         #[command(subcommand)]
         Cluster(ClusterCommand),
@@ -136,10 +136,10 @@ commands! {
     }
 }
 
-/// Runs `gslbctl` with these arguments, the program's name first. Must not be called from within a runtime.
+/// Runs `gslbctl` with `args`, which start with the binary name. Must not be called from within a Tokio runtime.
 ///
-/// Without `restore`, a program `gslb-node` is looked for that has it. Not generic, or each program that calls it
-/// would compile all of `gslbctl` again.
+/// If `restore` is `None`, `snapshot restore` looks for a `gslb-node` binary to run instead. This function is not
+/// generic, so that each calling binary does not compile all of `gslbctl` again.
 pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
     let cli = match Cli::try_parse_from(&args) {
         Ok(cli) => cli,
@@ -149,7 +149,7 @@ pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
     let session = Session { context: cli.context, output, typed: args, restore };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let done = match runtime {
-        // Boxed, or all commands would be compiled once for each kind of runtime.
+        // Box the future, so that the commands are not compiled once for each runtime flavor.
         Ok(runtime) => {
             let run = Box::pin(cli.command.run(&session));
             runtime.block_on(run as Pin<Box<dyn Future<Output = _>>>)
@@ -165,11 +165,11 @@ pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
     )
 }
 
-/// Prints help, the version, or what is wrong with what was typed.
+/// Prints help, the version or a usage error, and returns the exit code.
 fn refuse(args: &[OsString], error: &clap::Error) -> ExitCode {
     let has = |word: &str| error.use_stderr() && args.iter().any(|arg| arg == word);
     let usage = CtlError::Usage(error.to_string().trim_end().to_owned());
-    // To monitoring tools, the exit code of wrong usage means "critical".
+    // Monitoring tools read exit code 2 as "critical", so `status --check` reports usage errors as "unknown".
     if has("status") && has("--check") {
         let told = Verdict::unknown(&usage).tell(Output::new(has("--json"), false));
         return told.map_or_else(|error| error.exit_code().into(), |()| ExitCode::SUCCESS);
@@ -178,7 +178,7 @@ fn refuse(args: &[OsString], error: &clap::Error) -> ExitCode {
         Output::new(true, false).error(&usage);
         return ExitCode::from(usage.exit_code());
     }
-    // A reader that has gone away is no fault.
+    // Ignore write errors, such as a closed pipe.
     let _ = error.print();
     if error.use_stderr() { ExitCode::from(2) } else { ExitCode::SUCCESS }
 }
@@ -201,7 +201,7 @@ mod tests {
             let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
             let is_group = command.has_subcommands() && command.get_name() != "gslbctl";
             assert!(is_group || help.contains("gslbctl "), "{} has no example", command.get_name());
-            // Sentences are wrapped to the terminal; what is pasted must not be.
+            // Prose is wrapped to the terminal width, but examples must fit on a line so that they can be pasted.
             let wide = help.lines().find(|line| line.starts_with("  ") && line.len() > 80);
             assert_eq!(wide, None, "an example of {} is wider than 80 columns", command.get_name());
             open.extend(command.get_subcommands().filter(|c| c.get_name() != "help").cloned());

@@ -1,4 +1,5 @@
-//! Requests to the cluster: any node will do, and the next one is asked if one is silent.
+//! The HTTP client for the cluster's API. Any node can handle a request; if a node does not respond, the client tries
+//! the next node.
 
 use crate::busy::{Patience, retry_after};
 use crate::change::route;
@@ -19,39 +20,41 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// A node that does not take a connection within this is passed over.
+/// Connect timeout, after which the client tries the next node.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
-/// A request that takes longer has failed; longer than the cluster itself tries.
+/// Default request timeout. It is longer than the time for which the cluster retries internally.
 pub(super) const WITHIN: Duration = Duration::from_secs(15);
 /// The timeout of a large change, which includes its trial.
 const LARGE_WITHIN: Duration = Duration::from_secs(180);
 
-/// The same of a file of up to a gigabyte.
+/// The timeout for transferring a file of up to a gigabyte.
 const FILE_WITHIN: Duration = Duration::from_secs(1_800);
 /// A download fails if no data arrives for this long.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A node that says within this how the cluster is has some time left before a page must say that nobody does.
+/// The timeout of a status request to one node. It is short enough to try another node before a console page must
+/// report that no node responds.
 pub(super) const STATUS_WITHIN: Duration = Duration::from_millis(2_500);
 
-/// The status of an answer that tells nothing of what became of a change.
+/// The HTTP status which means that the outcome of a change is unknown.
 const UNKNOWN: u16 = 504;
 
-/// The operator's client: who it is, and which of its requests is which.
+/// An authenticated API client that fails over between nodes and gives each change a unique ID.
 pub struct Client {
     http: reqwest::Client,
     servers: Vec<String>,
-    /// The place in the list of the one that answered last: it is asked first, so that nobody waits for a dead one twice.
+    /// Index in `servers` of the node that responded last. That node is tried first, which avoids waiting for a dead
+    /// node twice.
     first: AtomicUsize,
-    /// Sent along instead of a certificate.
+    /// Bearer token, sent instead of a client certificate.
     token: Option<String>,
-    /// The address of the person whose browser asks for a change, if this is the client of a console for a team.
+    /// In a team console, the IP address of the browser that requested the current change.
     person: Arc<Mutex<Option<String>>>,
-    /// Where it says that it waits for a busy node.
+    /// The output on which waits for a busy node are reported.
     output: Option<Output>,
 }
 
-/// The type of what is sent along, and its bytes.
+/// The content type and bytes of a request body, if there is a body.
 type Payload = Option<(&'static str, Vec<u8>)>;
 
 fn in_json(body: &impl Serialize) -> Result<Payload> {
@@ -91,22 +94,23 @@ impl Client {
         Self { token: Some(token.to_owned()), ..self }
     }
 
-    /// The same client, which says on a terminal when it waits for a busy node.
+    /// Returns a client that reports on the terminal when it waits for a busy node.
     pub fn telling(self, output: Output) -> Self {
         Self { output: Some(output), ..self }
     }
 
-    /// Where the address of the person is written down for whom changes are asked.
+    /// Returns the shared slot for the IP address of the console user on whose behalf changes are sent.
     pub(super) fn person(&self) -> Arc<Mutex<Option<String>>> {
         Arc::clone(&self.person)
     }
 
-    /// How the cluster is now; a node that takes long to say so is passed over.
+    /// Fetches the cluster status, skipping nodes that respond slowly.
     pub(super) async fn status(&self) -> Result<StatusReply> {
         self.get_within("/v1/status", &ReadParams::default(), STATUS_WITHIN).await
     }
 
-    /// The time by the clock of a node, cut to whole seconds since 1970; none: its answer has no date.
+    /// Returns a node's clock in whole seconds since the Unix epoch, or `None` if the response has no valid `Date`
+    /// header.
     pub(super) async fn clock_s(&self) -> Result<Option<i64>> {
         let answer = self.send(Method::GET, "/v1/whoami", &(), &None, WITHIN).await?;
         let date = answer.headers().get("date").and_then(|date| date.to_str().ok());
@@ -118,7 +122,7 @@ impl Client {
         self.get_within(path, params, WITHIN).await
     }
 
-    /// Reads an object that may take a while to come.
+    /// Like `get`, but with a custom timeout.
     pub async fn get_within<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -172,7 +176,8 @@ impl Client {
         json(self.send(Method::POST, path, &(), &in_json(body)?, WITHIN).await?).await
     }
 
-    /// Asks for a configuration that the nodes have already, which may be large.
+    /// Sends a POST request without a body. Uses the long timeout, because the request activates a stored configuration
+    /// that may be large.
     pub async fn post_params<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -185,7 +190,7 @@ impl Client {
         json(self.send(Method::PUT, path, &(), &in_json(body)?, WITHIN).await?).await
     }
 
-    /// Asks about files, which may be large.
+    /// Sends file contents in a POST request, with the timeout for large files.
     pub async fn post_files<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -196,7 +201,7 @@ impl Client {
         json(self.send(Method::POST, path, params, &payload, FILE_WITHIN).await?).await
     }
 
-    /// Sends a file, which may be large.
+    /// Sends file contents in a PUT request, with the timeout for large files.
     pub async fn put_file<T: DeserializeOwned>(&self, path: &str, bytes: Vec<u8>) -> Result<T> {
         let payload = Some(("application/octet-stream", bytes));
         json(self.send(Method::PUT, path, &(), &payload, FILE_WITHIN).await?).await
@@ -212,8 +217,8 @@ impl Client {
         json(self.send(Method::PUT, path, params, &payload, LARGE_WITHIN).await?).await
     }
 
-    /// Sends one request to the first node that can take it; while nodes are busy, again and again. All of it is
-    /// one change with one id: it applies once.
+    /// Sends a request to the first node that accepts it, and retries while nodes are busy. All attempts carry the same
+    /// change ID, so a change is applied at most once.
     async fn send(
         &self,
         method: Method,
@@ -226,7 +231,8 @@ impl Client {
         let id = changes.then(change_id).transpose()?;
         let query = query(params)?;
         let (mut failed, patience) = (Failed::default(), Patience::new());
-        // One that was removed from the cluster knows old things only: it is heard if no other answers.
+        // A node that was removed from the cluster has stale state. Its response is used only if no other node
+        // responds.
         let (mut servers, mut removed) = (self.in_order(), None);
         let mut is_last_resort = false;
         loop {
@@ -252,13 +258,14 @@ impl Client {
                 };
                 let pause = retry_after(answer.headers());
                 let (status, body) = refusal(server, answer).await;
-                // This caller asks too often: it would at the next node, too.
+                // The caller is rate limited, and the next node would limit the caller too.
                 let is_caller = body.code == ErrorCode::TooManyRequests;
                 match (status, pause) {
                     (429 | 503, Some(pause)) => {
                         busy = busy.filter(|(_, least)| *least <= pause).or(Some((server, pause)));
                     }
-                    // Such a node may be the one that is cut off; what was sent cannot apply twice.
+                    // This node may be partitioned, so try the next node. The change ID prevents applying the change
+                    // twice.
                     (503 | 504, _) => {}
                     _ => return Err(CtlError::Refused { status, body }),
                 }
@@ -279,7 +286,7 @@ impl Client {
         }
     }
 
-    /// The nodes, beginning with the one that answered last.
+    /// Returns the servers in the order to try, starting with the server that responded last.
     fn in_order(&self) -> Vec<&String> {
         let (before, from) = self.servers.split_at(self.first.load(Ordering::Relaxed));
         from.iter().chain(before).collect()
@@ -307,15 +314,15 @@ impl Client {
     }
 }
 
-/// An id for one change: requests that overlap must not be taken for repeats of each other, and nodes of released
-/// versions tell those of one sender by rising numbers alone.
+/// Generates a random ID for one change. Released nodes detect a client's duplicates only by increasing sequence
+/// numbers, so concurrent changes need separate IDs or they would be mistaken for retries.
 fn change_id() -> Result<u128> {
     let mut id = [0; 16];
     random(&mut id).map_err(|error| CtlError::File(error.to_string()))?;
     Ok(u128::from_be_bytes(id))
 }
 
-/// What came of asking one node after the other.
+/// The failures collected while trying the nodes in turn.
 #[derive(Default)]
 struct Failed {
     tried: Vec<(String, ConnectError)>,
@@ -323,7 +330,8 @@ struct Failed {
 }
 
 impl Failed {
-    /// A node could not do it. That a change may have been made outlives every later "nothing was changed".
+    /// Records an error response. An earlier "unknown outcome" is kept, because the change may have been applied
+    /// despite later refusals.
     fn refuse(&mut self, status: u16, body: ErrorBody) {
         if self.refused.as_ref().is_none_or(|(before, _)| *before != UNKNOWN) {
             self.refused = Some((status, body));
@@ -354,7 +362,7 @@ fn is_of_removed(answer: &Response) -> bool {
     answer.headers().contains_key(REMOVED_HEADER)
 }
 
-/// What a node said that did not do it.
+/// Returns the HTTP status and error body of an unsuccessful response.
 async fn refusal(server: &str, answer: Response) -> (u16, ErrorBody) {
     let status = answer.status().as_u16();
     let text = answer.text().await.unwrap_or_default();
@@ -364,7 +372,7 @@ async fn refusal(server: &str, answer: Response) -> (u16, ErrorBody) {
     (status, body)
 }
 
-/// Parameters as pairs; fields without a value are left out.
+/// Converts `params` to query string pairs, omitting null fields.
 fn query(params: &impl Serialize) -> Result<Vec<(String, String)>> {
     let value = serde_json::to_value(params).map_err(|e| CtlError::Answer(e.to_string()))?;
     let text = |value: &serde_json::Value| match value {
@@ -381,7 +389,7 @@ fn query(params: &impl Serialize) -> Result<Vec<(String, String)>> {
     })
 }
 
-/// The address of a path on a server; each segment of the path is escaped.
+/// Builds the URL of `path` on `server`, escaping each path segment.
 fn url(server: &str, path: &str, query: &[(String, String)]) -> Result<Url> {
     let mut url = Url::parse(server).map_err(|e| CtlError::Context(format!("{server}: {e}")))?;
     if let Ok(mut segments) = url.path_segments_mut() {
@@ -402,7 +410,7 @@ async fn json<T: DeserializeOwned>(answer: Response) -> Result<T> {
     })
 }
 
-/// Why a node could not be asked, in a line.
+/// Classifies a transport error as a TLS error, a timeout or another failure.
 fn why(error: &reqwest::Error) -> ConnectError {
     match tls_trouble(error) {
         Some(trouble) => ConnectError::Tls(trouble),
@@ -411,7 +419,7 @@ fn why(error: &reqwest::Error) -> ConnectError {
     }
 }
 
-/// An error and what caused it, the innermost last.
+/// Returns the message of the innermost source of `error`.
 fn chain(error: &dyn std::error::Error) -> String {
     let mut innermost = error;
     while let Some(source) = innermost.source() {

@@ -1,6 +1,7 @@
-//! Lists of commands.
+//! The macro that declares a group of subcommands.
 
-/// The commands of a topic: a row each, with the type that has its arguments, its help and its `run`.
+/// Declares a subcommand enum and its `run` dispatcher. Each variant wraps a type that provides the command's
+/// arguments, help and `run` method.
 macro_rules! commands {
     ($(#[$of:meta])* $vis:vis enum $topic:ident { $($(#[$row:meta])* $name:ident($args:ty),)+ }) => {
         $(#[$of])*

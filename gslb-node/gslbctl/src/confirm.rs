@@ -1,4 +1,4 @@
-//! The question on a terminal before a change that clients may feel at once.
+//! The confirmation prompt before a change that may affect clients immediately.
 
 use crate::{CtlError, Result};
 use std::fmt::Display;

@@ -1,4 +1,4 @@
-//! The context file: which cluster, and by which certificate or token.
+//! The context file, which selects the cluster and the certificate or token to authenticate with.
 
 use crate::{CtlError, Result};
 use gslb_identity::{Validity, create_new, create_private_folder};
@@ -11,10 +11,10 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-/// The name of the context file in a cluster's folder.
+/// The name of the context file in a cluster directory.
 pub const FILE_NAME: &str = "ctl.toml";
 
-/// Stands above the fields of a file that `gslbctl` writes.
+/// The header comment of the context files that `gslbctl` writes.
 const HEAD: &str = "\
 # Context file of gslbctl. `servers` are tried in order. Log in with `certificate` and `key`, or with
 # the bearer token in the file `token`, for which GSLBCTL_TOKEN can stand in.
@@ -41,7 +41,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Makes the context of an operator in the folder of their certificate; it names no node yet.
+    /// Creates an operator's context file in the directory that holds their certificate. The new context lists no
+    /// servers.
     pub fn create(dir: &Path) -> Result<Self> {
         let who = if dir.join("user.pem").exists() { "user" } else { "admin" };
         let own = |ending: &str| Some(PathBuf::from(format!("{who}.{ending}")));
@@ -56,7 +57,7 @@ impl Context {
         Ok(context)
     }
 
-    /// Makes the folder of a bearer token: the token (0600), the authority's certificate, a context.
+    /// Creates the directory for a bearer token, with the token (mode 0600), the CA certificate and a context file.
     pub fn for_token(&self, out: &Path, token: &str) -> Result<()> {
         let fault = |path: &Path, error: std::io::Error| {
             CtlError::File(format!("cannot write {}: {error}", path.display()))
@@ -65,7 +66,7 @@ impl Context {
         let ca = self.resolve(&self.fields.ca);
         let known = fs::read(&ca).map_err(|error| self.fault("ca", &ca, error))?;
         let path = out.join("token");
-        // Never over another one, which could not be shown again.
+        // Never overwrite an existing token, because it could not be recovered.
         let file = create_new(&path, 0o600);
         let written = file.and_then(|mut file| writeln!(file, "{token}"));
         written.map_err(|error| fault(&path, error))?;
@@ -80,7 +81,7 @@ impl Context {
         Self { path: out.join(FILE_NAME), fields }.save()
     }
 
-    /// The file that is meant: the one given, else the one of this user.
+    /// Returns the path of the context file: `given` if set, and otherwise the default path of the current user.
     pub fn find(given: Option<&Path>) -> Result<PathBuf> {
         if let Some(path) = given {
             return Ok(path.to_path_buf());
@@ -124,19 +125,19 @@ impl Context {
         Ok(Self { path: path.to_path_buf(), fields })
     }
 
-    /// The same context with one of its nodes only.
+    /// Returns a copy of the context that lists only `server`.
     pub(super) fn only(&self, server: &str) -> Self {
         let fields = Fields { servers: vec![server.to_owned()], ..self.fields.clone() };
         Self { path: self.path.clone(), fields }
     }
 
-    /// The same nodes for somebody who is not known yet.
+    /// Returns a copy of the context without credentials, for users who have not signed in yet.
     pub(super) fn without_identity(&self) -> Self {
         let fields = Fields { certificate: None, key: None, token: None, ..self.fields.clone() };
         Self { path: self.path.clone(), fields }
     }
 
-    /// The bearer token that is sent along, if the context names one. Pipelines have it in a variable instead of the file.
+    /// Returns the bearer token, if the context uses one. `GSLBCTL_TOKEN` overrides the token file, for CI pipelines.
     pub(super) fn token(&self) -> Result<Option<String>> {
         let Some(path) = &self.fields.token else { return Ok(None) };
         let given = std::env::var("GSLBCTL_TOKEN").unwrap_or_default();
@@ -148,7 +149,7 @@ impl Context {
         Ok(Some(text.trim().to_owned()))
     }
 
-    /// Adds the API of a node, `HOST:PORT`, and writes the file.
+    /// Adds a node's API address (`HOST:PORT`) and saves the file.
     pub fn add_server(&mut self, api: &str) -> Result<()> {
         let server = format!("https://{api}");
         if !self.fields.servers.contains(&server) {
@@ -158,7 +159,8 @@ impl Context {
         Ok(())
     }
 
-    /// Drops the API of a node that leaves the cluster, and writes the file; adds the `others` if none of them is listed.
+    /// Removes the API address of a node that leaves the cluster, and saves the file. If none of `others` is listed,
+    /// adds them all.
     pub(super) fn drop_server(&mut self, api: &str, others: &[String]) -> Result<()> {
         let server = format!("https://{api}");
         if !self.fields.servers.contains(&server) {
@@ -172,13 +174,13 @@ impl Context {
         self.save()
     }
 
-    /// The authorities by which the nodes are known, as PEM.
+    /// Returns the CA certificates that verify the nodes, as PEM.
     pub(super) fn authorities(&self) -> Result<String> {
         let path = self.resolve(&self.fields.ca);
         fs::read_to_string(&path).map_err(|error| self.fault("ca", &path, error))
     }
 
-    /// The nodes to ask, first to last.
+    /// Returns the URLs of the nodes, in the order in which they are tried.
     pub fn servers(&self) -> &[String] {
         &self.fields.servers
     }
@@ -187,15 +189,15 @@ impl Context {
         &self.path
     }
 
-    /// The folder of the file: the cluster's, or that of one user.
+    /// Returns the directory of the context file, which is the cluster directory or a user's directory.
     pub(super) fn folder(&self) -> PathBuf {
         self.path.parent().map_or_else(PathBuf::new, Path::to_path_buf)
     }
 
-    /// TLS settings by which the nodes know the operator, and the operator the nodes.
+    /// Builds the TLS configuration that verifies the nodes and presents the operator's certificate, if there is one.
     pub fn tls(&self) -> Result<ClientConfig> {
         let mut roots = RootCertStore::empty();
-        // Two while one authority takes over from another.
+        // The file has two CA certificates during a CA rotation.
         for ca in self.certificates("ca", &self.fields.ca)? {
             roots.add(ca).map_err(|e| self.fault("ca", &self.resolve(&self.fields.ca), e))?;
         }
@@ -216,14 +218,14 @@ impl Context {
         })
     }
 
-    /// When the operator's certificate and the authorities are valid; with a token, only these.
+    /// Returns the validity periods of the CA certificates and, unless a token is used, of the operator's certificate.
     pub(super) fn validity(&self) -> Result<Validity> {
         let own = self.fields.certificate.as_ref();
         let own = own.map(|path| self.certificates("certificate", path)).transpose()?;
         Ok(Validity::of(&own.unwrap_or_default(), &self.certificates("ca", &self.fields.ca)?)?)
     }
 
-    /// All certificates of a file; there must be one.
+    /// Reads all certificates from a PEM file. Fails if the file contains none.
     fn certificates(&self, field: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>> {
         let path = self.resolve(path);
         let all = CertificateDer::pem_file_iter(&path).and_then(Iterator::collect);
@@ -251,14 +253,14 @@ impl Context {
             CtlError::File(format!("cannot write the context file {shown}: {error}"))
         };
         let text = toml::to_string(&self.fields).map_err(|error| fault(&error))?;
-        // Renamed into place, so that a reader never sees a part of it.
+        // Write a temporary file and rename it, so that readers never see a partial file.
         let beside = self.path.with_extension("toml.tmp");
         fs::write(&beside, format!("{HEAD}{text}")).map_err(|error| fault(&error))?;
         fs::rename(&beside, &self.path).map_err(|error| fault(&error))
     }
 }
 
-/// Whether a text is `https://HOST:PORT` and no more.
+/// Returns whether `text` is a URL of the form `https://HOST:PORT`, without path or query.
 fn is_server(text: &str) -> bool {
     let Ok(url) = reqwest::Url::parse(text) else { return false };
     url.scheme() == "https" && url.has_host() && url.path() == "/" && url.query().is_none()
@@ -346,7 +348,7 @@ mod tests {
         context.drop_server(&four, &[]).unwrap();
         context.drop_server("10.0.0.1:8053", &[two.clone(), three.clone()]).unwrap();
         assert_eq!(context.servers(), [format!("https://{two}")]);
-        // The last one that is a node, and one that nobody knows any more.
+        // Drop the last current node while a stale server is still listed: the other nodes are added.
         context.add_server(&three).unwrap();
         context.drop_server(&two, std::slice::from_ref(&four)).unwrap();
         let read = Context::load(context.path()).unwrap();

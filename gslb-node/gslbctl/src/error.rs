@@ -1,4 +1,4 @@
-//! Why a command failed, and with which exit code.
+//! The errors of `gslbctl` commands, and their exit codes.
 
 use crate::print::dated;
 use gslb_api::{ErrorBody, ErrorCode};
@@ -9,39 +9,39 @@ use gslb_model::limits::FAULTS_MAX;
 use gslb_state::Revision;
 use std::fmt;
 
-/// The advice after a committed change that the nodes do not serve.
+/// The recovery advice for a committed change that the nodes do not serve.
 pub(crate) const WAY_BACK: &str = "If it kills a node twice, that node restarts without it and gslbctl status \
     reports this. To go back: gslbctl undo for a traffic file, gslbctl dnssec disable ZONE --force for keys, \
     gslbctl geo rollback for GeoIP files";
 
-/// What a command, or a part of it, comes to.
+/// The result type of `gslbctl` commands.
 pub type Result<T, E = CtlError> = std::result::Result<T, E>;
 
 #[derive(Debug)]
 pub enum CtlError {
-    /// What was typed cannot be meant.
+    /// The arguments are invalid.
     Usage(String),
-    /// The context file, or what it names, cannot be used.
+    /// The context file, or a file that it refers to, cannot be used.
     Context(String),
-    /// A file of this machine cannot be read or written.
+    /// A local file cannot be read or written.
     File(String),
-    /// A traffic file is wrong; nothing was sent.
+    /// A traffic file is invalid; nothing was sent.
     Faults(Vec<Fault>),
-    /// No node could be reached: each with why not.
+    /// No node could be reached. Holds each server with its connection error.
     Unreachable(Vec<(String, ConnectError)>),
     /// A change is committed, but no node answered until the wait for it timed out.
     Unconfirmed { revision: Revision, cause: Box<Self> },
-    /// A node refused, or could not do it.
+    /// A node refused the request or failed to carry it out.
     Refused { status: u16, body: ErrorBody },
-    /// A node said something that this version does not understand.
+    /// A node sent a response that this version cannot use.
     Answer(String),
-    /// Identities could not be made or read.
+    /// A certificate or key could not be created or read.
     Identity(IdentityError),
-    /// Whoever was asked did not want it.
+    /// The user declined the confirmation prompt.
     Declined,
-    /// It was printed already; only the exit code is left to give.
+    /// The failure has already been printed; only the exit code remains to be set.
     Told,
-    /// Another program did it, said what was wrong, and ended with this exit code.
+    /// A child process ran the command, printed its own error, and exited with this code.
     Ended(u8),
 }
 
@@ -79,17 +79,17 @@ impl CtlError {
         }
     }
 
-    /// Whether a node said that there is no such thing.
+    /// Returns whether a node responded with "not found".
     pub(super) fn is_not_found(&self) -> bool {
         matches!(self, Self::Refused { status: 404, body } if body.code == ErrorCode::NotFound)
     }
 
-    /// Returns whether a node that is dying or starting causes this error.
+    /// Returns whether the error is typical of a node that is crashing or starting, so that a retry may succeed.
     pub(crate) fn is_temporary(&self) -> bool {
         matches!(self, Self::Unreachable(_) | Self::Refused { status: 503, .. })
     }
 
-    /// Why nothing new comes, in a few words.
+    /// Returns a one-line summary of the error.
     pub(super) fn in_short(&self) -> String {
         if let Self::Unreachable(tried) = self {
             let mut why: Vec<String> = tried.iter().map(|(_, why)| why.to_string()).collect();
@@ -99,7 +99,7 @@ impl CtlError {
         self.to_string().lines().next().unwrap_or_default().to_owned()
     }
 
-    /// The error as the API would say it.
+    /// Converts the error to the API's JSON error format.
     pub fn body(&self) -> ErrorBody {
         let code = match self {
             Self::Usage(_) => ErrorCode::Usage,
@@ -124,7 +124,7 @@ impl CtlError {
     }
 }
 
-/// How many faults kept a file from being sent.
+/// Formats the number of errors that prevented a file from being sent.
 fn count(faults: usize) -> String {
     match faults {
         1 => "1 fault; nothing was changed".to_owned(),

@@ -7,7 +7,7 @@ use std::path::Path;
 /// Reads a file of at most `max_bytes`. A larger regular file is not read at all.
 ///
 /// # Errors
-/// [`ErrorKind::FileTooLarge`] beyond the limit.
+/// Returns [`ErrorKind::FileTooLarge`] if the file exceeds the limit.
 pub(crate) fn read_file(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
     let file = File::open(path)?;
     if file.metadata()?.len() > max_bytes {

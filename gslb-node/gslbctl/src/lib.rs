@@ -1,4 +1,4 @@
-//! `gslbctl`: the command line for operators.
+//! `gslbctl`, the command-line client for operators.
 //!
 //! ```text
 //! cli (what was typed) --> one file for each command --> client (any node, the next if it is silent)
@@ -8,12 +8,13 @@
 //!                                            +--> print: tables for people, JSON for programs
 //! ```
 //!
-//! A new command is a file with its arguments, its help and its `run`, and a row where its topic lists its commands.
+//! To add a command, create a file with its arguments, its help text and its `run` method, and add a variant to the
+//! `commands!` list of its group.
 //!
-//! Exit codes: 0 done; 1 failed; 2 wrong usage or context. What is asked for goes to standard output,
-//! what went wrong to standard error, in JSON too if `--json` is given.
+//! Exit codes: 0 for success, 1 for failure, 2 for invalid usage or context. Results go to standard output and errors
+//! to standard error; both are JSON if `--json` is given.
 //!
-//! Nothing of a node is in here, and nothing of Linux: what differs by system stands behind `cfg`.
+//! This crate contains no daemon code and does not require Linux. Platform-specific code is behind `cfg` attributes.
 
 #[macro_use]
 mod commands;

@@ -1,4 +1,4 @@
-//! Queries and answers as `compare` and `replay` need them, read by the nodes' own code.
+//! Builds DNS queries and parses answers for `compare` and `replay`, using the nodes' own wire format code.
 
 use geo::Prefix;
 use gslb_data_path::wire::code::{option, rcode, rtype};
@@ -9,7 +9,7 @@ use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, RecordRef};
 use std::net::IpAddr;
 
-/// A query with EDNS, and a client subnet if there is one (RFC 7871 6).
+/// Builds a query with EDNS, and with an ECS option (RFC 7871 6) if `subnet` is set.
 pub(crate) fn query(id: u16, name: &DnsName, qtype: u16, subnet: Option<Prefix>) -> Vec<u8> {
     let mut message = records::request(id, 0, name, qtype);
     if let Some(additionals) = message.get_mut(header::LENGTH - 1) {
@@ -28,7 +28,7 @@ pub(crate) fn query(id: u16, name: &DnsName, qtype: u16, subnet: Option<Prefix>)
     message
 }
 
-/// The data of a message's client subnet option.
+/// Returns the data of a message's ECS option, if it has one.
 pub(crate) fn subnet_option(message: &[u8]) -> Option<&[u8]> {
     let found = LastOpt::of(message)?.options(message).find(|(code, _)| *code == option::SUBNET);
     found.map(|(_, data)| data)
@@ -38,10 +38,10 @@ pub(crate) fn subnet_option(message: &[u8]) -> Option<&[u8]> {
 pub(crate) struct Answer {
     pub(crate) code: u16,
     pub(crate) is_authoritative: bool,
-    /// The answer section; of a referral, its NS records.
+    /// The answer section, or the NS records if the response is a referral.
     pub(crate) records: Vec<Record>,
     pub(crate) is_referral: bool,
-    /// For how wide a client subnet it holds; none: the server does not say.
+    /// The ECS scope prefix length. `None` if the response has no ECS option.
     pub(crate) scope: Option<u8>,
 }
 
@@ -50,7 +50,7 @@ pub(crate) struct Record {
     pub(crate) owner: DnsName,
     pub(crate) rtype: u16,
     pub(crate) ttl: u32,
-    /// As in a zone file, with names in lower case.
+    /// The RDATA in zone file format, with names in lower case.
     pub(crate) data: String,
 }
 
@@ -65,7 +65,7 @@ impl Record {
 }
 
 impl Answer {
-    /// None: it is malformed.
+    /// Parses a DNS response. Returns `None` if the message is malformed.
     pub(crate) fn read(message: &[u8]) -> Option<Self> {
         let [_, _, flags, code] = *message.first_chunk()?;
         let mut reader = records::Reader::new(message)?;
@@ -100,7 +100,7 @@ pub(crate) fn code_word(code: u16) -> String {
     words.get(usize::from(code)).map_or_else(|| format!("RCODE{code}"), |word| (*word).to_owned())
 }
 
-/// What an answer without records says.
+/// Describes an answer that has no records: "no records" for NOERROR, and otherwise the name of the RCODE.
 pub(crate) fn without_records(code: u16) -> String {
     if code == rcode::NOERROR { "no records".to_owned() } else { code_word(code) }
 }

@@ -1,4 +1,4 @@
-//! Reading: how current the data must be, and how current it was.
+//! The `--consistency` option of read commands, and the staleness note under their output.
 
 use crate::print::{Output, Tone, span};
 use clap::{Args, ValueEnum};
@@ -14,9 +14,9 @@ pub(crate) struct Read {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum ReadFrom {
-    /// What the asked node has, at once and always: as old as the answer says.
+    /// Read the contacted node's own state; always available, but may be stale.
     Local,
-    /// With all that was accepted before the request; fails without a quorum.
+    /// Include every change accepted before the request; fails without a quorum.
     Linearizable,
 }
 
@@ -30,10 +30,11 @@ impl Read {
     }
 }
 
-/// What is older is told as such, ms.
+/// The age, in ms, above which a result is reported as stale.
 const OLD_MS: u64 = 10_000;
 
-/// Tells under an answer which state it was read from, if that is wanted, and else only if it is old.
+/// Prints a warning below a result if the result is stale. With `--wide`, always prints the result's revision and age
+/// instead.
 pub(crate) fn tell_age(o: Output, revision: Revision, read: &ReadLabel) {
     let is_old = read.age_ms.is_none_or(|age| age > OLD_MS);
     match read.consistency {

@@ -1,4 +1,4 @@
-//! `gslbctl rule`: safety rules.
+//! The `gslbctl rule` commands, which manage safety rules.
 
 use crate::change::{Expect, Preview};
 use crate::print::{Table, utc};
@@ -51,11 +51,11 @@ Examples:
     --reason \"nobody here\"
   gslbctl rule add slowly 'max-weight-step 20' --reason \"INC-12\"")]
 pub struct Add {
-    /// Its name.
+    /// The rule's name.
     name: String,
     /// The rule, in quotes; see below.
     rule: String,
-    /// Reason, shown to whoever is refused.
+    /// Reason, shown to users whose changes the rule refuses.
     #[arg(long)]
     reason: String,
     #[command(flatten)]
@@ -80,7 +80,7 @@ impl Add {
     after_help = "Examples:\n  gslbctl rule remove weekend --reason \"INC-13\""
 )]
 pub struct Remove {
-    /// Its name.
+    /// The rule's name.
     name: String,
     /// Reason, for the audit trail.
     #[arg(long)]
@@ -125,7 +125,8 @@ impl List {
     }
 }
 
-/// The moments of a freeze that was typed as dates, in ms since 1970 as the API takes them.
+/// Converts the dates of a one-time freeze to ms since the Unix epoch, as the API expects. Other rules are returned
+/// unchanged.
 fn typed(rule: &str) -> Result<String> {
     let (word, rest) = rule.trim().split_once(' ').unwrap_or((rule, ""));
     let once = rest.split_once('/').filter(|_| word.eq_ignore_ascii_case("freeze"));
@@ -145,7 +146,7 @@ fn typed(rule: &str) -> Result<String> {
     Ok(format!("freeze {}/{}", ms(from)?, ms(until)?))
 }
 
-/// A rule for people: the moments of a freeze in UTC.
+/// Formats a rule for display, with the times of a one-time freeze in UTC.
 fn shown(rule: &str) -> String {
     let once = rule.strip_prefix("freeze ").and_then(|rest| rest.split_once('/'));
     let moments = once.and_then(|(from, until)| Some((from.parse().ok()?, until.parse().ok()?)));

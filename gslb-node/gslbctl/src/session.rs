@@ -1,4 +1,4 @@
-//! One run of `gslbctl`: which cluster is meant, who asks, and how it prints.
+//! The state of one `gslbctl` run: the selected context and the output settings.
 
 use crate::Result;
 use crate::client::Client;
@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 pub struct Session {
     pub context: Option<PathBuf>,
     pub output: Output,
-    /// All that was typed, the program's name first.
+    /// The command-line arguments, starting with the binary name.
     pub typed: Vec<OsString>,
-    /// What restores a backup here; none: the program `gslb-node` does it.
+    /// The function that restores a backup in this process. If `None`, the `gslb-node` binary is run instead.
     pub restore: Option<Restore>,
 }
 
@@ -32,18 +32,18 @@ impl Session {
         Ok((context, client))
     }
 
-    /// The client of the context that was named; without one, of that in the cluster's folder.
+    /// Returns a client for the context given with `--context`, or else for the context in the cluster directory `dir`.
     pub(crate) fn client_in(&self, dir: &Path) -> Result<Client> {
         if self.context.is_some() { self.client() } else { self.in_folder(dir).client() }
     }
 
-    /// The same with the context file of a cluster's folder.
+    /// Returns a session that uses the context file in the cluster directory `dir`.
     pub(crate) fn in_folder(&self, dir: &Path) -> Self {
         let context = Some(dir.join(FILE_NAME));
         Self { context, output: self.output, typed: Vec::new(), restore: None }
     }
 
-    /// The cluster's folder: the one given, else that of the context file.
+    /// Returns the cluster directory: `dir` if given, and otherwise the directory of the context file.
     pub(crate) fn folder(&self, dir: Option<PathBuf>) -> Result<PathBuf> {
         if let Some(dir) = dir {
             return Ok(dir);

@@ -1,4 +1,4 @@
-//! `gslbctl completions`, `man` and `api`.
+//! The `gslbctl completions`, `man` and `api` commands.
 
 use crate::cli::Cli;
 use crate::{CtlError, Result, Session};
@@ -18,7 +18,7 @@ pub struct Api;
 
 impl Api {
     pub(crate) async fn run(self, _: &Session) -> Result<()> {
-        // A reader that has gone away, such as `head`, is no fault.
+        // A closed pipe, as with `head`, is not an error.
         let _ = std::io::stdout().lock().write_all(gslb_api::OPENAPI.as_bytes());
         Ok(())
     }
@@ -44,11 +44,11 @@ impl Completions {
     }
 }
 
-/// Write man pages into a folder.
+/// Write man pages into a directory.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  gslbctl man /usr/local/share/man/man1")]
 pub struct Man {
-    /// The folder.
+    /// The output directory.
     dir: PathBuf,
 }
 

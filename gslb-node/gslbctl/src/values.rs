@@ -1,11 +1,11 @@
-//! Values that people type, as every version of the nodes reads them.
+//! Parsers that normalize command-line values to a form that nodes of every version accept.
 
 use gslb_model::document::units::{format_ms, parse_ms};
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::str::FromStr;
 
-/// Where other nodes or operators reach a node.
+/// Validates the `HOST:PORT` address at which other nodes or operators reach a node.
 pub(super) fn host_port(text: &str) -> Result<String, String> {
     let text = text.trim();
     let (host, port) = text.rsplit_once(':').unwrap_or((text, ""));
@@ -17,7 +17,7 @@ pub(super) fn host_port(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// A duration, as every version of the nodes reads it.
+/// Parses a positive duration, and returns it in the form that nodes of every version accept.
 pub(super) fn duration(text: &str) -> Result<String, String> {
     match parse_ms(text) {
         Ok(0) => Err("expected a duration above 0, such as 90s, 30m or 2h".to_owned()),
@@ -26,7 +26,8 @@ pub(super) fn duration(text: &str) -> Result<String, String> {
     }
 }
 
-/// A value as every version of the nodes reads it. What this version does not know is left to the nodes.
+/// Returns a value in the canonical form that nodes of every version accept. A value that this version cannot parse is
+/// passed on unchanged, for the nodes to validate.
 pub(super) fn canonical<T: FromStr + Display>(text: &str) -> Result<String, Infallible> {
     let known = text.trim().parse().map(|value: T| value.to_string());
     Ok(known.unwrap_or_else(|_| text.to_owned()))

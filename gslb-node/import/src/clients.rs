@@ -9,7 +9,7 @@ static CONTINENTS: LazyLock<HashMap<Country, Continent>> = LazyLock::new(|| {
     geo::country::all().iter().filter_map(|of| of.country.zip(of.continent)).collect()
 });
 
-/// A network takes precedence over an AS, and an AS over a place.
+/// A group of clients that a rule matches. A network takes precedence over an AS, and an AS over a location.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Clients {
     Place(Selector),
@@ -20,7 +20,8 @@ pub(crate) enum Clients {
 impl Clients {
     pub(crate) const ALL: Self = Self::Place(Selector::Anywhere);
 
-    /// An address or a prefix; bits past the length are ignored. A /0 is a network like any other.
+    /// Parses an address or a prefix, ignoring bits beyond the prefix length. A /0 prefix is treated like any other
+    /// network.
     pub(crate) fn network(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let prefix = match (text.parse::<Prefix>(), text.parse()) {
@@ -34,7 +35,8 @@ impl Clients {
         }
     }
 
-    /// The same for sources in which a /0 is the default rule, and so does not go before places.
+    /// Like `network`, but maps a /0 prefix to all clients. This is for source formats in which /0 is the default rule
+    /// and must not take precedence over locations.
     pub(crate) fn network_or_all(text: &str) -> Result<Self, String> {
         Ok(match Self::network(text)? {
             Self::Network(prefix) if prefix.length() == 0 => Self::ALL,
@@ -42,7 +44,7 @@ impl Clients {
         })
     }
 
-    /// The location data that all of them share.
+    /// Returns the location data that all clients in this group have in common.
     pub(crate) fn place(&self) -> Place {
         let of = |country: &Country| Place {
             continent: CONTINENTS.get(country).copied(),
@@ -65,7 +67,8 @@ impl Clients {
         }
     }
 
-    /// The enclosing place. A city has none: its subdivision is not known here.
+    /// Returns the location that encloses this location. Returns `None` for networks, for AS numbers, and for a city,
+    /// whose subdivision is not known here.
     pub(crate) fn wider(&self) -> Option<Self> {
         match self {
             Self::Place(Selector::City(..)) | Self::Asn(_) | Self::Network(_) => None,
@@ -73,7 +76,7 @@ impl Clients {
         }
     }
 
-    /// These clients and every group that they are known to be a part of, the narrowest first.
+    /// Returns this group of clients followed by every group that is known to contain it, narrowest first.
     pub(crate) fn and_wider(&self) -> impl Iterator<Item = Self> {
         std::iter::successors(Some(self.clone()), |clients| match clients {
             Self::Network(prefix) if prefix.length() > 1 => {
@@ -93,7 +96,7 @@ impl Clients {
         })
     }
 
-    /// A name for the region that serves them.
+    /// Returns a name for the region that serves these clients.
     pub(crate) fn label(&self) -> String {
         match self {
             Self::Place(Selector::Anywhere) => "default".to_owned(),

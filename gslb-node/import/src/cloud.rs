@@ -1,4 +1,5 @@
-//! Where the regions of clouds and hosting providers are: the centre of their metro area, not a building.
+//! Locations of the regions of cloud and hosting providers. Each location is the centre of a metro area, not a
+//! building.
 
 use crate::write::slug;
 use geo::Point;
@@ -16,7 +17,7 @@ pub struct CloudRegion {
 static ALL: LazyLock<Vec<CloudRegion>> =
     LazyLock::new(|| include_str!("../data/regions.csv").lines().filter_map(row).collect());
 
-/// Operators name their sites after the nearest airport.
+/// Airport codes with their cities. Operators often name their sites after the nearest airport.
 const AIRPORTS: &str = "ams Amsterdam,arn Stockholm,atl Atlanta,bom Mumbai,cdg Paris,cpt Cape Town,den Denver,dfw Dallas,\
     dub Dublin,dxb Dubai,ewr New York,fra Frankfurt,gru São Paulo,hel Helsinki,hkg Hong Kong,iad Ashburn,icn Seoul,\
     jfk New York,jnb Johannesburg,kix Osaka,lax Los Angeles,lhr London,lon London,mad Madrid,mel Melbourne,mia Miami,\
@@ -34,9 +35,9 @@ pub fn all() -> &'static [CloudRegion] {
     &ALL
 }
 
-/// The region that a name stands for: `eu-central-1`, `West Europe`, `equinix:fr`, `Frankfurt` or `fra`.
+/// Looks up a cloud region by a name such as `eu-central-1`, `West Europe`, `equinix:fr`, `Frankfurt` or `fra`.
 ///
-/// Codes of two letters need their provider, as they look like countries.
+/// Two-letter region codes must be prefixed with their provider, because they look like country codes.
 pub fn find(name: &str) -> Option<&'static CloudRegion> {
     static KEYS: LazyLock<Vec<[String; 3]>> = LazyLock::new(|| {
         let keys = |of: &CloudRegion| {

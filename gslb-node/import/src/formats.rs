@@ -1,15 +1,15 @@
-//! The formats that can be imported, a row each.
+//! The table of formats that can be imported.
 
 use crate::{Draft, Imported, Input};
 use gslb_model::{Fault, Faults};
 
 #[derive(Debug)]
 pub struct Format {
-    /// As it is typed.
+    /// Name of the format on the command line.
     pub word: &'static str,
-    /// The program or service, as its makers spell it.
+    /// Name of the product or service, as its vendor spells it.
     pub product: &'static str,
-    /// Which files to give, for the help text.
+    /// Description of the input files, for the help text.
     pub files: &'static str,
     read: fn(&Input<'_>, &mut Draft) -> Result<(), Fault>,
 }

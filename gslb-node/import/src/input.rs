@@ -1,4 +1,4 @@
-//! What an import is given: files, and what the operator says beside them.
+//! The input of an import: files, and the options that the operator specified.
 
 use crate::draft::Endpoint;
 use gslb_model::document::input::text_of;
@@ -6,25 +6,26 @@ use gslb_model::{DnsName, Fault, Target};
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// How deep folders are searched; a link may lead back to its own folder.
+/// Maximum depth of the directory search. A symbolic link may point back to its own directory.
 const FOLDER_DEPTH_MAX: usize = 8;
 
-/// The file system, as far as an import needs it. Paths are separated by `/`.
+/// The file system operations that an import needs. Path components are separated by `/`.
 pub trait Files {
     fn read(&self, path: &str) -> Result<Vec<u8>, String>;
-    /// The paths of what a folder holds, sorted and without hidden files; `None` if it is not a folder.
+    /// Returns the sorted paths of the entries of a directory, without hidden files. Returns `None` if the path is not
+    /// a directory.
     fn list(&self, folder: &str) -> Option<Vec<String>>;
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// For sources that do not say which zone a name is in.
+    /// Zones to use for sources that do not specify the zone of a name.
     pub zones: Vec<DnsName>,
-    /// They replace the NS records at the apex of every zone.
+    /// Name servers that replace the NS records at the apex of every zone.
     pub name_servers: Vec<NameServer>,
 }
 
-/// `ns1.example.com`, or `ns1.example.com=192.0.2.53,2001:db8::53`.
+/// A name server, written as `ns1.example.com` or `ns1.example.com=192.0.2.53,2001:db8::53`.
 #[derive(Clone, Debug)]
 pub struct NameServer {
     pub name: DnsName,
@@ -46,13 +47,13 @@ impl FromStr for NameServer {
 }
 
 pub struct Input<'a> {
-    /// Files and folders, as they were typed.
+    /// Paths of files and directories, as given on the command line.
     pub paths: &'a [String],
     pub files: &'a dyn Files,
     pub options: Options,
 }
 
-/// A file, decoded.
+/// The path and decoded text of a file.
 #[derive(Clone, Debug)]
 pub struct Text {
     pub path: String,
@@ -65,7 +66,8 @@ impl Input<'_> {
         Ok(Text { path: path.to_owned(), text: text_of(bytes) })
     }
 
-    /// Every file that was named, and in named folders those with one of these endings.
+    /// Reads every file that was specified, and every file in the specified directories whose name ends in one of
+    /// `suffixes`.
     pub fn texts(&self, endings: &[&str]) -> Result<Vec<Text>, Fault> {
         let mut paths = Vec::new();
         for path in self.paths {
@@ -95,7 +97,7 @@ impl Input<'_> {
 }
 
 impl Text {
-    /// Why the file cannot be read; `line` counts from 1.
+    /// Builds an error for this file. `line` starts at 1.
     pub fn fault(&self, line: Option<usize>, message: impl Into<String>) -> Fault {
         fault_in(&self.path, line, message)
     }
@@ -106,7 +108,7 @@ pub fn fault_in(path: &str, line: Option<usize>, message: impl Into<String>) -> 
     Fault { file: Some(path.to_owned()), line, ..Fault::new("", message) }
 }
 
-/// The path of a file that another one names: relative to that one's folder, unless it is absolute.
+/// Resolves the path `named` relative to the directory of `file`. An absolute path is returned unchanged.
 pub fn beside(file: &str, named: &str) -> String {
     match file.rsplit_once('/') {
         Some((folder, _)) if !named.starts_with('/') => format!("{folder}/{named}"),

@@ -6,8 +6,9 @@
 //!                                         +-- what `apply` would refuse is taken out and reported
 //! ```
 //!
-//! A format is a folder with a `read` function and a row in `formats.rs`. A reader fails only if a file cannot be parsed at
-//! all; anything else that it cannot carry over is a [`Note`]. Nothing here opens a file: bytes come through [`Files`].
+//! Each format is a module with a `read` function and a row in `formats.rs`. A reader fails only if a file cannot be
+//! parsed at all. Anything else that cannot be imported becomes a [`Note`]. This crate opens no files itself and reads
+//! all input through [`Files`].
 
 pub mod cloud;
 pub mod draft;

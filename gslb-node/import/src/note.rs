@@ -1,4 +1,4 @@
-//! What an import guessed or left out, and where that stands in the source.
+//! Notes about objects that an import approximated or left out, with their position in the source.
 
 use serde::Serialize;
 use std::fmt;
@@ -6,9 +6,9 @@ use std::fmt;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct Origin {
     pub file: Option<String>,
-    /// From 1.
+    /// Line number in the file, starting at 1.
     pub line: Option<usize>,
-    /// The object in the words of the source, such as `wide IP www.example.com`.
+    /// Name of the object in the terminology of the source, such as `wide IP www.example.com`.
     pub object: String,
 }
 
@@ -17,7 +17,7 @@ impl Origin {
         Self { file: Some(file.to_owned()), line, object: object.to_string() }
     }
 
-    /// For what stands in no file.
+    /// Builds an origin for an object that has no position in a file.
     pub fn of(object: impl fmt::Display) -> Self {
         Self { object: object.to_string(), ..Self::default() }
     }
@@ -26,9 +26,9 @@ impl Origin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NoteKind {
-    /// It is missing from the result.
+    /// The object is missing from the result.
     LeftOut,
-    /// It is in the result, but may behave differently.
+    /// The object is in the result, but may behave differently.
     Guess,
 }
 
@@ -37,7 +37,8 @@ pub struct Note {
     pub kind: NoteKind,
     #[serde(flatten)]
     pub origin: Origin,
-    /// What and why. Notes with the same text are shown together, so it does not repeat the object.
+    /// Description of the problem and its cause. Notes with the same text are shown together, so the text does not
+    /// repeat the object's name.
     pub text: String,
 }
 

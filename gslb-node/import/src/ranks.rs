@@ -1,14 +1,15 @@
-//! For sources that order single endpoints for each client, where filters order regions.
+//! Converts per-client rankings of individual endpoints into filters, which rank regions.
 //!
-//! Endpoints of a site that every client ranks alike become one region. The filters then say no more than they must:
-//! what a rule leaves open is decided by the wider rules.
+//! Endpoints of a site that every client ranks equally become one region. The filters are kept minimal: a rule omits
+//! any part of the order that the wider rules already produce.
 
 use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
 use geo::{Prefix, Selector};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Each choice of a subnet takes a filter, and a policy has 16 for both address families.
+/// Maximum length of the region order of a subnet. Each choice needs its own filter, and a policy has at most 16
+/// filters for both address families together.
 const SUBNET_CHOICES_MAX: usize = 6;
 
 const SPLIT: &str = "endpoints of one site are preferred differently, so they are in regions of their own \
@@ -17,7 +18,7 @@ const SUBNET_TIES: &str =
     "where a subnet has several equal choices, it prefers the one that other clients prefer";
 const SUBNET_DEPTH: &str = "after their sixth choice, subnets follow the order of other clients";
 
-/// The rank of each candidate, lowest first, by clients.
+/// The rank of each candidate for each client group. Lower ranks are preferred.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ranks(pub(crate) BTreeMap<Clients, Vec<u64>>);
 
@@ -26,7 +27,7 @@ impl Ranks {
         Self(BTreeMap::from([(Clients::ALL, ranks)]))
     }
 
-    /// By the narrowest rule that holds them.
+    /// Returns the ranks from the narrowest rule that matches `clients`.
     pub(crate) fn of(&self, clients: &Clients) -> &[u64] {
         clients.and_wider().find_map(|of| self.0.get(&of)).map_or(&[], Vec::as_slice)
     }
@@ -35,7 +36,8 @@ impl Ranks {
         clients.and_wider().skip(1).find_map(|of| self.0.get_key_value(&of))
     }
 
-    /// Gives a name these endpoints, with weights and filters; returns what is a guess.
+    /// Sets the endpoints, weights and filters of a steered name from these ranks. Returns notes about any inexact
+    /// conversion.
     pub(crate) fn steer(
         &self,
         steered: &mut Steered,
@@ -44,7 +46,7 @@ impl Ranks {
         let column = |at: usize| -> Vec<u64> {
             self.0.values().map(|ranks| ranks.get(at).copied().unwrap_or(0)).collect()
         };
-        // The key begins with the rank for all clients, so the best endpoints keep the name of the site.
+        // The sort key starts with the default rank, so the best endpoints of a site keep the site's name.
         let mut groups: BTreeMap<(Vec<u64>, String), Vec<Endpoint>> = BTreeMap::new();
         for (at, endpoint) in endpoints.into_iter().enumerate() {
             groups.entry((column(at), endpoint.region.clone())).or_default().push(endpoint);
@@ -74,7 +76,8 @@ impl Ranks {
 
     fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
         let others = self.of(&Clients::ALL);
-        // Where its own rule ends, the place of a subnet decides, and that can be any.
+        // After the choices of a subnet rule, the client's location decides. The subnet can be in any location, so
+        // consider all of them.
         let of_places = self.0.iter().filter(|(clients, _)| matches!(clients, Clients::Place(_)));
         let of_places: BTreeSet<&Vec<u64>> = of_places.map(|(_, ranks)| ranks).collect();
         let (mut choices, mut known) = (Vec::new(), HashMap::new());
@@ -95,7 +98,7 @@ impl Ranks {
         let filter = |choice: usize| {
             let mut rules: BTreeMap<Vec<usize>, Vec<Prefix>> = BTreeMap::new();
             for (prefix, tiers, is_nested) in &choices {
-                // Naming all regions keeps the rule of a wider prefix away.
+                // A rule that lists all regions prevents the rule of a wider prefix from applying.
                 let all = || is_nested.then(|| (0..regions.len()).collect());
                 if let Some(tier) = tiers.get(choice).cloned().or_else(all) {
                     rules.entry(tier).or_default().push(*prefix);
@@ -122,7 +125,7 @@ impl Ranks {
                 rules.push(rule(only, false));
                 continue;
             }
-            // An `order` has no ties, but regions at the same position in two rules for a place are tied.
+            // An `order` cannot express ties, but regions at the same position in two rules for one location are tied.
             for column in 0..tiers.iter().map(Vec::len).max().unwrap_or(0) {
                 let order = tiers.iter().filter_map(|tier| tier.get(column).or(tier.last()));
                 rules.push(rule(&order.copied().collect::<Vec<_>>(), true));
@@ -136,7 +139,7 @@ impl Ranks {
     }
 }
 
-/// An address that is listed twice is one endpoint with both weights.
+/// Adds the endpoints of one region. An address that is listed twice becomes one endpoint with the sum of the weights.
 fn add_region(steered: &mut Steered, region: &str, endpoints: Vec<Endpoint>) {
     let mut merged: Vec<Endpoint> = Vec::new();
     for endpoint in endpoints {
@@ -155,14 +158,14 @@ fn add_region(steered: &mut Steered, region: &str, endpoints: Vec<Endpoint>) {
     steered.endpoints.extend(merged);
 }
 
-/// These candidates in groups of equal rank, best first.
+/// Groups `candidates` by equal rank, best group first.
 fn tiers(ranks: &[u64], candidates: impl Iterator<Item = usize>) -> Vec<Vec<usize>> {
     let mut tiers: BTreeMap<Option<&u64>, Vec<usize>> = BTreeMap::new();
     candidates.for_each(|at| tiers.entry(ranks.get(at)).or_default().push(at));
     tiers.into_values().collect()
 }
 
-/// The first tiers of `ranks`, up to where `wider` orders the rest in the same way.
+/// Returns the leading tiers of `ranks`, omitting the trailing tiers that `wider` already orders in the same way.
 fn leading_tiers(ranks: &[u64], wider: &[u64]) -> Vec<Vec<usize>> {
     let mut own = tiers(ranks, 0..ranks.len());
     let is_same_from = |first: &usize| {
@@ -187,7 +190,7 @@ mod tests {
     use proptest::prelude::*;
 
     const RULES: [&str; 6] = ["*", "NA", "US", "US-CA", "10.0.0.0/8", "10.1.0.0/16"];
-    /// One client for each rule, and for no narrower one.
+    /// One client for each rule in `RULES`, chosen so that no narrower rule matches it.
     const ASKERS: [&str; 6] = ["JP", "MX", "US-NY", "US-CA", "10.2.0.1", "10.1.0.1"];
 
     fn clients(rule: &str) -> Clients {

@@ -1,10 +1,10 @@
-//! Policies and health checks as people type them into a cell or at a prompt.
+//! Parses the short forms of policies and health checks that users type into a table cell or at a prompt.
 
 use crate::draft::{Filter, Monitor, Steered};
 use crate::write::slug;
 use gslb_model::DnsName;
 
-/// Each policy with what else people call it.
+/// Each policy name with its space-separated synonyms.
 const POLICIES: [(&str, &str); 7] = [
     ("weighted", "weight ratio round-robin roundrobin random"),
     ("failover", "priority active-passive global-availability"),
@@ -24,7 +24,7 @@ pub fn policy_of(text: &str) -> Result<&'static str, String> {
     found.ok_or_else(|| format!("the policy {text:?} is not one of {}", known()))
 }
 
-/// Adds the filter of a policy that [`policy_of`] gave. Failover goes by the order of the endpoints.
+/// Adds the filter for a policy name returned by [`parse_policy`]. Failover uses the order of the endpoints.
 pub fn add_policy(steered: &mut Steered, policy: &str) {
     let has = |kind| steered.filters.iter().any(|filter| filter.kind() == kind);
     let filter = match policy {
@@ -41,7 +41,8 @@ pub fn add_policy(steered: &mut Steered, policy: &str) {
     steered.filters.push(filter);
 }
 
-/// `/healthz` (over HTTPS), a URL such as `http://:8080/up`, `tcp:5432`, a port, `ping`, or `none`.
+/// Parses a health check: a path such as `/healthz` (checked over HTTPS), a URL such as `http://:8080/up`, `tcp:5432`,
+/// a port number, `ping`, or `none`.
 pub fn monitor_of(text: &str, name: &DnsName) -> Result<Option<Monitor>, String> {
     let (kind, rest) =
         text.split_at(text.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(text.len()));

@@ -1,4 +1,4 @@
-//! Imports texts, and asks the code that answers queries what clients get.
+//! Test helpers that import texts and use the data path to compute the answers that clients get.
 
 use crate::{FORMATS, Files, Imported, Input, NoteKind, Options};
 use geo::{Country, PlacePatch, PlaceTable, Point};
@@ -10,7 +10,7 @@ use gslb_state::{Health, State};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Paths with their content.
+/// An in-memory file system: a list of paths with their contents.
 pub(crate) struct Memory<'a>(pub(crate) &'a [(&'a str, &'a str)]);
 
 impl Files for Memory<'_> {
@@ -30,7 +30,7 @@ impl Files for Memory<'_> {
     }
 }
 
-/// Imports `paths`, out of `files`.
+/// Imports `paths` from the in-memory `files`.
 pub(crate) fn try_import(
     format: &str,
     paths: &[&str],
@@ -43,17 +43,19 @@ pub(crate) fn try_import(
     format.import(&Input { paths: &paths, files: &Memory(files), options })
 }
 
-/// Imports all of these files.
+/// Imports all of `files`, and panics if the import fails.
 pub(crate) fn import(format: &str, files: &[(&str, &str)]) -> Imported {
     let paths: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
     try_import(format, &paths, files).unwrap_or_else(|faults| panic!("{faults}"))
 }
 
 impl Imported {
-    /// What a client gets for an A query, with each share: `192.0.2.1 192.0.2.2 75%, 192.0.2.3 25%`; a single answer has
-    /// no share, and no answer is `nodata` or `servfail`.
+    /// Returns the possible answers to a client's A query with their shares, such as `192.0.2.1 192.0.2.2 75%,
+    /// 192.0.2.3 25%`. The share is omitted if there is only one answer. If there is no answer, returns `nodata` or
+    /// `servfail`.
     ///
-    /// `client` is an address, `DE`, `US-CA`, `AS3320` or `50.1,8.7`; `down` are addresses and host names.
+    /// `client` is an address, or a value such as `DE`, `US-CA`, `AS3320` or `50.1,8.7`. `down` lists the addresses and
+    /// host names that are down.
     pub(crate) fn answer(&self, name: &str, client: &str, down: &[&str]) -> String {
         self.answer_of(Kind::V4, name, client, down)
     }
@@ -120,7 +122,7 @@ impl Imported {
         }
     }
 
-    /// What a client gets while each of its answers fails in turn.
+    /// Returns the first `length` answers that a client gets as each answer fails in turn.
     pub(crate) fn preference(&self, name: &str, client: &str, length: usize) -> Vec<String> {
         let mut order: Vec<String> = Vec::new();
         for _ in 0..length {
@@ -130,7 +132,7 @@ impl Imported {
         order
     }
 
-    /// The static records of a name, as `300 MX 10 mail.example.com.`.
+    /// Returns the static records of a name, formatted as `300 MX 10 mail.example.com.`.
     pub(crate) fn records(&self, name: &str) -> Vec<String> {
         let name: DnsName = name.parse().unwrap();
         let records =
@@ -142,7 +144,7 @@ impl Imported {
         records.map(line).collect()
     }
 
-    /// The notes of a kind, a line each.
+    /// Returns the notes of one kind, one note per line.
     pub(crate) fn noted(&self, kind: NoteKind) -> String {
         let notes = self.notes.iter().filter(|note| note.kind == kind);
         notes.map(|note| format!("{}: {}\n", note.origin, note.text)).collect()
@@ -158,7 +160,7 @@ impl Imported {
         assert_has(&self.noted(NoteKind::Guess), parts);
     }
 
-    /// In the traffic file.
+    /// Asserts that the generated traffic file contains each of `parts`.
     #[track_caller]
     pub(crate) fn assert_written(&self, parts: &[&str]) {
         assert_has(&self.files[0].text, parts);
@@ -193,7 +195,7 @@ fn located(client: &str) -> (IpAddr, PlaceTable) {
     ("100.128.0.1".parse().unwrap(), PlaceTable::empty().with_overlay(&overlay).unwrap())
 }
 
-/// Damages a text at a few places, for the property that no input makes a reader panic.
+/// Returns a strategy that makes a few random edits to `text`, for testing that no input makes a reader panic.
 pub(crate) fn damaged(text: &'static str) -> impl proptest::strategy::Strategy<Value = String> {
     use proptest::prelude::*;
     let edit = (any::<prop::sample::Index>(), 0..8_usize, "[ -~\n\tü]{0,3}");
@@ -207,7 +209,7 @@ pub(crate) fn damaged(text: &'static str) -> impl proptest::strategy::Strategy<V
     })
 }
 
-/// Few cases, and the same ones in every run.
+/// Returns a proptest configuration with few cases and a fixed seed.
 pub(crate) fn seeded() -> proptest::test_runner::Config {
     use proptest::test_runner::{Config, RngSeed};
     Config {

@@ -1,18 +1,19 @@
-//! YAML and JSON as a tree with lines. Values stay as they are written: `no`, `010` and `12e3` are host names and
-//! fingerprints here, not a flag and numbers.
+//! Parses YAML and JSON into a tree with line numbers. Scalars are kept as written, because `no`, `010` and `12e3` are
+//! host names and fingerprints in DNS data, not a boolean and numbers.
 
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError};
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
 const DEPTH_MAX: usize = 64;
-/// Values that aliases and includes repeat. A few lines can otherwise stand for billions.
+/// Maximum number of values that aliases and includes may repeat. Without this limit, a few lines could expand to
+/// billions of values.
 const REPEATED_MAX: usize = 10_000_000;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) line: usize,
-    /// Values in it, with what aliases stand for.
+    /// Number of values in this node, with aliases expanded.
     size: usize,
     depth: usize,
     value: Value,
@@ -32,10 +33,10 @@ pub(crate) struct YamlError {
     pub(crate) what: String,
 }
 
-/// Gives what `!include PATH` stands for, or why it cannot.
+/// A function that returns the node that `!include PATH` expands to, or an error message.
 pub(crate) type Include<'i> = &'i mut dyn FnMut(&str) -> Result<Node, String>;
 
-/// The documents of a text.
+/// Parses all YAML documents in `text`.
 pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlError> {
     let (mut documents, mut anchors, mut repeated) = (Vec::new(), HashMap::new(), 0_usize);
     let mut open: Vec<Open> = Vec::new();
@@ -160,7 +161,7 @@ impl Node {
         }
     }
 
-    /// A single value is a list of one.
+    /// Returns the items of a list. A single value is treated as a list with one item.
     pub(crate) fn list(&self) -> &[Self] {
         match &self.value {
             Value::Null => &[],
@@ -177,12 +178,12 @@ impl Node {
         entries.iter().map(|(key, value)| (&**key, value))
     }
 
-    /// What is at a path such as `spec.strategy.type`, unless that is null.
+    /// Returns the node at a dotted path such as `spec.strategy.type`. Returns `None` if the node is missing or null.
     pub(crate) fn get(&self, path: &str) -> Option<&Self> {
         path.split('.').try_fold(self, Self::entry)
     }
 
-    /// The same for one key, which may have dots.
+    /// Returns the value of one key, which may contain dots. Returns `None` if the value is missing or null.
     pub(crate) fn entry(&self, key: &str) -> Option<&Self> {
         self.entries().find(|(of, value)| *of == key && !value.is_null()).map(|(_, value)| value)
     }

@@ -1,4 +1,4 @@
-//! The open connections of a listener, limited for each source.
+//! Tracks the open connections of a listener, and limits them per source and in total.
 //!
 //! ```text
 //!  a new one --> room for its source? no: the source's longest idle one ends, or the new one is refused
@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 const CONNECTIONS_MAX: usize = 512;
-/// Most of one source: see [`source_of`].
+/// Maximum number of connections from one source, as defined by [`source_of`].
 const OF_ONE_MAX: usize = 128;
 
 #[derive(Clone, Default)]
@@ -20,20 +20,20 @@ pub(crate) struct ConnectionSlots(Arc<Mutex<All>>);
 
 #[derive(Default)]
 struct All {
-    /// Grows with each connection and request.
+    /// Logical clock that advances with each connection and each request.
     turns: u64,
     open: HashMap<u64, Open>,
 }
 
 struct Open {
     source: IpAddr,
-    /// When it last began or ended a request.
+    /// Logical time at which the connection last began or finished a request.
     last: u64,
     busy: u32,
     end: Arc<Notify>,
 }
 
-/// One of them; it is open as long as this lives.
+/// The slot of one open connection. Dropping the slot frees it.
 pub(crate) struct ConnectionSlot {
     number: u64,
     slots: ConnectionSlots,
@@ -47,7 +47,8 @@ impl ConnectionSlots {
         self.0.lock().ignore_poison()
     }
 
-    /// Takes one more in, if need be in the place of another.
+    /// Admits a new connection, evicting another connection if a limit is reached. Returns `None` if the source is at
+    /// its limit and all of its connections are busy.
     pub(crate) fn enter(&self, from: IpAddr) -> Option<ConnectionSlot> {
         let source = source_of(from);
         let mut all = self.all();
@@ -70,14 +71,14 @@ impl ConnectionSlots {
 }
 
 impl All {
-    /// The connection of a source that ends first if one must, and whether it is busy.
+    /// Returns the connection of `source` to evict first, and whether that connection is busy.
     fn idlest(&self, source: IpAddr) -> Option<(u64, bool)> {
         let of_source = self.open.iter().filter(|(_, open)| open.source == source);
         let first = of_source.min_by_key(|(_, open)| (open.busy > 0, open.last));
         first.map(|(number, open)| (*number, open.busy > 0))
     }
 
-    /// The source with most connections; of equal ones that with the longest idle one.
+    /// Returns the source with the most connections. A tie goes to the source with the longest-idle connection.
     fn most(&self) -> Option<IpAddr> {
         let mut counts: HashMap<IpAddr, (usize, u64)> = HashMap::new();
         for open in self.open.values() {
@@ -104,12 +105,12 @@ impl All {
 }
 
 impl ConnectionSlot {
-    /// Waits until another connection needs the place.
+    /// Waits until this connection is evicted to make room for another connection.
     pub(crate) async fn ended(&self) {
         self.end.notified().await;
     }
 
-    /// Notes that it asks for something, until what this gives is dropped.
+    /// Marks the connection as busy with a request until the returned guard is dropped.
     pub(crate) fn ask(self: &Arc<Self>) -> Asking {
         self.slots.all().note(self.number, |busy| busy.saturating_add(1));
         Asking(Arc::clone(self))
@@ -128,7 +129,8 @@ impl Drop for ConnectionSlot {
     }
 }
 
-/// Where a client is counted: its IPv4 address, or its /64 of IPv6, which one machine has for itself.
+/// Returns the source that a client's limits apply to: its IPv4 address, or its IPv6 /64, since one machine can use a
+/// whole /64.
 pub fn source_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(v4) => v4.into(),

@@ -1,4 +1,5 @@
-//! Takes HTTP connections, for the API of a node and for the console of a team: no client keeps the others out.
+//! Accepts HTTP connections for the node API and the team console, with limits that prevent one client from locking out
+//! others.
 //!
 //! ```text
 //! accept --> connections: is there room? --> open (TLS, who is it) --> requests --> routes
@@ -34,20 +35,20 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-/// A handshake that takes longer is given up.
+/// Timeout for the handshake of a new connection.
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
-/// The first request of a connection must be there within, and the header of each: an idle HTTP/1 connection is closed
-/// after this.
+/// Timeout for the first request of a connection and for the header of each request. An idle HTTP/1 connection is
+/// closed after this time.
 pub const HEADER_WITHIN: Duration = Duration::from_secs(10);
-/// How long open requests may take to end once the listener stops.
+/// Time that requests in progress get to finish after the listener stops.
 const DRAIN_WITHIN: Duration = Duration::from_secs(2);
-/// After an accept that failed (such as too many open files): how long until the next one.
+/// Delay before the next attempt after `accept` failed, for example because of too many open files.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Serves `routes` until `stop` turns true.
+/// Serves `routes` until `stop` becomes true.
 ///
-/// `open` makes of a new connection what requests are read from, off the accept path, and gives what each of them
-/// carries; none: the client is turned away.
+/// `open` performs the handshake of a new connection, outside the accept loop. It returns the stream to read requests
+/// from and the extensions to attach to each request, or `None` to reject the client.
 pub async fn serve<S, F>(
     listener: TcpListener,
     routes: Router,
@@ -70,7 +71,7 @@ pub async fn serve<S, F>(
                         tracing::debug!(%from, "connection refused: this client has too many");
                         continue;
                     };
-                    // Small answers must not wait for more to say.
+                    // Disable Nagle's algorithm, so that small responses are sent without delay.
                     let _ = stream.set_nodelay(true);
                     let opened = timeout(HANDSHAKE_WITHIN, open(stream, from));
                     let (routes, stop) = (routes.clone(), stop.clone());
@@ -98,12 +99,12 @@ pub async fn serve<S, F>(
     let _ = timeout(DRAIN_WITHIN, all).await;
 }
 
-/// Returns once `stop` turns true, or nobody can turn it any more.
+/// Waits until `stop` becomes true or its sender is dropped.
 async fn stopped(stop: &mut watch::Receiver<bool>) {
     let _ = stop.wait_for(|stop| *stop).await;
 }
 
-/// Serves one connection; once `stop` turns true it answers what it has begun and ends.
+/// Serves one connection. Once `stop` becomes true, finishes the requests in progress and closes the connection.
 async fn connection<S>(
     stream: S,
     routes: Router,
@@ -121,7 +122,7 @@ async fn connection<S>(
     builder.http2().keep_alive_interval(Some(Duration::from_secs(30)));
     let connection = builder.serve_connection(TokioIo::new(stream), service);
     tokio::pin!(connection);
-    // The server waits for ever to learn which HTTP it is.
+    // hyper has no timeout for detecting the HTTP version, so close silent connections here.
     let silent = async {
         sleep(HEADER_WITHIN).await;
         if has_asked.load(Ordering::Relaxed) {
@@ -143,7 +144,8 @@ async fn connection<S>(
 
 type Asked = Request<Incoming>;
 
-/// The routes as a service that knows who is at the other end.
+/// Wraps `routes` in a service that attaches the client's `extensions` to each request and marks the connection as
+/// busy.
 fn service(
     routes: Router,
     known: Extensions,
@@ -157,7 +159,7 @@ fn service(
         let asking = slot.ask();
         let answer = inner.call(request);
         async move {
-            // A connection is busy until the last byte of its answer, which may be a stream of events.
+            // A connection is busy until the last byte of its response, which may be an event stream.
             let held = move |frame| {
                 let _ = &asking;
                 frame
@@ -174,7 +176,7 @@ mod tests {
     use axum::routing::get;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    /// A listener on loopback, and what keeps it running.
+    /// Starts a listener on loopback. Returns its address and the sender that keeps it running.
     async fn started() -> (std::net::SocketAddr, watch::Sender<bool>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, (running, stop)) = (listener.local_addr().unwrap(), watch::channel(false));

@@ -1,4 +1,4 @@
-//! A queue for each client, so that a busy one delays no others.
+//! One queue per client, so that a busy client does not delay other clients.
 
 use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
@@ -15,7 +15,8 @@ impl<K> Default for Queues<K> {
 }
 
 impl<K: Eq + Hash> Queues<K> {
-    /// Waits for the turn of one more with this key; it lasts as long as what this gives.
+    /// Waits until all earlier callers with the same key are done. The caller holds its turn until the returned guard
+    /// is dropped.
     pub async fn turn(&self, key: K) -> OwnedMutexGuard<()> {
         self.queue(key).lock_owned().await
     }

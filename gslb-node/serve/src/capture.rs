@@ -32,7 +32,7 @@ impl ResponseHandler for Capture {
     ) -> Result<ResponseInfo, NetError> {
         let mut bytes = Vec::with_capacity(512);
         let mut encoder = BinEncoder::new(&mut bytes);
-        // The engine kept to the client's limit already.
+        // The engine has already applied the client's size limit.
         encoder.set_max_size(u16::MAX);
         let info = response.destructive_emit(&mut encoder)?;
         *self.0.lock().ignore_poison() = Some(bytes);

@@ -1,4 +1,4 @@
-//! How the data path is set up on one node.
+//! Configuration of the data path on one node.
 
 use super::operations::Operations;
 use super::proxy::Proxies;
@@ -11,35 +11,35 @@ use std::time::Duration;
 
 #[derive(Clone, Debug)]
 pub struct ServeConfig {
-    /// Where to answer, over UDP and TCP. Port 0 takes a free one, the same for both.
+    /// Addresses to listen on, over UDP and TCP. Port 0 selects a free port, which is the same for both transports.
     pub addresses: Vec<SocketAddr>,
-    /// UDP threads; each has a socket of its own for every address. At least 1.
+    /// Number of UDP threads, at least 1. Each thread has its own socket for every address.
     pub workers: usize,
-    /// Ties UDP thread n to the n-th of the CPUs that the process may use.
+    /// Whether to pin UDP thread n to the n-th CPU that the process may use.
     pub pin_workers: bool,
-    /// Has the kernel give a query to the thread of the CPU that received it, where the network
-    /// card spreads its queues over the CPUs; otherwise to the thread of the client's hash.
+    /// Whether the kernel delivers each query to the thread on the CPU that received it. This is for network cards that
+    /// spread their queues over the CPUs. Otherwise a hash of the client address selects the thread.
     pub steer_by_cpu: bool,
-    /// Addresses that other sites have, too: what comes there is counted apart.
+    /// Anycast addresses, which other sites also serve. Queries to these addresses are counted separately.
     pub anycast: Vec<IpAddr>,
     pub identity: Identity,
-    /// For TCP and TLS together.
+    /// Connection limits, shared by TCP and TLS.
     pub tcp: TcpLimits,
     pub tls: Option<Tls>,
     pub proxies: Proxies,
-    /// One for each log of queries.
+    /// One tap for each query log.
     pub taps: Vec<Arc<Tap>>,
     pub rate_limit: RateLimit,
-    /// None: what is no query is refused.
+    /// Handler for updates, notifications and transfers. If `None`, these requests are refused.
     pub operations: Option<Arc<dyn Operations>>,
 }
 
-/// How many equal answers a network gets in a second over UDP.
+/// Response rate limit: the number of identical UDP answers that one network may get per second.
 #[derive(Clone, Copy, Debug)]
 pub struct RateLimit {
-    /// So many; 0: any number.
+    /// Maximum number of identical answers per second. 0 means unlimited.
     pub answers: u32,
-    /// Whether those above are cut short or dropped, not only counted.
+    /// Whether answers above the limit are truncated or dropped. Otherwise they are only counted.
     pub is_on: bool,
 }
 
@@ -49,15 +49,15 @@ impl Default for RateLimit {
     }
 }
 
-/// Bounds on TCP, so that no client can take it from the others.
+/// Limits on TCP connections, which prevent one client from locking out others.
 #[derive(Clone, Copy, Debug)]
 pub struct TcpLimits {
     pub connections: usize,
-    /// Connections at a time from one source: a /24 of IPv4, a /56 of IPv6.
+    /// Maximum number of concurrent connections from one source, which is an IPv4 /24 or an IPv6 /56.
     pub connections_per_source: usize,
-    /// How long a connection may be without a whole query, or refuse to take an answer.
+    /// Time after which a connection is closed if the client sends no complete query or does not read an answer.
     pub idle_timeout: Duration,
-    /// How long the PROXY header and the TLS handshake may take together.
+    /// Timeout for the PROXY header and the TLS handshake together.
     pub handshake_timeout: Duration,
 }
 

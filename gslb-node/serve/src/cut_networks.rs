@@ -1,4 +1,4 @@
-//! The networks that are rate-limited, so that a resolver among them can be reported.
+//! Tracks the networks that are rate-limited, so that a real resolver among them can be reported.
 
 use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
@@ -6,18 +6,18 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// What is older is over.
+/// How long a network is reported after it was last rate-limited.
 const LATELY: Duration = Duration::from_secs(60);
-/// More are not told apart: forged queries come from everywhere.
+/// Maximum number of tracked networks. Spoofed queries can come from any number of networks.
 const NETWORKS: usize = 1_024;
 const TOLD: usize = 5;
 
-/// A network that lately got less than all of its answers.
+/// A network whose answers were recently rate-limited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CutNetwork {
-    /// The first address of its /24 or /56.
+    /// First address of the network's /24 or /56.
     pub network: IpAddr,
-    /// How many of its answers were cut in the last second that it was above the limit, percent.
+    /// Percentage of answers that were truncated or dropped in the last second in which the network exceeded the limit.
     pub percent: u8,
 }
 
@@ -31,7 +31,8 @@ struct Cut {
 pub(super) struct CutNetworks(Mutex<HashMap<IpAddr, Cut>>);
 
 impl CutNetworks {
-    /// Notes that of so many answers to a source within a second only so many were sent whole. Who answers never waits.
+    /// Records that only `unlimited` of `answers` answers to `source` were sent in full within one second. Skips the
+    /// update if the lock is busy, so that workers never block.
     pub(super) fn note(&self, source: IpAddr, answers: u32, whole: u32, at: Instant) {
         let Ok(mut networks) = self.0.try_lock() else { return };
         let network = network_of(source);
@@ -45,7 +46,7 @@ impl CutNetworks {
         networks.insert(network, Cut { at, percent: u8::try_from(percent).unwrap_or(100) });
     }
 
-    /// Those that were cut lately, the most first.
+    /// Returns the recently rate-limited networks, highest percentage first.
     pub(super) fn told(&self, now: Instant) -> Vec<CutNetwork> {
         let networks = self.0.lock().ignore_poison();
         let lately =
@@ -59,7 +60,7 @@ impl CutNetworks {
     }
 }
 
-/// The network that counts as one source: a /24 of IPv4, a /56 of IPv6.
+/// Returns the network that counts as one source: an IPv4 /24 or an IPv6 /56.
 pub(super) fn network_of(source: IpAddr) -> IpAddr {
     match source.to_canonical() {
         IpAddr::V4(v4) => IpAddr::V4(Ipv4Addr::from_bits(v4.to_bits() >> 8 << 8)),

@@ -1,10 +1,10 @@
-//! Why the data path does not start.
+//! Errors that prevent the data path from starting.
 
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 
-/// Why the data path does not start. Each is one sentence that says what to do.
+/// An error that prevents the data path from starting. Each message is one sentence that includes the remedy.
 #[derive(Debug)]
 pub enum ServeError {
     NoAddress,

@@ -1,4 +1,4 @@
-//! The handler that hickory calls: refuses other operations, and passes queries to the engine.
+//! The request handler that hickory calls. It refuses unsupported operations and passes queries to the engine.
 
 use super::capture::Capture;
 use super::operations::Operations;
@@ -26,7 +26,7 @@ use tokio::sync::mpsc;
 
 pub(super) struct Handler {
     publication: Arc<Publication>,
-    /// Locked for one answer at a time; off the data path.
+    /// The slow path's worker, locked for one answer at a time. The fast path never takes this lock.
     worker: Mutex<Worker>,
     versions: ZoneVersions,
     pub(super) operations: Option<Arc<dyn Operations>>,
@@ -41,7 +41,8 @@ impl Handler {
         Self { publication, worker: Mutex::new(worker), versions: ZoneVersions::new(), operations }
     }
 
-    /// The messages of the answer, if a query asks for a zone transfer.
+    /// Starts a zone transfer and returns its messages. Returns `None` if the query is not a transfer request or
+    /// transfers are not available.
     pub(super) fn transfer(
         &self,
         query: &[u8],
@@ -52,7 +53,7 @@ impl Handler {
         is_transfer(query, protocol).then(|| operations.transfer(query.to_vec(), source, protocol))
     }
 
-    /// What is wrong with the request, or that it is an operation that is not offered here.
+    /// Returns the error RCODE if the request is malformed or its operation is not supported.
     fn fault(request: &Request) -> Option<ResponseCode> {
         if request.metadata.op_code != OpCode::Query {
             return Some(ResponseCode::NotImp);
@@ -62,11 +63,11 @@ impl Handler {
             return Some(ResponseCode::BADVERS);
         }
         if let Some(tsig) = Tsig::of(request.as_slice()) {
-            // RFC 8945 5.2.1: no key is known here.
+            // The handler has no TSIG keys, so every key is unknown (RFC 8945 5.2.1).
             return Some(if tsig.is_sound { ResponseCode::NotAuth } else { ResponseCode::FormErr });
         }
         match u16::from(query.query_type()) {
-            // Transfers need a stream.
+            // Zone transfers require TCP or TLS.
             rtype::AXFR | rtype::IXFR => return Some(ResponseCode::Refused),
             rtype::TKEY..rtype::IXFR => return Some(ResponseCode::NotImp),
             _ => {}
@@ -76,7 +77,7 @@ impl Handler {
         (records || is_malformed).then_some(ResponseCode::FormErr)
     }
 
-    /// The engine's answer to the request's question, without what made the request odd.
+    /// Rebuilds the request as a plain query without its unusual parts, and returns the engine's answer.
     fn engine(&self, request: &Request) -> Option<Message> {
         let query = request.queries.queries().first()?;
         let mut clean = Message::query();
@@ -107,7 +108,7 @@ impl Handler {
     }
 }
 
-/// A whole zone needs a stream (RFC 5936 4.2).
+/// Returns whether `query` requests a zone transfer over `protocol`. AXFR requires TCP or TLS (RFC 5936 4.2).
 pub(super) fn is_transfer(query: &[u8], protocol: crate::Protocol) -> bool {
     let is_query =
         Header::read(query).is_some_and(|of| of.flags & (header::QR | header::OPCODE) == 0);
@@ -157,8 +158,8 @@ impl RequestHandler for Handler {
     }
 }
 
-/// The message, or only TC in its place: the library points no name at the question, so an answer
-/// may take more room here than the engine needed.
+/// Returns `message`, or an empty response with the TC bit if the message exceeds the client's size limit. hickory does
+/// not compress names against the question, so its encoding may be larger than the engine's.
 async fn fitted(request: &Request, mut message: Message) -> Result<Message, NetError> {
     let limit = match (request.protocol(), &request.edns) {
         (Protocol::Udp, Some(edns)) => edns.max_payload().clamp(PLAIN_UDP, PAYLOAD),

@@ -9,8 +9,9 @@
 //!   slow    odd queries of both: a bounded channel -> handler (hickory) -> answer
 //! ```
 //!
-//! Behind them all, [`Publication`] holds the serving set: the control side puts one in by a swap, and a reader pays one
-//! relaxed load a batch. No agreed state and no control side are known here.
+//! All transports answer from the serving set in [`Publication`]. The control plane replaces the set with an atomic
+//! swap, and a reader needs one relaxed load per batch. This crate depends on neither the replicated state nor the
+//! control plane.
 
 #![cfg(target_os = "linux")]
 

@@ -1,4 +1,4 @@
-//! Requests other than queries.
+//! DNS requests other than plain queries: updates, notifications and zone transfers.
 
 use crate::Protocol;
 use std::fmt::Debug;
@@ -6,27 +6,28 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use tokio::sync::mpsc;
 
-/// An answer to come.
+/// A future that resolves to the response message, or to `None` if no response is sent.
 pub type Answering = Pin<Box<dyn Future<Output = Option<Vec<u8>>> + Send>>;
 
-/// Signs an answer, which may have so many bytes.
+/// A function that signs a response. The second argument is the maximum size of the response in bytes.
 pub type SignAnswer = Box<dyn FnOnce(&mut Vec<u8>, usize) + Send>;
 
-/// Carries out what is no query: the sockets know no agreed state.
+/// Handles requests other than plain queries. The node implements this trait, because the socket layer has no access to
+/// the replicated state.
 pub trait Operations: Debug + Send + Sync {
-    /// Carries out an update of a zone (RFC 2136), and gives the answer.
+    /// Applies a dynamic update (RFC 2136) and returns the response.
     fn update(&self, message: Vec<u8>, source: SocketAddr) -> Answering;
 
-    /// Takes word that a zone has changed at its primary (RFC 1996), and gives the answer.
+    /// Handles a NOTIFY message from the primary of a zone (RFC 1996) and returns the response.
     fn notify(&self, message: Vec<u8>, source: SocketAddr) -> Answering;
 
-    /// Checks the signature of a query (RFC 8945), and gives what signs its answer.
+    /// Verifies the TSIG signature of a query (RFC 8945) and returns a function that signs the response.
     ///
     /// # Errors
-    /// The answer that says what is wrong with the signature.
+    /// Returns the error response to send if verification fails.
     fn authenticate(&self, message: &[u8]) -> Result<SignAnswer, Vec<u8>>;
 
-    /// The messages by which a zone is transferred (RFC 5936, 1995), or the one that refuses it.
+    /// Returns the messages of a zone transfer (RFC 5936, RFC 1995), or a single message that refuses the transfer.
     fn transfer(
         &self,
         message: Vec<u8>,

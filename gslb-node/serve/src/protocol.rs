@@ -1,8 +1,9 @@
-//! The transport of a message.
+//! The transport protocol of a DNS message.
 
 use hickory_net::xfer;
 
-/// hickory's enum of this name has TLS only together with its own TLS client, which nothing here uses.
+/// The transport of a DNS message. hickory's `Protocol` has a TLS variant only with hickory's TLS client enabled, which
+/// this project does not use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
     Udp,

@@ -1,4 +1,4 @@
-//! The PROXY protocol, version 2: a proxy in front names its client before each datagram or connection.
+//! The PROXY protocol, version 2. A proxy sends the client's address at the start of each datagram or connection.
 
 use geo::Prefix;
 use std::io;
@@ -7,16 +7,18 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
-/// The signature, version and command, family and transport, and the length of the rest.
+/// Length of the fixed part of the header: signature, version and command, family and transport, and remaining length.
 const FIXED: usize = 16;
-/// Two addresses of IPv6 and two ports.
+/// Maximum length of the address block: two IPv6 addresses and two ports.
 const ADDRESSES_MAX: usize = 36;
 
-/// Version 2 with its commands: the proxy asks for itself, as in a health check, or for a client.
+/// The version 2 command bytes. With `LOCAL` the proxy sends its own request, such as a health check. With `PROXY` it
+/// relays a client's request.
 const LOCAL: u8 = 0x20;
 const PROXY: u8 = 0x21;
 
-/// The sources that must send a header. Nobody else is believed: their header is no DNS message.
+/// The trusted proxies, which must send a PROXY header. A header from any other source is treated as a malformed DNS
+/// message.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies(Arc<[Prefix]>);
 
@@ -38,14 +40,14 @@ impl Proxies {
 #[doc(hidden)] // Public only for the fuzz target in `tests/fuzz`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProxyHeader {
-    /// Bytes of all of it, with the optional fields, which are passed over.
+    /// Total length of the header in bytes, including the optional fields, which are skipped.
     pub length: usize,
-    /// None: it names none that has an IP address, and the proxy counts as the client.
+    /// The client's address. `None` if the header has no IP address, in which case the proxy counts as the client.
     pub client: Option<SocketAddr>,
 }
 
 impl ProxyHeader {
-    /// Reads the start of a header, up to the end of its addresses.
+    /// Parses a PROXY header. `bytes` must extend at least to the end of the address block.
     pub fn read(bytes: &[u8]) -> Option<Self> {
         let length = stated_length(bytes)?;
         let ([.., command, family, _, _], rest) = bytes.split_first_chunk::<FIXED>()?;
@@ -54,14 +56,14 @@ impl ProxyHeader {
             (LOCAL, ..) => None,
             (PROXY, 1, 1 | 2) => Some(source::<4>(addresses)?),
             (PROXY, 2, 1 | 2) => Some(source::<16>(addresses)?),
-            // Not specified, or a Unix socket.
+            // The address family is unspecified or a Unix socket.
             (PROXY, 0..=3, 0..=2) => None,
             _ => return None,
         };
         Some(Self { length, client })
     }
 
-    /// Takes a header from a stream, and not a byte more.
+    /// Reads a PROXY header from a stream without consuming any bytes after the header.
     pub async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
         let mut bytes = [0; FIXED + ADDRESSES_MAX];
         let (fixed, addresses) = bytes.split_at_mut(FIXED);
@@ -84,7 +86,7 @@ fn stated_length(bytes: &[u8]) -> Option<usize> {
     Some(FIXED + usize::from(u16::from_be_bytes([high, low])))
 }
 
-/// The first of two addresses of `N` bytes, with the first of the two ports behind them.
+/// Returns the source address and port from an address block, which holds two `N`-byte addresses followed by two ports.
 fn source<const N: usize>(bytes: &[u8]) -> Option<SocketAddr>
 where
     IpAddr: From<[u8; N]>,
@@ -114,7 +116,7 @@ mod tests {
         header(PROXY, family, &[&address[..], &server, &port, &[0, 53], optional].concat())
     }
 
-    /// What a datagram and a stream make of these bytes, which must be the same.
+    /// Parses `bytes` both as a datagram and as a stream, and asserts that the results are equal.
     fn read(bytes: &[u8]) -> Option<ProxyHeader> {
         let of_datagram = ProxyHeader::read(bytes).filter(|header| header.length <= bytes.len());
         let mut rest = bytes;

@@ -1,4 +1,4 @@
-//! The one cell that holds the current serving set.
+//! The shared cell that holds the current serving set.
 
 use arc_swap::{ArcSwap, Cache};
 use gslb_clock as clock;
@@ -10,19 +10,19 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-/// Holds the current serving set. Readers never wait; publishers wait for each other only.
+/// Holds the current serving set. Readers never block, and publishers block only on each other.
 #[derive(Debug)]
 pub struct Publication {
     current: ArcSwap<Published>,
-    /// A [`Staleness`] as its number.
+    /// The current [`Staleness`], stored as its discriminant.
     stale: AtomicU8,
-    /// When the signatures of the current set end, s since 1970 by this node's clock.
+    /// Expiry time of the DNSSEC signatures in the current set, in Unix seconds on this node's clock.
     signatures_end_s: AtomicU64,
-    /// What DNS cookies are made with; none: they are passed over.
+    /// Secrets for generating DNS cookies. If `None`, cookies in queries are ignored.
     cookies: Mutex<Option<CookieSecrets>>,
     cookie_version: AtomicU32,
-    /// Sets that a reader may still hold. They are freed here, so that no reader frees a large
-    /// tree.
+    /// Replaced serving sets that a reader may still hold. They are freed here, so that no reader has to free a large
+    /// structure.
     old: Mutex<Vec<Arc<Published>>>,
 }
 
@@ -32,7 +32,7 @@ pub struct Reader {
     cache: Cache<Shared, Arc<Published>>,
 }
 
-/// Lets the cache reach the cell inside of the shared publication.
+/// Adapter that gives the `arc_swap` cache access to the cell inside the shared publication.
 #[derive(Debug)]
 struct Shared(Arc<Publication>);
 
@@ -65,7 +65,7 @@ impl Publication {
         old.retain(|set| Arc::strong_count(set) > 1);
     }
 
-    /// The current set, for those off the data path.
+    /// Returns the current serving set, for callers outside the fast path.
     pub fn current(&self) -> Arc<Published> {
         self.current.load_full()
     }
@@ -87,13 +87,14 @@ impl Publication {
         self.signatures_end_s.store(end_s, Ordering::Relaxed);
     }
 
-    /// Whether the signatures hold no longer at this time: the node slept for days, and has not signed anew yet.
+    /// Returns whether the DNSSEC signatures have expired at `now_s`. This happens if the node was suspended for days
+    /// and has not re-signed yet.
     #[inline]
     pub fn signatures_ended(&self, now_s: u64) -> bool {
         now_s >= self.signatures_end_s.load(Ordering::Relaxed)
     }
 
-    /// What holds now for a query from this address.
+    /// Returns the metadata for a query that arrives now from `source`.
     pub(crate) fn meta(&self, source: IpAddr, tcp: bool) -> Meta {
         let now_s = clock::unix_ms() / 1000;
         let (stale, signatures_ended) = (self.staleness(), self.signatures_ended(now_s));
@@ -108,7 +109,7 @@ impl Publication {
         }
     }
 
-    /// Has a worker make cookies with the present secrets: one relaxed load while they stay.
+    /// Passes the current cookie secrets to a worker. This costs one relaxed load if the secrets have not changed.
     #[inline]
     pub fn hand_cookies_to(&self, worker: &mut Worker) {
         let version = self.cookie_version.load(Ordering::Relaxed);
@@ -122,10 +123,10 @@ impl Publication {
         Reader { cache: Cache::new(Shared(Arc::clone(self))) }
     }
 
-    /// Frees the replaced sets that no reader has any more; returns how many are still held.
+    /// Frees the replaced serving sets that no reader holds any more. Returns the number of sets that are still held.
     ///
-    /// [`publish`](Self::publish) does so too; call this now and then, so that a quiet node frees
-    /// them.
+    /// [`publish`](Self::publish) also frees them. Call this method periodically, so that a node without changes frees
+    /// them too.
     pub fn sweep(&self) -> usize {
         let mut old = self.old.lock().ignore_poison();
         old.retain(|set| Arc::strong_count(set) > 1);
@@ -134,7 +135,7 @@ impl Publication {
 }
 
 impl Reader {
-    /// The current set: one relaxed load while nothing is published.
+    /// Returns the current serving set. This costs one relaxed load if no new set was published.
     #[inline]
     pub fn current(&mut self) -> &Arc<Published> {
         self.cache.load()

@@ -1,8 +1,8 @@
-//! Response rate limiting: forged queries must not make the node flood somebody.
+//! Response rate limiting (RRL), which prevents spoofed queries from making the node flood a victim.
 //!
-//! A network (/24 or /56) gets so many equal answers a second over UDP; a large one counts for several. Of those above,
-//! every second one says to ask again by TCP, and the others are dropped: a real client still gets an answer. Where the
-//! limit is not on, only every eighth answer is looked at, and counts for eight.
+//! Each network (/24 or /56) gets a limited number of identical UDP answers per second, and a large answer counts as
+//! several. Above the limit, every second answer is truncated and the others are dropped, so a real client can still
+//! retry over TCP. If the limit is not enforced, only every eighth answer is checked, and it counts as eight.
 
 use super::config::RateLimit;
 use super::cut_networks::CutNetworks;
@@ -12,24 +12,25 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// Counted at a time; a network that is pushed out begins anew.
+/// Number of counters in the hash table. A network whose counter is overwritten starts again from zero.
 const SLOTS: usize = 1 << 14;
 
-/// Where nothing is limited, one of so many answers is looked at.
+/// If the limit is not enforced, only one in this many answers is checked.
 pub(super) const SAMPLE: u32 = 8;
 
-/// Of the answers that are cut, one of so many is noted.
+/// One in this many rate-limited answers is recorded for reporting.
 const NOTED: u32 = 64;
 
-/// An answer counts once for each of so many bytes that it begins.
+/// Unit of answer size, in bytes. An answer counts against the limit once per unit, rounded up.
 const COUNTED_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Judged {
     Whole,
-    /// It is above the limit with [`SAMPLE`] others, and sent all the same: limits are only counted.
+    /// The answer is above the limit but is sent anyway, because the limit is not enforced. It represents [`SAMPLE`]
+    /// answers.
     Counted,
-    /// Only that the client should ask by TCP.
+    /// Send a truncated answer, so that the client retries over TCP.
     Short,
     Dropped,
 }
@@ -37,14 +38,15 @@ pub(super) enum Judged {
 pub(super) struct RateLimiter {
     seed: u64,
     slots: Box<[Slot]>,
-    /// So many equal answers a second are sent whole.
+    /// Number of identical answers per second that this worker sends in full.
     most: u32,
     is_on: bool,
-    /// All answers of a second: as long as they are few, no network gets too many.
+    /// The current second and the total number of answers in it. While the total is below the limit, no network can
+    /// exceed the limit.
     all: (u64, u32),
-    /// How many equal answers the network had in this second that was looked at last.
+    /// Number of identical answers in the current second for the network that was checked last.
     last: u32,
-    /// As how many the answer that was judged last counts.
+    /// Number of units that the last checked answer counted as.
     each: u32,
     cuts: Arc<CutNetworks>,
 }
@@ -57,7 +59,8 @@ struct Slot {
 }
 
 impl RateLimiter {
-    /// One of so many workers, which share the queries of a network.
+    /// Creates the limiter for one of `workers` workers. The limit is divided among the workers, because they share the
+    /// queries of a network.
     pub(super) fn new(limit: RateLimit, workers: usize, cuts: &Arc<CutNetworks>) -> Self {
         let workers = u32::try_from(workers.max(1)).unwrap_or(u32::MAX);
         Self {
@@ -72,7 +75,8 @@ impl RateLimiter {
         }
     }
 
-    /// Judges an answer of so many bytes to this source; `answer` names it.
+    /// Returns the action for an answer of `bytes` bytes to `source`. `answer` is a key that identifies identical
+    /// answers.
     #[inline]
     pub(super) fn judge(
         &mut self,
@@ -117,9 +121,9 @@ impl RateLimiter {
         }
     }
 
-    /// Notes now and then that the answer that was judged last is cut.
+    /// Records for reporting that the last checked answer was rate-limited. Only a sample of the calls is recorded.
     pub(super) fn note_cut(&self, source: IpAddr) {
-        // Large answers count as several.
+        // A large answer advances the count by several units, so test a range of remainders.
         if self.last.saturating_sub(self.most + 1) % NOTED < self.each {
             self.cuts.note(source, self.last, self.most, Instant::now());
         }
@@ -148,11 +152,12 @@ mod tests {
         let mut limiter =
             RateLimiter::new(RateLimit { answers: 100, is_on: true }, 1, &Arc::default());
         assert_eq!(judged(&mut limiter, "192.0.2.1", (100, 100), 1), [100, 0, 0, 0]);
-        // Few answers are not looked at one by one: the network begins to count with the next.
+        // Answers are not counted per network until the total exceeds the limit, so this network starts counting only
+        // now.
         assert_eq!(judged(&mut limiter, "192.0.2.9", (200, 100), 1), [100, 0, 50, 50]);
         assert_eq!(judged(&mut limiter, "192.0.3.1", (50, 100), 1), [50, 0, 0, 0]);
         assert_eq!(judged(&mut limiter, "192.0.2.1", (100, 100), 2), [100, 0, 0, 0]);
-        // Large answers use the limit up sooner.
+        // Large answers reach the limit sooner.
         assert_eq!(judged(&mut limiter, "192.0.2.1", (100, 100), 3), [100, 0, 0, 0]);
         assert_eq!(judged(&mut limiter, "192.0.4.1", (90, 1_232), 3), [33, 0, 29, 28]);
         let mut counting =

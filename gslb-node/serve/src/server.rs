@@ -25,17 +25,17 @@ use tokio::runtime;
 use tokio::sync::oneshot;
 use tokio::task::LocalSet;
 
-/// A data path that answers. It stops when dropped.
+/// A running data path. Dropping this handle stops the data path.
 #[derive(Debug)]
 pub struct Running {
     addresses: Vec<SocketAddr>,
     tls_addresses: Vec<SocketAddr>,
     identity: Arc<Identity>,
-    /// Every UDP socket, to ask the kernel what it dropped. Its worker owns it: the kernel must not
-    /// go on giving clients to a worker that is gone.
+    /// All UDP sockets, for reading the kernel's drop counters. The references are weak so that a socket closes with
+    /// its worker. Otherwise the kernel would keep sending queries to a worker that has exited.
     sockets: Vec<Weak<UdpSocket>>,
     counters: Vec<Arc<Counters>>,
-    /// That of each of the counters.
+    /// Transport name for each entry of `counters`.
     transports: Vec<&'static str>,
     samples: Vec<Arc<SampleRing>>,
     statics: Vec<Arc<SampleRing>>,
@@ -52,9 +52,9 @@ struct Listeners {
 }
 
 impl Running {
-    /// Binds all addresses, then answers on them from what `publication` holds.
+    /// Binds all addresses and starts answering queries from the serving set in `publication`.
     ///
-    /// Needs no runtime: the data path has threads of its own.
+    /// No async runtime is required, because the data path starts its own threads.
     pub fn start(config: ServeConfig, publication: Arc<Publication>) -> Result<Self, ServeError> {
         if config.addresses.is_empty() {
             return Err(ServeError::NoAddress);
@@ -115,7 +115,7 @@ impl Running {
         Ok(running)
     }
 
-    /// Starts the thread for TCP, TLS and odd queries.
+    /// Starts the thread that serves TCP, TLS and the slow path.
     fn start_streams(
         &mut self,
         config: ServeConfig,
@@ -162,22 +162,22 @@ impl Running {
         })
     }
 
-    /// Where it answers, with the ports that were taken, in the order of the configuration.
+    /// Returns the bound UDP and TCP addresses with their actual ports, in configuration order.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
 
-    /// The same for TLS.
+    /// Returns the bound TLS addresses with their actual ports, in configuration order.
     pub fn tls_addresses(&self) -> &[SocketAddr] {
         &self.tls_addresses
     }
 
-    /// The counters of every worker: the totals are their sums.
+    /// Returns the counters of each worker. Sum them to get the totals.
     pub fn counters(&self) -> &[Arc<Counters>] {
         &self.counters
     }
 
-    /// What each of those workers answers: `udp`, `slow`, `tcp` or `tls`.
+    /// Returns the transport of each worker, in the order of `counters`: `udp`, `slow`, `tcp` or `tls`.
     pub fn transports(&self) -> &[&'static str] {
         &self.transports
     }
@@ -186,12 +186,12 @@ impl Running {
         &self.samples
     }
 
-    /// Where every worker notes names that are not steered.
+    /// Returns the rings in which the workers sample queries for names that are not steered.
     pub fn statics(&self) -> &[Arc<SampleRing>] {
         &self.statics
     }
 
-    /// UDP datagrams that the kernel dropped before a worker saw them, because it did not keep up.
+    /// Returns the number of UDP datagrams that the kernel dropped because a worker did not keep up.
     pub fn receive_drops(&self) -> u64 {
         let alive = self.sockets.iter().filter_map(Weak::upgrade);
         alive.map(|socket| u64::from(sys::drops(socket.as_fd()))).sum()
@@ -201,12 +201,12 @@ impl Running {
         &self.streams
     }
 
-    /// The networks whose answers the rate limit has cut lately, the most first.
+    /// Returns the networks that were recently rate-limited, highest percentage first.
     pub fn cut_networks(&self) -> Vec<CutNetwork> {
         self.cuts.told(Instant::now())
     }
 
-    /// Stops answering and waits for the threads: a fifth of a second at most.
+    /// Stops the data path and waits for its threads, which takes at most 200 ms.
     pub fn stop(mut self) {
         self.halt();
     }
@@ -234,7 +234,7 @@ impl Running {
         self.stop.store(true, Ordering::Relaxed);
         self.stop_streams = None;
         for thread in self.threads.drain(..) {
-            // A thread that panicked has said so already.
+            // Ignore the result, because a thread that panicked has already reported the panic.
             let _ = thread.join();
         }
     }
@@ -246,7 +246,7 @@ impl Drop for Running {
     }
 }
 
-/// From the sockets of each address to those of each worker.
+/// Regroups UDP sockets from one list per address to one list per worker.
 fn by_worker(addresses: Vec<Vec<UdpSocket>>) -> Vec<Vec<Arc<UdpSocket>>> {
     let mut workers: Vec<Vec<Arc<UdpSocket>>> = Vec::new();
     for sockets in addresses {

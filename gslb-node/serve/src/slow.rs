@@ -16,19 +16,20 @@ use std::os::fd::AsFd;
 use std::sync::Arc;
 use tokio::sync::{Semaphore, mpsc};
 
-/// Odd queries that may wait; more are dropped, so that they cannot crowd out the others.
+/// Capacity of the slow path queue. Further unusual queries are dropped, so that they cannot crowd out ordinary
+/// queries.
 const WAITING: usize = 256;
 
-/// Updates over UDP that are carried out at the same time; clients send others again. At 200 a second
-/// they last through a second in which the disk or the leader is slow.
+/// Maximum number of concurrent updates over UDP. Further updates are dropped, and clients retry them. At 200 updates
+/// per second, this covers a one-second stall of the disk or the leader.
 const UPDATES: usize = 256;
 
 pub(super) struct SlowJob {
     pub(super) query: Vec<u8>,
     pub(super) source: SocketAddr,
-    /// Where the answer goes: the source, or its proxy.
+    /// Destination of the answer: the source, or the proxy that relayed the query.
     pub(super) sender: SocketAddr,
-    /// The local address to answer from.
+    /// Control message with the local address to answer from.
     pub(super) control: Control,
     pub(super) socket: Arc<UdpSocket>,
 }
@@ -44,13 +45,13 @@ pub(super) fn channel() -> (SlowSender, SlowReceiver) {
 }
 
 impl SlowSender {
-    /// Hands the query over; false if too many wait already. Never waits.
+    /// Queues a query for the slow path without blocking. Returns `false` if the queue is full.
     pub(super) fn offer(&self, job: SlowJob) -> bool {
         self.0.try_send(job).is_ok()
     }
 }
 
-/// Answers the odd queries of all UDP workers, until they are gone.
+/// Answers the unusual queries of all UDP workers until all workers have exited.
 pub(super) async fn run(mut jobs: SlowReceiver, handler: Arc<Handler>, taps: Taps) {
     let updates = Arc::new(Semaphore::new(UPDATES));
     while let Some(job) = jobs.recv().await {
@@ -59,7 +60,7 @@ pub(super) async fn run(mut jobs: SlowReceiver, handler: Arc<Handler>, taps: Tap
         if !is_long {
             answered.await;
         } else if let Ok(permit) = Arc::clone(&updates).try_acquire_owned() {
-            // The nodes have to agree: nobody else waits for that.
+            // The request may wait for consensus, so run it in its own task and keep serving other queries.
             tokio::task::spawn_local(async move {
                 answered.await;
                 drop(permit);
@@ -73,7 +74,7 @@ async fn answer_job(job: SlowJob, handler: Arc<Handler>, taps: Taps) {
     let start = query.first_chunk().copied();
     let noted = if taps.is_empty() { Vec::new() } else { query.clone() };
     let task = async move { answer(&handler, query, source, Protocol::Udp).await };
-    // A task of its own: a panic over one query must not end the thread, and TCP with it.
+    // Use a separate task, so that a panic in one query does not end this thread, which also serves TCP.
     let reply = match tokio::task::spawn_local(task).await {
         Ok(reply) => reply,
         Err(_) => start.map(|start| bare(start, rcode::SERVFAIL)),
@@ -86,13 +87,14 @@ async fn answer_job(job: SlowJob, handler: Arc<Handler>, taps: Taps) {
     }
 }
 
-/// Whether a message is for the node behind the sockets, which may take long: no query, or one for a transfer.
+/// Returns whether a message needs the node's control plane and may therefore take long. This applies to transfer
+/// requests and to every opcode other than QUERY.
 pub(super) fn takes_long(message: &[u8]) -> bool {
     is_transfer(message, Protocol::Tcp)
         || Header::read(message).is_some_and(|header| header.flags & header::OPCODE != 0)
 }
 
-/// The answer to one odd query; `None` if it is no query.
+/// Returns the response to one unusual request, or `None` if the message is not a request.
 pub(super) async fn answer(
     handler: &Handler,
     query: Vec<u8>,
@@ -138,7 +140,7 @@ pub(super) async fn answer(
     Some(answer)
 }
 
-/// An answer that is a header only: all that can be said to what cannot be read.
+/// Builds a header-only response with the given RCODE, for a message that cannot be parsed or answered.
 fn bare(mut message: [u8; header::LENGTH], code: u16) -> Vec<u8> {
     header::write_answer(&mut message, 0, code, [0; 4]);
     message.to_vec()

@@ -9,30 +9,31 @@ use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-/// How often a free port for both transports is looked for.
+/// Number of attempts to find a port that is free for both UDP and TCP.
 const FREE_PORT_TRIES: usize = 32;
 
-/// How long a blocking worker sleeps before it looks whether it must stop.
+/// Maximum time that a worker blocks on its sockets before it checks the stop flag.
 pub(super) const WAKE: Duration = Duration::from_millis(200);
 
-/// Bytes that the kernel keeps for a client that does not read; by itself it would keep megabytes.
+/// Maximum unsent bytes that the kernel buffers for a TCP client that does not read. By default the kernel would buffer
+/// megabytes.
 const UNSENT: u32 = 64 << 10;
 
 pub(super) struct Bound {
-    /// The address, with the port that was taken.
+    /// The bound address, with the actual port.
     pub(super) address: SocketAddr,
-    /// One socket a worker; the kernel spreads the clients over them.
+    /// One UDP socket per worker. The kernel distributes clients over the sockets.
     pub(super) udp: Vec<UdpSocket>,
     pub(super) tcp: TcpListener,
 }
 
-/// Binds UDP and TCP of one address, to the same port.
+/// Binds the UDP sockets and the TCP listener of one address to the same port.
 pub(super) fn bind(config: &ServeConfig, address: SocketAddr) -> Result<Bound, ServeError> {
     let mut tries = if address.port() == 0 { FREE_PORT_TRIES } else { 1 };
     loop {
         tries -= 1;
         match bind_both(config, address) {
-            // The port that is free for TCP was not for UDP: another one may be.
+            // The port was free for TCP but not for UDP, so try another port.
             Err(ServeError::Taken(..)) if tries > 0 => {}
             result => return result,
         }
@@ -43,7 +44,7 @@ fn bind_both(config: &ServeConfig, wanted: SocketAddr) -> Result<Bound, ServeErr
     let tcp = tcp(wanted).map_err(|error| ServeError::of_bind(wanted, "TCP", error))?;
     let address = tcp.local_addr().map_err(|error| ServeError::Socket(wanted, error))?;
     let failed = |error| ServeError::of_bind(address, "UDP", error);
-    // Sockets that share a port would share it with another program's too: so try it alone first.
+    // Bind without SO_REUSEPORT first. Otherwise the sockets could silently share the port with another process.
     drop(udp(address, false).map_err(failed)?);
     let workers = config.workers.max(1);
     let udp = (0..workers).map(|_| udp(address, true)).collect::<io::Result<Vec<_>>>();
@@ -64,7 +65,7 @@ pub(super) fn bind_tls(address: SocketAddr) -> Result<TcpListener, ServeError> {
 fn tcp(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = open(address, Type::STREAM, Protocol::TCP)?;
     socket.set_reuse_address(true)?;
-    // Connections inherit it.
+    // Accepted connections inherit this option.
     socket.set_tcp_notsent_lowat(UNSENT)?;
     socket.bind(&address.into())?;
     socket.listen(1024)?;

@@ -1,4 +1,4 @@
-//! Batches over real sockets: who is answered with what, and what the kernel counts.
+//! Tests datagram batches on real sockets: which client gets which answer, and the kernel's drop counter.
 
 use super::sys::{Batch, ask_local_address, drops, send_one};
 use socket2::SockRef;
@@ -12,7 +12,7 @@ fn socket() -> UdpSocket {
     socket
 }
 
-/// Sends each of `marks` from a client of its own.
+/// Sends one datagram for each byte in `marks`, each from a separate client socket.
 fn send(server: &UdpSocket, marks: &[u8]) -> Vec<UdpSocket> {
     let to = server.local_addr().unwrap();
     let clients = marks.iter().map(|mark| {

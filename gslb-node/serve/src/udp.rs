@@ -20,11 +20,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Batches that are taken from one of several sockets before the others have their turn: a flood on
-/// one address must not silence the rest, nor keep the worker from stopping.
+/// Maximum number of consecutive batches from one socket before the other sockets are served. A flood on one address
+/// must neither starve the other addresses nor prevent the worker from stopping.
 const ROUND: usize = 8;
 
-// A datagram past those that are looked at would be answered by what was seen before it.
+// The parser must cover a whole batch. Otherwise the remaining datagrams would be answered from stale parse results.
 const _: () = assert!(WIDTH <= MOST);
 
 pub(super) struct UdpWorker {
@@ -33,25 +33,25 @@ pub(super) struct UdpWorker {
     pub(super) publication: Arc<Publication>,
     pub(super) slow: SlowSender,
     pub(super) stop: Arc<AtomicBool>,
-    /// The CPU to be tied to.
+    /// Index of the CPU to pin this worker to, if any.
     pub(super) cpu: Option<usize>,
     pub(super) limiter: RateLimiter,
-    /// Addresses whose queries are counted apart.
+    /// Anycast addresses, whose queries are counted separately.
     pub(super) anycast: Arc<[IpAddr]>,
     pub(super) proxies: Proxies,
     pub(super) taps: Option<BatchTaps>,
 }
 
-/// A socket with its batch.
+/// A UDP socket with its batch buffers.
 struct Lane {
     socket: Arc<UdpSocket>,
     batch: Batch,
     parsed_queries: Box<[ParsedQuery]>,
-    /// The address that it is bound to, if that is one.
+    /// The address that the socket is bound to. `None` for a wildcard socket.
     address: Option<IpAddr>,
 }
 
-/// What holds for all answers of a batch.
+/// The serving set, time and status flags that apply to all answers of a batch.
 #[derive(Clone, Copy)]
 struct Moment<'p> {
     published: &'p Published,
@@ -81,7 +81,7 @@ impl UdpWorker {
         }
     }
 
-    /// Waits for any of several sockets, and empties those that have something.
+    /// Waits until any of several sockets is readable, and serves the readable sockets.
     fn turn_all(&mut self, lanes: &mut [Lane], sockets: &[BorrowedFd<'_>], reader: &mut Reader) {
         let mut ready = [false; WIDTH];
         sys::wait_readable(sockets, WAKE.as_millis() as i32, |n| {
@@ -89,7 +89,7 @@ impl UdpWorker {
                 *ready = true;
             }
         });
-        // Also without a query: an idle worker must not hold on to a replaced set.
+        // Refresh the reader even without a query, so that an idle worker does not hold on to a replaced serving set.
         reader.current();
         for (lane, _) in lanes.iter_mut().zip(ready).filter(|(_, ready)| *ready) {
             for _ in 0..ROUND {
@@ -100,7 +100,7 @@ impl UdpWorker {
         }
     }
 
-    /// One batch; returns how many datagrams it had.
+    /// Receives and answers one batch. Returns the number of datagrams in the batch.
     fn turn(&mut self, lane: &mut Lane, reader: &mut Reader, wait: bool) -> usize {
         let count = match lane.batch.receive(lane.socket.as_fd(), wait) {
             Ok(count) => count,
@@ -155,8 +155,8 @@ impl UdpWorker {
         count
     }
 
-    /// Counts what came to an anycast address. On a socket for all addresses the first datagram stands for its batch:
-    /// to look at each would cost every query something.
+    /// Counts the queries that arrived on an anycast address. On a wildcard socket, the first datagram represents the
+    /// whole batch, because checking each datagram would slow down every query.
     fn count_anycast(&self, lane: &Lane, count: usize) {
         let local = lane.address.or_else(|| lane.batch.control(0).local());
         if local.is_some_and(|local| self.anycast.contains(&local)) {
@@ -164,7 +164,8 @@ impl UdpWorker {
         }
     }
 
-    /// Makes what came from proxies look as if their clients had sent it. What has no header is emptied, and so dropped.
+    /// Strips the PROXY header from each datagram sent by a proxy, and makes the client its source. A datagram without
+    /// a valid header is emptied, which causes it to be dropped.
     #[inline(never)]
     fn read_proxy_headers(&self, lane: &mut Lane, count: usize) {
         for n in 0..count {
@@ -186,7 +187,7 @@ impl UdpWorker {
         }
     }
 
-    /// Answers a batch whose look panicked: each datagram by itself, so that only one is lost.
+    /// Answers each datagram separately after parsing the batch panicked, so that only the offending query fails.
     #[cold]
     fn answer_alone(&mut self, lane: &mut Lane, count: usize, moment: Moment<'_>) {
         for n in 0..count {
@@ -204,7 +205,8 @@ impl UdpWorker {
         }
     }
 
-    /// Answers the datagrams from number `next` on; after a panic `next` is the one that caused it.
+    /// Answers the datagrams from index `next` onwards. After a panic, `next` is the index of the datagram that caused
+    /// it.
     fn answer_from(&mut self, lane: &mut Lane, next: &mut usize, count: usize, moment: Moment<'_>) {
         while *next < count {
             if let Some(length) = self.one(lane, *next, moment) {
@@ -214,7 +216,7 @@ impl UdpWorker {
         }
     }
 
-    /// Answers datagram `n` in its buffer; returns the length of what is to be sent.
+    /// Answers datagram `n` in its buffer. Returns the length of the answer, or `None` if there is nothing to send.
     #[inline]
     fn one(&mut self, lane: &mut Lane, n: usize, moment: Moment<'_>) -> Option<usize> {
         let (datagram, parsed_query) = (lane.batch.datagram(n)?, lane.parsed_queries.get(n)?);
@@ -247,7 +249,7 @@ impl UdpWorker {
         }
     }
 
-    /// Does with an answer above the limit what was judged; who has a cookie from here is not limited.
+    /// Applies the rate limiter's action to an answer above the limit. Clients with a valid server cookie are exempt.
     #[cold]
     fn limited(
         &self,
@@ -271,7 +273,7 @@ impl UdpWorker {
         if judged == Judged::Short { cut_short(&self.worker, buffer, parsed_query) } else { None }
     }
 
-    /// Hands an odd query to the slow path.
+    /// Passes an unusual query to the slow path.
     #[cold]
     fn pass_on(&mut self, lane: &mut Lane, n: usize) {
         let (control, sender) = (lane.batch.control(n), lane.batch.sender(n));

@@ -1,4 +1,5 @@
-//! The serial of the zone that an answer is from (RFC 9660). Few ask for it, so their queries take the slow path.
+//! The ZONEVERSION option (RFC 9660), which reports the serial of the zone that an answer comes from. Few clients
+//! request it, so such queries take the slow path.
 
 use gslb_data_path::answer::{Meta, Staleness, Verdict, Worker, answer};
 use gslb_data_path::compile::Published;
@@ -12,19 +13,20 @@ use hickory_proto::rr::RData;
 use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
 use std::sync::{Arc, Mutex};
 
-/// The one type of version that there is.
+/// SOA-SERIAL, the only version type that RFC 9660 defines.
 const SOA_SERIAL: u8 = 0;
 
-/// Has a worker of its own, so that what it asks is not counted as queries.
+/// Looks up zone serials. It has its own worker, so that its SOA lookups are not counted as queries.
 pub(super) struct ZoneVersions(Mutex<Worker>);
 
-/// The option must be empty, and there once at most (RFC 9660 3.2.1).
+/// Returns whether the ZONEVERSION option of a query is malformed. The option must be empty and appear at most once
+/// (RFC 9660 3.2.1).
 pub(super) fn is_malformed(edns: &Edns) -> bool {
     let asked = edns.options().get_all(EdnsCode::from(option::ZONE_VERSION));
     asked.len() > 1 || asked.iter().any(|option| !option.is_empty())
 }
 
-/// Takes the option out of a query, and tells whether it was there.
+/// Removes the ZONEVERSION option from a query, and returns whether it was present.
 pub(super) fn take(edns: &mut Edns) -> bool {
     let code = EdnsCode::from(option::ZONE_VERSION);
     let is_asked = edns.option(code).is_some();
@@ -37,7 +39,8 @@ impl ZoneVersions {
         Self(Mutex::new(Worker::new(Arc::default())))
     }
 
-    /// The option for the answer to a query with one question; none outside of the zones.
+    /// Returns the ZONEVERSION option for the answer to a query with one question. Returns `None` if the name is
+    /// outside the served zones.
     pub(super) fn of(&self, query: &[u8], published: &Published, meta: Meta) -> Option<EdnsOption> {
         let question = query.get(LENGTH..)?;
         let (name, rest) = question.split_at_checked(name::length_at_start(question)?.0)?;
@@ -45,10 +48,10 @@ impl ZoneVersions {
         if u16::from_be_bytes([c0, c1]) != class::IN {
             return None;
         }
-        // The DS record of a zone is its parent's, if that is here too.
+        // A DS record belongs to the parent zone, if this node also serves the parent.
         let is_ds = u16::from_be_bytes([t0, t1]) == rtype::DS;
         let mut apexes = name::ancestry(name).skip(is_ds.into()).chain(is_ds.then_some(name));
-        // A SERVFAIL has the version, too.
+        // Ignore staleness, because a SERVFAIL response must also include the zone version.
         let meta = Meta { stale: Staleness::Fresh, tcp: true, ..meta };
         apexes.find_map(|apex| {
             let serial = self.serial(apex, published, &meta)?.to_be_bytes();
@@ -57,7 +60,7 @@ impl ZoneVersions {
         })
     }
 
-    /// None: no zone begins at this name.
+    /// Returns the SOA serial of the zone at `apex`, or `None` if that name is not a zone apex.
     fn serial(&self, apex: &[u8], published: &Published, meta: &Meta) -> Option<u32> {
         let header = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
         let mut buffer =
@@ -69,7 +72,7 @@ impl ZoneVersions {
         else {
             return None;
         };
-        // Most names have no answer, and are not worth parsing.
+        // Most names have no SOA record, so skip parsing if the answer section is empty.
         let with_answer = buffer.get(..length).filter(|bytes| bytes.get(6..8) != Some(&[0, 0]))?;
         match &Message::from_vec(with_answer).ok()?.answers.first()?.data {
             RData::SOA(soa) => Some(soa.serial),

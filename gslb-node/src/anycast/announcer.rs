@@ -1,4 +1,4 @@
-//! Brings the checks, the cluster and the routers together.
+//! Connects the node's self-checks, the cluster's anycast state and the BGP sessions.
 
 use super::bgp::{Level, Session, SessionState};
 use super::drain::{Drain, QueryRates, ROUND};
@@ -22,28 +22,29 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-/// How long a node that is stopped waits for its queries to move.
+/// Maximum time that a stopping node waits for its queries to move to other sites.
 const LEAVING: Duration = Duration::from_secs(10);
-/// How long the routers may take to read that the sessions end.
+/// Maximum time that a stopping node waits for its BGP sessions to close.
 const CLOSING: Duration = Duration::from_millis(200);
-/// A node that reaches no router for so long counts as gone, ms.
+/// Time without any BGP session after which a node is reported as gone, in ms.
 const NO_SESSION_MS: u64 = 10_000;
-/// After so long without a quorum a site that is out comes back with the worst routes, ms: it may be the last one.
+/// Time without a quorum after which a withdrawn site announces again, in ms. The site may be the last one left, so it
+/// announces its routes with the lowest preference.
 const ALONE_MS: u64 = 10_000;
 
 pub struct Parts {
     pub config: AnycastConfig,
     pub node: u64,
-    /// Its site, or its name if the file names none.
+    /// The node's site, or the node's name if `node.toml` sets no site.
     pub site: String,
     pub cluster: Cluster,
-    /// The revision that the node answers by.
+    /// The revision that the node currently serves.
     pub served: watch::Receiver<Revision>,
-    /// How many queries came to the anycast addresses.
+    /// Returns the total number of queries received at the anycast addresses.
     pub queries: Arc<dyn Fn() -> u64 + Send + Sync>,
 }
 
-/// Announces the service addresses while the node answers there; clones share it.
+/// Announces the anycast addresses as long as the node answers queries at them. Clones share the same state.
 #[derive(Clone)]
 pub struct Announcer(Arc<Inner>);
 
@@ -51,7 +52,7 @@ struct Inner {
     parts: Parts,
     own: watch::Sender<OwnHealth>,
     promises: watch::Sender<Promises>,
-    /// What stands in the way of an announcement.
+    /// The problem that currently prevents an announcement, if any.
     problem: watch::Sender<Option<String>>,
     levels: watch::Sender<Levels>,
     level_since: watch::Sender<u64>,
@@ -81,7 +82,7 @@ impl Announcer {
         }));
         tasks.spawn(announcer.clone().check());
         tasks.spawn(other_sites::ask(announcer.clone()));
-        // An observer's report of itself has it.
+        // Observers send their anycast condition as part of their node report instead.
         if !announcer.0.parts.cluster.is_observer() {
             tasks.spawn(reporting::report(announcer.clone()));
         }
@@ -95,7 +96,7 @@ impl Announcer {
         let mut zone: Option<DnsName> = None;
         loop {
             let state = cluster.state();
-            // Until it answers by the newest configuration, it knows the zones of the one before.
+            // Keep querying the previous zone until the node serves the newest configuration.
             if served.borrow().index >= state.config_index {
                 zone = state.apexes().find(|apex| state.zone(apex).is_some()).cloned();
             }
@@ -119,7 +120,7 @@ impl Announcer {
     }
 
     fn note(&self, healths: &ByFamily<Health>, absent: BTreeSet<IpAddr>) {
-        // Without the address on this machine, another site would answer.
+        // A query to an address that this machine lacks would be answered by another site.
         let missing = absent.first().map(|ip| {
             let length = if ip.is_ipv4() { 32 } else { 128 };
             format!("{ip}, which is not on this machine: ip address add {ip}/{length} dev lo")
@@ -132,13 +133,13 @@ impl Announcer {
         self.0.own.send_if_modified(|own| replace(own, new) != *own);
     }
 
-    /// The node's number, its site and its cluster.
+    /// Returns the node's ID, its site and its cluster handle.
     pub(super) fn who(&self) -> (u64, &str, &Cluster) {
         let Parts { node, site, cluster, .. } = &self.0.parts;
         (*node, site, cluster)
     }
 
-    /// Whether the node answers at the anycast addresses, with every change.
+    /// Subscribes to the results of the node's self-checks at the anycast addresses.
     pub fn watch_own(&self) -> watch::Receiver<OwnHealth> {
         self.0.own.subscribe()
     }
@@ -151,7 +152,7 @@ impl Announcer {
         self.0.levels.borrow().clone()
     }
 
-    /// What this node and the others promised each other.
+    /// Returns the promises to stay announced that this node has given and received.
     pub(super) fn promises(&self) -> &watch::Sender<Promises> {
         &self.0.promises
     }
@@ -160,17 +161,19 @@ impl Announcer {
         self.0.parts.cluster.status().quorum_age_ms.is_some_and(|age| age > ALONE_MS)
     }
 
-    /// Promises another node to stay announced, and for how long; none: this one may not.
+    /// Promises another node that this node stays announced. Returns the duration of the promise, or `None` if this
+    /// node cannot promise that.
     pub fn stay(&self, family: Family) -> Option<Duration> {
         if !self.stands(family) {
             return None;
         }
         self.0.promises.send_modify(|promises| promises.give(family, clock::now()));
-        // It may have begun to fail, and to leave, before it gave its word.
+        // Check again: this node may have started to fail and withdraw before the promise was recorded.
         self.stands(family).then_some(STAYS)
     }
 
-    /// Whether it answers and announces all of a family, to a router that gets it.
+    /// Returns whether the node is healthy for `family` and announces all prefixes of that family to a connected
+    /// router.
     fn stands(&self, family: Family) -> bool {
         let (own, levels) = (self.0.own.borrow().clone(), self.levels());
         let mut sessions = self.0.sessions.iter();
@@ -185,14 +188,15 @@ impl Announcer {
         *self.0.is_leaving.borrow()
     }
 
-    /// A drain that begins now, from so many queries a second.
+    /// Creates a drain that starts now, at a query rate of `rate` queries per second.
     pub(super) fn drain(&self, rate: f64) -> Drain {
         let config = &self.0.parts.config;
         let rates = QueryRates { before: rate, own: config.own_queries() };
         Drain::new(clock::now(), self.queries(), rates, config.drain_max)
     }
 
-    /// What the cluster is told of the node: without a session nobody is sent to it.
+    /// Returns the condition to report to the cluster. A node without a BGP session counts as gone, because no client
+    /// is routed to it.
     pub(super) fn reported(&self) -> Condition {
         let now_ms = clock::unix_ms();
         let has_session = self.0.sessions.iter().any(|(_, state)| {
@@ -206,7 +210,7 @@ impl Announcer {
         }
     }
 
-    /// Tells the routers of other levels, unless the node is leaving.
+    /// Passes new announcement levels to the BGP sessions, unless the node is shutting down.
     pub(super) fn set(&self, levels: Levels) {
         if !self.is_leaving() {
             self.tell(levels);
@@ -224,7 +228,7 @@ impl Announcer {
         }
     }
 
-    /// What is announced of a family; none: it has no prefixes.
+    /// Returns the route state of an address family, or `None` if the family has no prefixes.
     fn route_state(&self, levels: &Levels, family: Family) -> Option<RouteState> {
         let prefixes = &self.0.parts.config.prefixes;
         let mut of = prefixes.iter().filter(|prefix| Family::of(prefix) == family).peekable();
@@ -237,10 +241,10 @@ impl Announcer {
         })
     }
 
-    /// Has the clients go elsewhere before the node stops, and ends the sessions.
+    /// Drains clients to other sites before the node stops, then closes the BGP sessions.
     pub async fn leave(&self) {
         self.0.is_leaving.send_replace(true);
-        // Wakes the tasks.
+        // Wake the background tasks, so that they notice the shutdown.
         self.0.own.send_modify(|_| ());
         let (node, _, cluster) = self.who();
         let anycast = Arc::clone(&cluster.state().anycast);
@@ -261,7 +265,7 @@ impl Announcer {
         let ended = async {
             for (_, state) in &self.0.sessions {
                 let mut state = state.clone();
-                // The session's task ends with it, and so does its state.
+                // When the session's task ends, it drops the sender and closes this channel.
                 while state.changed().await.is_ok() {}
             }
         };

@@ -1,4 +1,4 @@
-//! Which anycast site the queries of a country reach, as far as they came lately.
+//! Reports which anycast sites received the recent queries from each country.
 
 use crate::capacity::Capacity;
 use crate::capacity::loads::PATIENCE;
@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 const NAMED: usize = 5;
 
-/// The sites that queries from a country reach, the largest share first.
+/// Returns the sites that receive queries from `country`, sorted by descending share.
 pub(crate) async fn sites_reached(
     capacity: &Capacity,
     state: &State,
@@ -36,7 +36,7 @@ pub(crate) async fn sites_reached(
     shares
 }
 
-/// Whose queries reach a site, in one sentence; none: nobody's did lately.
+/// Returns a sentence that describes where a site's queries come from, or `None` if the site had no recent queries.
 pub(crate) async fn clients_of_site(
     capacity: &Capacity,
     state: &State,

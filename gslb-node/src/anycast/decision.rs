@@ -1,4 +1,5 @@
-//! What the node does with its routes: by what is agreed, or by itself if nobody answers.
+//! Decides the state of the node's routes. The node follows the committed state, or decides locally if the cluster does
+//! not respond.
 
 use super::health::OwnHealth;
 use super::levels::ByFamily;
@@ -10,7 +11,7 @@ pub(super) fn is_answered(node: u64, own: &Condition, agreed: &Anycast) -> bool 
     match (told, own) {
         (Some(Condition::Well), Condition::Well) => true,
         (Some(Condition::Failing(_)), Condition::Failing(_)) => true,
-        // One that has not answered yet announces nothing, whatever is agreed.
+        // A node that has not passed its checks yet announces nothing, regardless of the committed state.
         (_, Condition::Gone) => true,
         _ => false,
     }
@@ -20,14 +21,14 @@ pub(super) struct Facts<'s> {
     pub(super) node: u64,
     pub(super) own: &'s OwnHealth,
     pub(super) agreed: &'s Anycast,
-    /// The cluster has had time to answer.
+    /// Whether the timeout for the cluster to commit the node's condition has expired.
     pub(super) has_waited: bool,
-    /// Another site stays, so that this one may leave.
+    /// Whether this node may withdraw, because another site has promised to stay announced.
     pub(super) may_leave: ByFamily<bool>,
 }
 
 impl Facts<'_> {
-    /// What to do with the routes of a family; none: what was done before.
+    /// Returns the route state for an address family, or `None` to keep the previous state.
     pub(super) fn route(&self, family: Family) -> Option<Route> {
         let (here, whole) = (&self.own.by.of(family).condition, self.own.condition());
         if *here == Condition::Gone {
@@ -38,7 +39,8 @@ impl Facts<'_> {
             () if self.has_waited => self.without_the_cluster(family),
             () => return None,
         };
-        // The cluster knows nodes, not families: where the other one answers, this one goes by itself.
+        // The cluster tracks nodes, not address families. If only this family fails, the node decides locally whether
+        // to withdraw it.
         let fails_alone = *here != Condition::Well && whole == Condition::Well;
         let leaves = fails_alone && route.is_announced() && *self.may_leave.of(family);
         Some(if leaves { Route::Withdrawn } else { route })
@@ -56,7 +58,7 @@ impl Facts<'_> {
         }
     }
 
-    /// Whether clients may have no better site for a family than this one, as far as the node knows by itself.
+    /// Returns whether this site may be the best one left for clients of `family`, based on local information only.
     pub(super) fn is_needed(&self, family: Family) -> bool {
         let here = self.own.by.of(family);
         match here.condition {
@@ -74,7 +76,7 @@ mod tests {
     use gslb_state::anycast::{Announcer, Site};
     use std::collections::{BTreeMap, BTreeSet};
 
-    /// Nodes 1 and 2 at sites `a` and `b`, both announced.
+    /// Returns a state in which nodes 1 and 2, at sites `a` and `b`, are both announced.
     fn agreed() -> Anycast {
         let announcer = |site: &str| Announcer {
             site: site.to_owned(),
@@ -101,7 +103,7 @@ mod tests {
         OwnHealth { by: ByFamily { v4, v6 }, absent: BTreeSet::new() }
     }
 
-    /// What a node does with its IPv4 and IPv6 routes once it has waited.
+    /// Returns a node's IPv4 and IPv6 route states after the wait for the cluster has timed out.
     fn routes(
         node: u64,
         own: &OwnHealth,
@@ -120,7 +122,7 @@ mod tests {
             (2, &partly, false, Route::Kept),
             (2, &partly, true, Route::Withdrawn),
             (2, &silent, false, Route::Withdrawn),
-            // The first one stays.
+            // The first announced node always stays announced.
             (1, &partly, true, Route::Kept),
             (1, &silent, true, Route::Kept),
         ] {
@@ -132,7 +134,7 @@ mod tests {
         let (own, may_leave) = (own(partly, NONE), ByFamily::default());
         let facts = Facts { node: 2, own: &own, agreed: &agreed, has_waited: false, may_leave };
         assert_eq!(facts.route(Family::Ipv4), None, "the cluster may answer yet");
-        // Nobody knows of others yet: it may be the only one.
+        // With no announcers in the committed state, this node may be the only one.
         let nobody = Anycast::default();
         assert_eq!(routes(9, &own, false, &nobody)[0], Some(Route::Kept));
     }

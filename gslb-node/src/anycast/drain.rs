@@ -1,20 +1,21 @@
-//! Whether the queries of a site that is drained have gone elsewhere.
+//! Detects when the queries of a draining site have moved to other sites.
 
 use std::time::{Duration, Instant};
 
-/// How often queries are counted.
+/// Interval at which the query rate is sampled.
 pub(super) const ROUND: Duration = Duration::from_secs(1);
-/// What is left if the queries have moved, of those before: one in so many.
+/// The queries count as moved once their rate has dropped by this factor since the drain began.
 const LEFT: f64 = 100.0;
-/// So many quiet rounds in a row end a drain: a router far away may not have moved yet.
+/// Number of consecutive quiet samples that end a drain. One is not enough, because a distant router may not have
+/// switched yet.
 const QUIET: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Drain {
     begun: Instant,
-    /// It ends then, whatever still comes.
+    /// Maximum duration of the drain, even if queries still arrive.
     longest: Duration,
-    /// Queries a second that are left once all clients have moved.
+    /// Query rate at or below which all clients count as moved, in queries per second.
     quiet: f64,
     last: (Instant, u64),
     rounds: u32,
@@ -29,7 +30,8 @@ pub(super) struct QueryRates {
 }
 
 impl Drain {
-    /// One that begins: `before` and `own` are the queries a second until now, and those of the node's own checks.
+    /// Starts a drain. `queries` is the total query count so far. `before` is the current query rate, and `own` is the
+    /// rate of the node's self-checks.
     pub(super) fn new(
         now: Instant,
         queries: u64,
@@ -40,7 +42,7 @@ impl Drain {
         Self { begun: now, longest, quiet, last: (now, queries), rounds: 0 }
     }
 
-    /// Whether the routes can be withdrawn; `queries` is how many came in all.
+    /// Returns whether the routes can be withdrawn. `queries` is the total number of queries received so far.
     pub(super) fn is_over(&mut self, now: Instant, queries: u64) -> bool {
         let passed = now.duration_since(self.last.0);
         if passed >= ROUND {

@@ -1,4 +1,5 @@
-//! Whether the node answers at the anycast addresses of a family: the results of its checks after rise, fall and rest.
+//! Tracks whether the node answers at the anycast addresses of one address family. Applies rise, fall and flap damping
+//! to the self-check results.
 
 use super::levels::ByFamily;
 use super::own_answers::Finding;
@@ -8,13 +9,14 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-/// Failures that are remembered: routers suppress routes that change several times within such a time (RFC 7196).
+/// How long a failure counts towards flap damping. Routers suppress routes that change several times within such a
+/// period (RFC 7196).
 const REMEMBERED: Duration = Duration::from_secs(15 * 60);
-/// The rest after the third failure; it doubles with each.
+/// Hold-down time after the third failure. It doubles with each further failure.
 const REST: Duration = Duration::from_secs(60);
 const REST_MAX: Duration = Duration::from_secs(15 * 60);
 
-/// The results of the checks.
+/// The health of one address family, derived from the self-check results.
 ///
 /// ```text
 /// Gone (not checked yet) --rise--> Well --fall--> Failing --rise, and a rest if it flaps--> Well
@@ -25,13 +27,13 @@ const REST_MAX: Duration = Duration::from_secs(15 * 60);
 pub(super) struct Health {
     pace: AnycastCheck,
     condition: Condition,
-    /// Results in a row that speak for the other condition.
+    /// Number of consecutive results that contradict the current condition.
     against: usize,
-    /// Checks in a row that had no answer at all.
+    /// Number of consecutive checks that got no answer at all.
     silent: usize,
-    /// When it began to fail, of late.
+    /// Times of the recent transitions to `Failing`.
     failures: VecDeque<Instant>,
-    /// What the last check found, if it was no answer; or that a rest goes on.
+    /// The error of the last check, or a message that a hold-down is in progress.
     problem: Option<String>,
 }
 
@@ -59,7 +61,7 @@ impl Health {
         FamilyHealth { condition: self.condition.clone(), answers: self.answers() }
     }
 
-    /// Takes a result in; gives how long to wait until the next check.
+    /// Records a check result. Returns the time to wait until the next check.
     pub(super) fn add(&mut self, found: Finding, now: Instant) -> Duration {
         let result = match found {
             Finding::Answers => Ok(()),
@@ -103,7 +105,7 @@ impl Health {
         self.pace.interval
     }
 
-    /// How long one that flaps must go on resting.
+    /// Returns the remaining hold-down time, which is zero unless the node is flapping.
     fn rest_left(&mut self, now: Instant) -> Duration {
         while self.failures.front().is_some_and(|at| now.duration_since(*at) > REMEMBERED) {
             self.failures.pop_front();
@@ -119,25 +121,26 @@ impl Health {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FamilyHealth {
     pub(super) condition: Condition,
-    /// Whether it answers in some way, though its checks may fail.
+    /// Whether the node still answers some queries, even if its checks fail.
     pub(super) answers: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnHealth {
     pub(super) by: ByFamily<FamilyHealth>,
-    /// Addresses that the machine does not have now.
+    /// Anycast addresses that are currently not assigned to this machine.
     pub(super) absent: BTreeSet<IpAddr>,
 }
 
 impl OwnHealth {
-    /// Before the first check.
+    /// Returns the health before the first check.
     pub(super) fn unknown() -> Self {
         let none = |_| FamilyHealth { condition: Condition::Gone, answers: false };
         Self { by: ByFamily::each(none), absent: BTreeSet::new() }
     }
 
-    /// What the cluster agrees on: the node fails if no family is well.
+    /// Returns the condition of the node as a whole, which the cluster records. The node fails only if no address
+    /// family is healthy.
     pub(super) fn condition(&self) -> Condition {
         let both = Family::ALL.map(|family| &self.by.of(family).condition);
         let failing = both.iter().find(|of| matches!(of, Condition::Failing(_)));
@@ -162,7 +165,7 @@ mod tests {
         Finding::Fails { why: why.to_owned(), answers }
     }
 
-    /// Adds results a second apart until the condition is another; gives the seconds.
+    /// Adds one result per second until the condition changes. Returns the number of seconds that this took.
     fn until_changed(health: &mut Health, now: &mut Instant, is_well: bool) -> u64 {
         let (before, begun) = (health.condition.clone(), *now);
         while health.condition == before {
@@ -177,7 +180,7 @@ mod tests {
     #[test]
     fn it_turns_after_rise_and_fall_and_rests_longer_each_time_that_it_flaps() {
         let (mut health, mut now) = (Health::new(pace()), Instant::now());
-        // One that never answered has no routes to withdraw.
+        // A node that has never answered has no routes to withdraw.
         assert_eq!(health.add(fails("refused", false), now), pace().interval);
         health.add(fails("refused", false), now);
         assert_eq!(health.condition, Condition::Gone);
@@ -188,7 +191,7 @@ mod tests {
             let took = until_changed(&mut health, &mut now, true);
             assert!((rest - 1..=rest + 1).contains(&took), "{took} of {rest}");
         }
-        // After a quiet quarter of an hour it is as before.
+        // After 15 minutes without failures, the hold-down no longer applies.
         now += REMEMBERED + REST;
         until_changed(&mut health, &mut now, false);
         assert_eq!(until_changed(&mut health, &mut now, true), 3);
@@ -210,7 +213,7 @@ mod tests {
         let (mut health, mut now) = (Health::new(pace()), Instant::now());
         assert!(!health.answers(), "not checked yet");
         until_changed(&mut health, &mut now, true);
-        // A lost packet beside the broken part is no silence.
+        // One lost UDP packet while TCP is broken does not mark the node as unresponsive.
         for (found, answers) in [
             (fails("no TCP", true), true),
             (fails("no TCP", true), true),

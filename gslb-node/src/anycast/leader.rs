@@ -1,4 +1,5 @@
-//! Records which observers answer at the anycast addresses: they have no part in Raft.
+//! Records in the replicated state which observers answer at the anycast addresses. The leader does this because
+//! observers do not take part in Raft.
 
 use crate::context::Context;
 use gslb_api::{NodeStatus, SiteCondition};
@@ -7,12 +8,12 @@ use gslb_state::{Command, Generation, State};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How often the observers' reports are read while one of them announces. One whose answers fail withdraws its routes
-/// by itself meanwhile.
+/// Interval for polling the observers' reports while any observer announces routes. Between polls, a failing observer
+/// withdraws its routes on its own.
 const ROUND: Duration = Duration::from_secs(1);
-/// The same while none does.
+/// Interval for polling the observers' reports while no observer announces routes.
 const QUIET: Duration = Duration::from_secs(5);
-/// Until a leader that has just started is sure to have heard of the observers that are there.
+/// Time after startup by which the leader must have received a report from every running observer.
 const SETTLED: Duration = Duration::from_secs(30);
 
 pub(crate) async fn follow(context: &Context) {
@@ -32,7 +33,7 @@ pub(crate) async fn follow(context: &Context) {
     }
 }
 
-/// What the observers say of themselves that is agreed otherwise.
+/// Returns a report for each observer whose anycast condition differs from the committed state.
 fn due(state: &State, observers: &[NodeStatus], is_settled: bool) -> Vec<ReportAnnouncer> {
     let one = |of: &NodeStatus| {
         let node = of.node.id;
@@ -49,7 +50,7 @@ fn due(state: &State, observers: &[NodeStatus], is_settled: bool) -> Vec<ReportA
                 };
                 (told.site.clone(), condition)
             }
-            // Its file has no [anycast] any more.
+            // The observer's `node.toml` no longer has an `[anycast]` table.
             Some(None) if known.is_some() => (String::new(), Condition::Gone),
             None if is_settled => (known?.site.clone(), Condition::Gone),
             _ => return None,
@@ -99,7 +100,7 @@ mod tests {
             let told = told.first().map(|of| (of.site.as_str(), of.condition.clone()));
             assert_eq!(told, expected, "{said:?} {heard}");
         }
-        // The leader itself has just started.
+        // A leader that has just started does not mark a silent observer as gone.
         assert!(due(&state, &[observer(None, false)], false).is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! What is announced for each prefix.
+//! The announcement level of each prefix.
 
 use super::bgp::Level;
 use crate::config::Family;
@@ -6,7 +6,7 @@ use geo::Prefix;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// Something of IPv4 and of IPv6.
+/// One value for IPv4 and one for IPv6.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ByFamily<T> {
     pub(super) v4: T,
@@ -33,11 +33,12 @@ impl<T> ByFamily<T> {
     }
 }
 
-/// What the routers are told: IPv4 and IPv6 apart, and nothing of addresses that this machine does not have.
+/// The announcement levels for the routers, per address family. Prefixes with an address that this machine lacks are
+/// withdrawn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Levels {
     pub(super) by: ByFamily<Level>,
-    /// Anycast addresses that the machine does not have now.
+    /// Anycast addresses that are currently not assigned to this machine.
     pub(super) absent: BTreeSet<IpAddr>,
 }
 
@@ -46,14 +47,14 @@ impl Levels {
         Self { by: ByFamily { v4: level, v6: level }, absent: BTreeSet::new() }
     }
 
-    /// What a router is told of a prefix.
+    /// Returns the level at which a prefix is announced to the routers.
     pub(super) fn of(&self, prefix: &Prefix) -> Level {
         let level = *self.by.of(Family::of(prefix));
         let is_absent = self.absent.iter().any(|ip| prefix.contains(*ip));
         if is_absent && level != Level::Closed { Level::Withdrawn } else { level }
     }
 
-    /// That of the family that is announced most.
+    /// Returns the higher of the IPv4 and IPv6 levels.
     pub(super) fn best(&self) -> Level {
         let Self { by: ByFamily { v4, v6 }, .. } = self;
         let is_any = |level| *v4 == level || *v6 == level;
@@ -61,7 +62,7 @@ impl Levels {
         known.unwrap_or(*v4)
     }
 
-    /// The same with the clients of every route on their way elsewhere.
+    /// Returns these levels with every announced route set to draining.
     pub(super) fn drained(mut self) -> Self {
         for level in [&mut self.by.v4, &mut self.by.v6] {
             if *level == Level::Announced {
@@ -71,7 +72,7 @@ impl Levels {
         self
     }
 
-    /// Whether the sessions end: the node stops.
+    /// Returns whether the sessions must close because the node is stopping.
     pub(super) fn are_closed(&self) -> bool {
         self.by.v4 == Level::Closed
     }

@@ -1,4 +1,4 @@
-//! Anycast: the node announces the service addresses to its routers while it answers there.
+//! Anycast: the node announces the service addresses to its routers as long as it answers queries at them.
 //!
 //! ```text
 //! own answers --> health (rise, fall) --> report --> agreed: which sites stay announced
@@ -9,10 +9,12 @@
 //!                        a BGP session to each router: announced, draining or withdrawn
 //! ```
 //!
-//! IPv4 and IPv6 are checked and announced apart; the cluster agrees on nodes, which fail if both do.
+//! IPv4 and IPv6 are checked and announced separately. The cluster only tracks whole nodes, and a node fails if both
+//! families fail.
 //!
-//! When the process ends, so do its TCP connections, and the routes with them. A lost leader, stale state and dead
-//! endpoints are no reason to withdraw: only answers that fail are, and what operators set.
+//! When the process exits, its TCP connections close and the routers drop its routes. Routes are withdrawn only if the
+//! self-checks fail or an operator requests it. A lost leader, stale state and failed endpoints do not cause a
+//! withdrawal.
 
 mod announcer;
 pub(crate) mod arrivals;

@@ -1,4 +1,5 @@
-//! Whether another site stays announced: a node asks before it withdraws routes by itself.
+//! Promises between sites to stay announced. A node requests such a promise before it withdraws routes without the
+//! cluster.
 //!
 //! ```text
 //! answers of this node fail in part --asks, each second--> another one answers and announces: "I stay for 5 s"
@@ -6,8 +7,9 @@
 //!       withdraws the routes for as long as it is told so <--------'
 //! ```
 //!
-//! Only a node that answers gives its word, and one that gave it does not leave on the word of another. So two that
-//! begin to fail at the same time never leave for each other's sake.
+//! Only a healthy node gives a promise, and a node that is bound by its own promise does not withdraw on the promise of
+//! another node. Two nodes that start to fail at the same time therefore never both withdraw, each relying on the
+//! other.
 
 use super::announcer::Announcer;
 use super::decision::is_answered;
@@ -23,10 +25,10 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
-/// How long a node stays that gave its word, unless it no longer answers at all.
+/// How long a node stays announced after giving a promise, unless it stops answering completely.
 pub(super) const STAYS: Duration = Duration::from_secs(5);
 const EVERY: Duration = Duration::from_secs(1);
-/// How long they may take to answer.
+/// Timeout for a promise request to another node.
 const WITHIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -36,12 +38,12 @@ pub(super) struct Promises {
 }
 
 impl Promises {
-    /// This node stays from now on.
+    /// Records this node's promise to stay announced, starting at `now`.
     pub(super) fn give(&mut self, family: Family, now: Instant) {
         *self.given.of_mut(family) = Some(now + STAYS);
     }
 
-    /// Another node stays until then; none: it says that it may not.
+    /// Records another node's promise to stay announced until `until`. `None` means that the node refused.
     fn receive(&mut self, family: Family, node: u64, until: Option<Instant>) {
         match until {
             Some(until) => self.received.insert((family, node), until),
@@ -49,7 +51,8 @@ impl Promises {
         };
     }
 
-    /// Whether this node may withdraw its routes of a family: another one stays, and nobody relies on this one.
+    /// Returns whether this node may withdraw the routes of `family`. That requires a valid promise from another node,
+    /// and no outstanding promise by this node.
     pub(super) fn may_leave(&self, family: Family, now: Instant) -> bool {
         let is_free = self.given.of(family).is_none_or(|until| until <= now);
         let mut others = self.received.iter().filter(|((of, _), _)| *of == family);
@@ -57,14 +60,16 @@ impl Promises {
     }
 }
 
-/// Asks the members that announce routes while answers of this node fail, for as long as it lives.
+/// Requests promises from the other announcing members whenever this node's self-checks fail. Runs until the node
+/// stops.
 pub(super) async fn ask(announcer: Announcer) {
     let (node, _, cluster) = announcer.who();
     let mut own = announcer.watch_own();
     while !announcer.is_leaving() {
         let health = own.borrow_and_update().clone();
         let (condition, state) = (health.condition(), cluster.state());
-        // What is agreed has others stay.
+        // No promise is needed once the cluster has committed the failure, because the cluster keeps other sites
+        // announced.
         let is_agreed = condition != Condition::Well
             && is_answered(node, &condition, &state.anycast)
             && !announcer.is_alone();
@@ -98,9 +103,9 @@ async fn ask_one(announcer: &Announcer, family: Family, id: u64) {
             let for_ms: Option<u64> = serde_json::from_slice(&body).unwrap_or_default();
             for_ms.map(|ms| asked + Duration::from_millis(ms))
         }
-        // Its process has ended, and its routes with it.
+        // The peer's process has exited, so its routes are gone too.
         Ok(Ok(_) | Err(PeerError::Refused(_))) => None,
-        // What it said before holds.
+        // The peer is unreachable, so its previous promise stays valid until it expires.
         Ok(Err(_)) | Err(_) => return,
     };
     announcer.promises().send_modify(|promises| promises.receive(family, id, until));

@@ -1,4 +1,5 @@
-//! Which anycast addresses this machine has now: programs such as keepalived move them at run time.
+//! Finds out which anycast addresses are currently assigned to this machine. Programs such as keepalived move addresses
+//! at run time.
 
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeSet;
@@ -6,28 +7,29 @@ use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
-// Of linux/netlink.h and linux/rtnetlink.h.
+// Constants from linux/netlink.h and linux/rtnetlink.h.
 const RTM_NEWROUTE: u16 = 24;
 const RTM_GETROUTE: u16 = 26;
 const NLM_F_REQUEST: u16 = 1;
 const RTA_DST: u16 = 1;
 const RTN_LOCAL: u8 = 2;
-/// Where the type of the route stands: after the header of the message, 16 bytes, in a `rtmsg`.
+/// Offset of the route type in a reply: it is in the `rtmsg` that follows the 16-byte message header.
 const ROUTE_TYPE: usize = 16 + 7;
 
-/// The kernel answers within the call that asks; some sandboxes never do.
+/// Timeout for a netlink reply. The kernel replies during the send call, but some sandboxes never reply.
 const PATIENCE: Duration = Duration::from_millis(50);
 
-/// Those of the addresses that the machine does not have.
+/// Returns the addresses that are not assigned to this machine.
 pub(super) fn absent(addresses: &[SocketAddr]) -> BTreeSet<IpAddr> {
     let addresses = addresses.iter().map(SocketAddr::ip);
     addresses.filter(|ip| !is_own(*ip)).collect()
 }
 
-/// Whether the kernel would give this machine itself what is sent to an address.
+/// Returns whether the kernel delivers packets for `ip` to this machine.
 ///
-/// A socket can be bound to any address with `ip_nonlocal_bind`, so that it is tried only where the routes cannot be
-/// asked for. Addresses of interfaces are not all: `ip route add local` has a machine take whole networks.
+/// Binding a socket is only the fallback for when the routing table cannot be queried, because `ip_nonlocal_bind`
+/// allows binding to any address. Listing the interface addresses is not enough: `ip route add local` makes whole
+/// networks local.
 fn is_own(ip: IpAddr) -> bool {
     has_local_route(ip).unwrap_or_else(|_| UdpSocket::bind((ip, 0)).is_ok())
 }
@@ -44,7 +46,7 @@ fn has_local_route(ip: IpAddr) -> io::Result<bool> {
     Ok(is_route && answer.get(ROUTE_TYPE) == Some(&RTN_LOCAL))
 }
 
-/// Asks for the route to an address.
+/// Builds a netlink request for the route to `ip`.
 fn question(ip: IpAddr) -> Vec<u8> {
     let (family, address) = match ip {
         IpAddr::V4(v4) => (Domain::IPV4, v4.octets().to_vec()),
@@ -54,7 +56,7 @@ fn question(ip: IpAddr) -> Vec<u8> {
     let mut message = Vec::new();
     message.extend((16 + 12 + attribute as u32).to_ne_bytes());
     message.extend([RTM_GETROUTE, NLM_F_REQUEST].map(u16::to_ne_bytes).concat());
-    // No sequence number, and from whichever port the kernel gives.
+    // The sequence number is 0, and port ID 0 lets the kernel assign one.
     message.extend([0; 8]);
     message.extend([i32::from(family) as u8, bits as u8]);
     message.extend([0; 10]);
@@ -69,7 +71,7 @@ mod tests {
 
     #[test]
     fn the_kernel_tells_which_addresses_are_of_this_machine() {
-        // Addresses for documentation are nobody's.
+        // Addresses reserved for documentation are not assigned to any machine.
         let at = ["127.0.0.1:53", "127.9.9.9:53", "192.0.2.53:53", "[2001:db8:53::53]:53"];
         let at = at.map(|text| text.parse::<SocketAddr>().unwrap());
         let [_, _, v4, v6] = at.map(|at| at.ip());

@@ -1,4 +1,4 @@
-//! Asks the node at its anycast addresses, as a client would.
+//! The self-check: queries the node at its anycast addresses, as a client would.
 
 use crate::probe::ask_soa;
 use futures::future::join_all;
@@ -8,26 +8,27 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Longest reason that is told, characters: all nodes take it down.
+/// Maximum length of a failure reason, in characters. The reason is replicated to all nodes.
 const WHY_MAX: usize = 80;
 
-/// What a check of the addresses of a family found.
+/// The result of checking the anycast addresses of one address family.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Finding {
     /// Every address answers, over UDP and TCP.
     Answers,
     Fails {
         why: String,
-        /// Whether the node still answers in another way: over UDP or TCP, at any of the addresses.
+        /// Whether at least one query was still answered, over UDP or TCP, at any of the addresses.
         answers: bool,
     },
     /// The machine has none of the addresses.
     Absent,
 }
 
-/// Asks for the SOA of a zone over UDP and TCP at each of these addresses, which the machine has.
+/// Queries the SOA record of `zone` over UDP and TCP at each of the given local addresses.
 ///
-/// None: nothing is known, for the process stood still. Its clock ran out, not the answers.
+/// Returns `None` if the process was suspended during the check, because a timeout then proves nothing about the
+/// answers.
 pub(super) async fn check(
     addresses: &[SocketAddr],
     zone: Option<&DnsName>,

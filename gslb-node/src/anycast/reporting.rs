@@ -9,14 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How long a report may take before it is sent again.
+/// Timeout for committing a report. The report is then sent again.
 const REPORT: Duration = Duration::from_secs(2);
-/// The pause after one that failed.
+/// Delay before the next report after a report was committed or failed.
 const AGAIN: Duration = Duration::from_millis(200);
-/// The pause after one that was refused: nothing that is told soon changes that.
+/// Delay before the next report after the cluster rejected one. An early retry would be rejected too.
 const REFUSED: Duration = Duration::from_secs(10);
 
-/// Reports each change, for as long as the node lives.
+/// Reports every change of the node's anycast condition to the cluster. Runs until the node stops.
 pub(super) async fn report(announcer: Announcer) {
     let (node, site, cluster) = announcer.who();
     let (mut own, mut states) = (announcer.watch_own(), cluster.watch());
@@ -31,7 +31,7 @@ pub(super) async fn report(announcer: Announcer) {
             continue;
         }
         tokio::select! {
-            // Sessions end, too.
+            // Also poll, because a lost BGP session changes the condition without a notification.
             () = sleep(ROUND) => {}
             changed = own.changed() => if changed.is_err() { return },
             changed = states.changed() => if changed.is_err() { return },
@@ -39,7 +39,7 @@ pub(super) async fn report(announcer: Announcer) {
     }
 }
 
-/// Has the cluster forget the routes of a node whose file has no `[anycast]` any more.
+/// Removes this node's routes from the replicated state. Used when `node.toml` no longer has an `[anycast]` table.
 pub async fn forget_routes(cluster: Cluster, node: u64) {
     let mut states = cluster.watch();
     loop {

@@ -1,4 +1,4 @@
-//! Announces and withdraws routes as decided.
+//! Applies the routing decisions: announces, drains and withdraws routes.
 
 use super::announcer::Announcer;
 use super::bgp::Level;
@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// How long a node whose condition has changed waits for the cluster to answer, at least.
+/// Minimum time that a node waits for the cluster to commit its changed condition, before it decides locally.
 const PERMIT: Duration = Duration::from_millis(500);
 
-/// Follows what is agreed until the node stops.
+/// Keeps the node's routes in line with the committed state and the self-checks, until the node stops.
 pub(super) async fn follow(announcer: Announcer) {
     let (node, _, cluster) = announcer.who();
     let permit = PERMIT.max(4 * cluster.timers().longest_round_trip());
@@ -53,10 +53,10 @@ pub(super) async fn follow(announcer: Announcer) {
     }
 }
 
-/// The queries that come, and the drain that waits for them to move.
+/// The query rate at the anycast addresses, and the drain in progress, if any.
 struct Traffic {
     drain: Option<Drain>,
-    /// Queries a second.
+    /// The last measured query rate, in queries per second.
     rate: f64,
     last: (Instant, u64),
 }
@@ -88,7 +88,7 @@ impl Traffic {
             self.drain = None;
             return Level::Withdrawn;
         }
-        // One that is out already has nobody to move.
+        // A site that is already withdrawn has no clients to drain.
         if self.drain.is_none() && announcer.levels().best() == Level::Withdrawn {
             return Level::Withdrawn;
         }

@@ -1,4 +1,4 @@
-//! Which sites announce the anycast addresses.
+//! API handlers that report which sites announce the anycast addresses.
 
 use super::Anycast;
 use crate::context::reports::{Reports, known_nodes};
@@ -13,7 +13,8 @@ use gslb_state::State as Agreed;
 use gslb_state::anycast::{Condition, Route};
 use std::sync::Arc;
 
-/// `GET /v1/anycast`: the sites, what each announces to whom, since when and why.
+/// Handles `GET /v1/anycast`. Returns each site with its route state, its routers, and the time and reason of the last
+/// change.
 pub(crate) async fn sites(
     reports: Arc<Reports>,
     Params(ask): Params<ReadParams>,
@@ -65,7 +66,7 @@ pub(crate) fn site_lines(state: &Agreed, nodes: &[NodeStatus]) -> Vec<SiteLine> 
     anycast.sites.iter().map(line).collect()
 }
 
-/// Why a site is not announced, or would not be.
+/// Returns the reason why a site is withdrawn, or why it should be although it is kept announced.
 fn why(state: &Agreed, site: &str, route: Route, nodes: &[SiteNode]) -> String {
     if route == Route::Announced {
         return String::new();
@@ -96,7 +97,8 @@ fn why(state: &Agreed, site: &str, route: Route, nodes: &[SiteNode]) -> String {
     failing.chain(drained).chain(set).collect::<Vec<_>>().join("; ")
 }
 
-/// For how long this node stays announced, ms, so that another one may withdraw its routes; none: it may not stay.
+/// Handles another node's request for a promise to stay announced, which lets that node withdraw its routes. Returns
+/// the duration of the promise in ms, or `None` if this node refuses.
 pub(crate) async fn peer_stays(
     anycast: Arc<Anycast>,
     Extension(peer): Extension<Peer>,

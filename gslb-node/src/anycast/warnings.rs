@@ -1,10 +1,11 @@
-//! What an operator should know of the anycast routes.
+//! Warnings for operators about anycast routes.
 
 use super::status::site_lines;
 use gslb_api::{AnycastReport, NodeStatus, RouteState, SiteCondition};
 use gslb_state::State;
 
-/// What fails at a node that counts as well, because it answers over the other family or at another address.
+/// Returns a warning for a node that fails for one address family or address, but counts as healthy because it answers
+/// at another.
 fn partly_failing(node: &str, report: &AnycastReport) -> Option<String> {
     let family = report.families.iter().find(|of| of.fails)?;
     let why = report.failing.as_ref().filter(|_| report.condition == Some(SiteCondition::Well))?;
@@ -14,7 +15,8 @@ fn partly_failing(node: &str, report: &AnycastReport) -> Option<String> {
     ))
 }
 
-/// Sites that are out or stay against their will, and routers without a session.
+/// Returns warnings about sites that are not announced, sites that are kept announced only because too few would
+/// remain, and routers with session problems.
 pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
     let mut told = Vec::new();
     for site in site_lines(state, nodes) {
@@ -65,7 +67,7 @@ mod tests {
             told.contains("over IPv6, whose routes are withdrawn: no answer at [2001"),
             "{told}"
         );
-        // The warning of its site has it then.
+        // If the whole node fails, the warning for its site covers the failure.
         report.condition = Some(SiteCondition::Failing);
         assert_eq!(partly_failing("n1", &report), None);
     }

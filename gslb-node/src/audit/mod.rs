@@ -23,7 +23,7 @@ impl AuditTrail {
         Self { context, trail, repair: repair::AuditRepair::default() }
     }
 
-    /// Writes the audit trail as the agreed state goes on.
+    /// Returns a task that appends new audit records from the replicated state to the trail files.
     pub(crate) fn keep_trail(&self) -> impl Future<Output = ()> + Send + use<> {
         self.trail.clone().follow(self.context.cluster.watch())
     }

@@ -15,10 +15,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How long until what nobody gave is asked for again: at first, and at most.
+/// Initial and maximum delay before missing records are requested again.
 const AGAIN: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 
-/// How often expired records are deleted, besides after each change of the retention.
+/// Interval between deletions of expired records. They are also deleted after each change of the retention.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
@@ -26,14 +26,15 @@ pub(crate) struct AuditRepair(Mutex<Option<Open>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Open {
-    /// Which records, and why they are not here yet.
+    /// Message that names the missing records and the reason why they have not been fetched.
     pub(crate) says: String,
-    /// Whether an operator should hear of it: not of what no node has.
+    /// Whether the gap deserves a warning. It does not if only the oldest records are missing and no other node has
+    /// them.
     pub(crate) matters: bool,
 }
 
 impl AuditRepair {
-    /// What is open; none: the files are whole, as far as is known.
+    /// Returns the gap that is not repaired yet, or `None` if the trail files have no known gap.
     pub(crate) fn open(&self) -> Option<Open> {
         self.0.lock().ignore_poison().clone()
     }
@@ -44,7 +45,8 @@ impl AuditRepair {
 }
 
 impl AuditTrail {
-    /// Repairs and shortens the trail until the node ends. One task does both, because each moves records in the files.
+    /// Repairs the audit trail and deletes expired records until the node stops. One task does both jobs, because both
+    /// move records within the files.
     pub(crate) async fn mend_trail(self: Arc<Self>) {
         let (mut gaps, mut states) = (self.trail.watch_gaps(), self.context.cluster.watch());
         let (mut needs_repair, mut again) = (true, AGAIN.0);
@@ -74,7 +76,7 @@ impl AuditTrail {
         }
     }
 
-    /// Fills what can be filled now; gives the first gap that stays.
+    /// Tries once to fill every gap in the audit trail. Returns the first gap that remains.
     async fn mend(&self) -> Option<Open> {
         let cutoff = self.context.cluster.state().audit_cutoff();
         let found = match self.trail.gaps(cutoff).await {
@@ -93,7 +95,8 @@ impl AuditTrail {
         left
     }
 
-    /// Asks one node after the other for what is missing, those that follow first.
+    /// Requests the missing records from one node after another, the leader last. Returns `None` once the gap is
+    /// filled.
     async fn mend_gap(&self, mut gap: Gap) -> Option<Open> {
         let leader = self.context.cluster.status().leader;
         let mut others = self.context.others();
@@ -123,7 +126,8 @@ impl AuditTrail {
         Some(Open { says: format!("{gap} are missing: {why}"), matters })
     }
 
-    /// Takes page after page of a node, and leaves in `gap` what is still missing; whether that is nothing.
+    /// Fetches pages of records from one node, and shrinks `gap` to the records that are still missing. Returns whether
+    /// the gap is filled.
     async fn fetch(&self, id: u64, gap: &mut Gap) -> Result<bool, String> {
         let peer = self.context.cluster.peer(id);
         loop {

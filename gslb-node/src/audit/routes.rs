@@ -1,4 +1,4 @@
-//! Who changed what.
+//! API handlers that list and verify the audit trail, and send its records to other nodes.
 
 use super::AuditTrail;
 use crate::context::{ApiError, Context, Params, Result, now_ms};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 const LIMIT_MAX: usize = 10_000;
 
-/// `GET /v1/audit`: the audit trail, newest records last; old ones from the files of this node.
+/// `GET /v1/audit`: returns the audit trail, newest records last. Older records are read from this node's files.
 pub(crate) async fn audit(
     audit: Arc<AuditTrail>,
     Params(params): Params<AuditParams>,
@@ -38,7 +38,7 @@ pub(crate) async fn audit(
         newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
     } else {
         let read = audit.trail.newest(since_ms, limit).await.map_err(unreadable)?;
-        // The files may lag behind the state by a moment.
+        // The trail files may briefly lag behind the replicated state, so add the newer records from the state.
         let last = read.last().map_or((0, 0, 0), AuditEntry::place);
         let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.place() > last);
         let mut lines: Vec<AuditLine> =
@@ -49,7 +49,7 @@ pub(crate) async fn audit(
     Ok(Json(AuditReply { revision: state.revision(), read: label, now_ms, entries }))
 }
 
-/// Whether the state alone has all that is asked for.
+/// Returns whether the replicated state holds all requested records, so that the trail files need not be read.
 fn goes_back(audit: &Audit, since_ms: u64, limit: usize) -> bool {
     let oldest = audit.entries.front();
     audit.entries.len() >= limit
@@ -73,7 +73,7 @@ fn line(entry: &AuditEntry) -> AuditLine {
     }
 }
 
-/// `GET /v1/audit/verify`: checks the audit trail in this node's files against the agreed state.
+/// `GET /v1/audit/verify`: checks the audit trail in this node's files against the replicated state.
 pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>> {
     let state = audit.context.cluster.state();
     let trail = &audit.trail;
@@ -86,7 +86,7 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
     let mut missing = audit.repair.open().map(|open| open.says);
     let absent = verdict.first.saturating_sub(1);
     if missing.is_none() && absent > verdict.expired {
-        // The files were shortened while the node was running.
+        // The trail files lost their oldest records while the node was running.
         trail.report_gap();
         missing =
             Some(format!("records up to {absent} are missing, and not all of them have expired"));
@@ -94,7 +94,7 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
     Ok(Json(AuditVerdict { node, revision: state.revision(), verdict, missing }))
 }
 
-/// `GET /v1/audit/retention`: how long the nodes keep audit records.
+/// `GET /v1/audit/retention`: returns how long the nodes keep audit records.
 pub(crate) async fn retention(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
@@ -104,7 +104,8 @@ pub(crate) async fn retention(
     Ok(Json(AuditRetentionReply { revision: state.revision(), read, max_records, max_age_ms }))
 }
 
-/// `GET /v1/audit/records` of the nodes: a page of the records that another node lacks, as lines.
+/// `GET /v1/audit/records`: returns a page of the records that another node lacks, one per line. Only members may call
+/// it.
 pub(crate) async fn records(
     audit: Arc<AuditTrail>,
     Extension(peer): Extension<Peer>,
@@ -119,8 +120,8 @@ pub(crate) async fn records(
     audit.trail.page(ask.first..=ask.last, hash).await.map_err(unreadable)
 }
 
-/// The first report of a drill that is not as the audit trail holds it. One whose record is neither in
-/// the state nor in this node's files, which begin later, cannot be told.
+/// Returns the first drill report that does not match its audit record. A report cannot be checked if its record is too
+/// old to be in the replicated state or in this node's files.
 async fn forged_report(audit: &AuditTrail, state: &Agreed) -> Result<Option<Broken>> {
     let in_state = |number: u64| state.audit.entries.iter().find(|entry| entry.number == number);
     let files = match state.drills.ended.iter().all(|drill| in_state(drill.record).is_some()) {

@@ -20,10 +20,11 @@ use tokio::task::spawn_blocking;
 
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// Chunks that may wait for a slow client.
+/// Maximum number of backup chunks that are queued for a slow client.
 const CHUNKS_QUEUED: usize = 4;
 
-/// `GET /v1/snapshot`: a backup of the replicated state and the rolled-out GeoIP files; for admins.
+/// `GET /v1/snapshot`: returns a backup of the replicated state and the rolled-out GeoIP files. Requires the admin
+/// role.
 pub(crate) async fn save(
     backups: Arc<Backups>,
     operator: Operator,
@@ -69,9 +70,10 @@ impl Write for ChunkSender {
     }
 }
 
-/// Collects a state and those of its GeoIP files that this node has. Blocks while it verifies the files.
+/// Builds a backup archive from a state and the state's GeoIP files that this node has. Blocks while it verifies the
+/// files.
 ///
-/// The files are left out until an upgrade is finished, because earlier versions cannot restore format 3.
+/// The GeoIP files are left out until an upgrade is finished, because earlier versions cannot restore backup format 3.
 pub(crate) fn archive_of(
     identity: &Identity,
     state: &State,
@@ -85,7 +87,8 @@ pub(crate) fn archive_of(
     Ok(Archive { geoip: geoip.collect(), backup: backup_of(identity, state)? })
 }
 
-/// Returns a backup of a state with its secrets sealed. Only a node that predates the cluster key leaves them in clear.
+/// Returns a backup of a state, with its secrets encrypted by the cluster key. Only a node that predates the cluster
+/// key leaves them unencrypted.
 fn backup_of(identity: &Identity, state: &State) -> Result<Backup, BackupError> {
     let about = About {
         cluster: identity.cluster.clone(),

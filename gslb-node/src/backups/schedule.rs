@@ -1,4 +1,4 @@
-//! Periodic backups in a folder; the oldest are removed first.
+//! Saves periodic backups in a directory, and removes the oldest backups.
 
 use gslb_backup::{Archive, BackupFile, PendingBackup};
 use gslb_consensus::raft::free_bytes;
@@ -13,18 +13,20 @@ use crate::config::BackupConfig;
 use gslb_clock as clock;
 use std::sync::Arc;
 
-/// A failed backup is tried again after so long, if that is sooner than the next one.
+/// Delay before a failed backup is retried, unless the backup interval is shorter.
 const AGAIN: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BackupReport {
-    /// When the newest was made or found to be of this state, ms since 1970; 0: none yet.
+    /// Time when the newest backup was saved or found to be up to date, in ms since the Unix epoch. 0 if there is no
+    /// backup yet.
     pub(crate) made_ms: u64,
-    /// Why the last attempt failed, if it did.
+    /// Error message of the last backup attempt, or `None` if it succeeded.
     pub(crate) failed: Option<String>,
 }
 
-/// Makes backups until the node ends. GeoIP files are included only if `reserve_bytes` stay free on the disk.
+/// Saves backups periodically until the node stops. GeoIP files are included only if `reserve_bytes` stay free on the
+/// disk.
 pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_bytes: u64) {
     let report = &backups.report;
     let (cluster, identity) = (&backups.context.cluster, &backups.context.identity);
@@ -41,7 +43,7 @@ pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_byt
         tokio::time::sleep(pause).await;
         let state = cluster.state();
         if state.index == 0 {
-            // Nothing is agreed here yet.
+            // This node has not applied any log entry yet, so there is nothing to back up.
             pause = AGAIN.min(config.every);
             continue;
         }
@@ -63,7 +65,7 @@ pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_byt
     }
 }
 
-/// Writes one backup, unless there is one of this revision, and removes the oldest.
+/// Writes a backup unless one of the same revision exists, and removes the oldest backups beyond `keep`.
 fn make(config: &BackupConfig, reserve_bytes: u64, mut archive: Archive) -> Result<(), String> {
     let dir = &config.dir;
     let in_dir = |error: io::Error| format!("{}: {error}", dir.display());
@@ -71,7 +73,7 @@ fn make(config: &BackupConfig, reserve_bytes: u64, mut archive: Archive) -> Resu
     let about = archive.backup.about.clone();
     let name = format!("{}-{:010}-{:020}.gslb", about.cluster, about.history, about.index);
     let path = dir.join(name);
-    // An existing backup is replaced if it is damaged, or lacks GeoIP files that the node has by now.
+    // An existing backup is replaced if it is damaged, or if it lacks GeoIP files that the node has received since.
     let existing = BackupFile::open(&path).ok().map(|file| file.geoip_files().count());
     let mut result = Ok(());
     if existing < Some(archive.geoip.len()) {
@@ -91,7 +93,8 @@ fn make(config: &BackupConfig, reserve_bytes: u64, mut archive: Archive) -> Resu
     result
 }
 
-/// Fails if the GeoIP files would use up the reserve: the Raft log may be on the same disk.
+/// Fails if the GeoIP files would use up the reserved disk space, which the Raft log may need if it is on the same
+/// disk.
 fn check_space(dir: &Path, reserve_bytes: u64, archive: &Archive) -> Result<(), String> {
     let bytes: u64 = archive.geoip.iter().map(|(file, _)| file.bytes).sum();
     let needed = bytes.saturating_add(reserve_bytes);
@@ -106,7 +109,7 @@ fn check_space(dir: &Path, reserve_bytes: u64, archive: &Archive) -> Result<(), 
     ))
 }
 
-/// The backups of a cluster in a folder, oldest first.
+/// Lists the backups of a cluster in a directory, oldest first.
 fn list(dir: &Path, cluster: &str) -> io::Result<Vec<PathBuf>> {
     let prefix = format!("{cluster}-");
     let mut found = Vec::new();
@@ -115,7 +118,7 @@ fn list(dir: &Path, cluster: &str) -> io::Result<Vec<PathBuf>> {
         let name = entry.file_name();
         let Some(name) = name.to_str() else { continue };
         let middle = name.strip_prefix(&prefix).and_then(|rest| rest.strip_suffix(".gslb"));
-        // Names of this very form: a file that somebody else put here is not removed.
+        // Match the exact name pattern, so that unrelated files in the directory are never removed.
         let is_ours = middle.is_some_and(|middle| {
             middle.len() == 31 && middle.bytes().all(|b| b.is_ascii_digit() || b == b'-')
         });
@@ -171,7 +174,7 @@ mod tests {
         let found: Vec<Backup> = kept.iter().map(|path| load(path)).collect();
         assert_eq!(found, [backup(0, 100), backup(1, 2)]);
         assert!(dir.join("lab-notes.gslb").exists());
-        // A torn one of the same revision is replaced.
+        // A damaged backup of the same revision is replaced.
         fs::write(&kept[1], "torn").unwrap();
         make(&config(&dir), 0, archive(1, 2)).unwrap();
         assert_eq!(load(&kept[1]), backup(1, 2));

@@ -1,4 +1,4 @@
-//! What the load balancers of each region report of their work, by the probes of all nodes.
+//! The load that the load balancers of each region report, combined from the probes of all nodes.
 
 use super::Capacity;
 use gslb_api::{BalancerLoad, ProbeLine, ProbePhase};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// How old the probes of other nodes may be.
+/// Maximum age of the cached probe results.
 const FRESH: Duration = Duration::from_secs(2);
 
 pub(crate) type RegionLoads = BTreeMap<RegionId, BalancerLoad>;
@@ -38,7 +38,7 @@ impl ProbeResult {
     }
 }
 
-/// The last probes of all nodes.
+/// Cache of the latest probe results of all nodes.
 #[derive(Default)]
 pub(crate) struct LastProbes(Mutex<Option<(Instant, Arc<Vec<ProbeResult>>)>>);
 
@@ -58,7 +58,7 @@ impl Capacity {
         results.collect()
     }
 
-    /// What the probes of all nodes measured; at most 2 s old.
+    /// Returns the probe results of all nodes. The results are cached for 2 s.
     pub(crate) async fn probes_of_all(&self) -> Arc<Vec<ProbeResult>> {
         let mut last = self.cached_probes.0.lock().await;
         if let Some((_, probes)) = last.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
@@ -72,7 +72,8 @@ impl Capacity {
         probes
     }
 
-    /// What the load balancers of each region report; a region of which one does not answer is left out.
+    /// Returns the load of each region's load balancers. Omits a region if one of its balancers reports no load and is
+    /// not down.
     pub(crate) async fn balancer_loads(&self, state: &State) -> RegionLoads {
         if !asks_balancers(state) {
             return RegionLoads::new();
@@ -81,12 +82,12 @@ impl Capacity {
     }
 }
 
-/// Whether any monitor asks load balancers.
+/// Returns whether any monitor checks load balancers.
 fn asks_balancers(state: &State) -> bool {
     state.config.monitors.values().any(|monitor| matches!(monitor.check, Check::Balancer(_)))
 }
 
-/// The same by some probes.
+/// Sums the load in `probes` by region. Omits a region if one of its balancers reports no load and is not down.
 pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
     if !asks_balancers(state) {
         return RegionLoads::new();
@@ -96,7 +97,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
         let monitor = config.monitors.get(monitor);
         monitor.is_some_and(|monitor| matches!(monitor.check, Check::Balancer(_)))
     };
-    // One that several pools name is counted once.
+    // A load balancer that is in several pools is counted once.
     let mut balancers: BTreeMap<(&RegionId, &MonitorId, String), Vec<&ProbeResult>> =
         BTreeMap::new();
     for probe in probes.iter().filter(|probe| asks(&probe.monitor)) {
@@ -109,10 +110,10 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
     for ((region, ..), lines) in balancers {
         let mut loads: Vec<BalancerLoad> = lines.iter().filter_map(|line| line.load).collect();
         if loads.is_empty() && lines.iter().all(|line| line.is_down) {
-            // It has no clients.
+            // A load balancer that is down has no clients.
             continue;
         }
-        // What most nodes hear lies in the middle.
+        // Use the median of the loads that the nodes measured.
         loads.sort_by_key(|load| (load.connections, load.errors_permille));
         let sum = regions.entry(region).or_insert_with(|| Some(Sum::default()));
         *sum = sum.take().zip(loads.get(loads.len() / 2)).map(|(sum, load)| sum.with(load));
@@ -121,7 +122,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
     whole.collect()
 }
 
-/// Several load balancers; who has more requests counts more.
+/// The combined load of several load balancers. Error rate and response time are weighted by request rate.
 #[derive(Default)]
 struct Sum {
     servers_up: Option<u64>,
@@ -129,7 +130,7 @@ struct Sum {
     connections: Option<u64>,
     queue: Option<u64>,
     requests: Option<u64>,
-    /// The sum of each figure times its weight, and of the weights.
+    /// The weighted sum of the error rates, and the sum of the weights. `response` has the same form.
     errors: Option<(u64, u64)>,
     response: Option<(u64, u64)>,
 }
@@ -174,8 +175,8 @@ impl Sum {
     }
 }
 
-/// What a load is of the limits of its region, by the one that is exceeded first; none: nothing is known of what is
-/// limited. With it that limit in words.
+/// Returns the highest ratio of load to limit, with a description of that load. Returns `None` if no limited metric is
+/// reported.
 pub(crate) fn used(limits: &LoadLimits, load: &BalancerLoad) -> Option<(f64, String)> {
     let part = |most: Option<u32>, now: Option<u64>| Some(now? as f64 / f64::from(most?.max(1)));
     let connections = part(limits.connections, load.connections);
@@ -244,7 +245,7 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
         probes.push(line("f2", "up", Some((50, 10, 50))));
         let fra = |connections, errors| ("fra".to_owned(), Some(connections), Some(errors));
         assert_eq!(told(&probes), [fra(160, 20)]);
-        // One that fails has no clients; one that is only silent may have many.
+        // A load balancer that is down has no clients. A balancer that merely does not answer may have many.
         probes.push(line("i1", "down", None));
         assert_eq!(told(&probes), [fra(160, 20)]);
         probes.push(line("i1", "falling", None));

@@ -1,7 +1,8 @@
-//! Collects demand: members ask each other, an observer reports to its upstream node.
+//! Collects the demand (sampled query counts) of all nodes. Members fetch it from each other, and each observer reports
+//! to its upstream node.
 //!
-//! Each node tells a tally of its own, and nobody adds two of them up before they come together: so the
-//! newest word of an observer counts once, whoever fed it before.
+//! Each node's tally is passed on separately, and tallies are only summed by the node that needs the total. An
+//! observer's newest report therefore counts once, even if the observer has changed its upstream node.
 
 use super::Capacity;
 use futures::future::join_all;
@@ -15,24 +16,25 @@ use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-/// Where members tell each other what they are asked for, and the observers that they feed.
+/// Path at which a member serves its own demand and the demand of its observers to other members.
 pub(crate) const PEER_PATH: &str = "/v1/demand";
-/// Most lines that a member tells: some 40 bytes each.
+/// Maximum number of lines in a member's tally. A line takes about 40 bytes.
 const MEMBER_LINES: usize = 4_096;
-/// Lines that the observers share, so that hundreds of them cost no more than a few.
+/// Total number of tally lines for all observers, so that hundreds of observers cost no more than a few.
 const OBSERVERS_LINES: usize = 8_192;
-/// How long the last word of a member counts that does not answer now, ms: it may only be busy.
+/// How long the last report of an unresponsive member is still used, in ms. The member may just be busy.
 const MEMBER_WORD_MS: u64 = 60_000;
-/// How long the last word of an observer counts, ms: as long as a query does.
+/// How long an observer's last report is used, in ms. Equal to the sampling window of queries.
 const LAST_WORD_MS: u64 = WINDOW_S * 1_000;
-/// An observer that has been silent for so long is taken for gone, ms: nobody waits for its word.
+/// Time without a report after which an observer no longer counts as missing, in ms.
 const GONE_MS: u64 = 3_600 * 1_000;
 
 #[derive(Default)]
 pub(crate) struct LastWords(Mutex<BTreeMap<u64, (Instant, ObserverReport)>>);
 
 impl LastWords {
-    /// Takes down what a member told of itself; of one that told nothing gives what it did before.
+    /// Caches the report of member `id` if `reports` contains it. Otherwise returns the cached report, unless it is too
+    /// old.
     fn recall(&self, id: u64, told: &[ObserverReport]) -> Option<ObserverReport> {
         let mut known = self.0.lock().ignore_poison();
         if let Some(own) = told.iter().find(|word| word.id == id) {
@@ -49,16 +51,17 @@ impl LastWords {
 pub(crate) struct ClusterDemand {
     pub(crate) tally: Tally,
     pub(crate) arrivals: Arrivals,
-    /// Members that told it, by name.
+    /// Names of the members that reported their demand.
     pub(crate) nodes: Vec<String>,
     pub(crate) missing: Vec<String>,
     pub(crate) observers: usize,
-    /// How many have not for a while, and may still answer queries.
+    /// Number of observers that have not reported recently but may still be answering queries.
     pub(crate) missing_observers: usize,
 }
 
 impl ClusterDemand {
-    /// Puts together what was told; a node that has run for `up_ms` would have heard whoever is there.
+    /// Combines the reports of all nodes. An observer without a report counts as silent for `up_ms`, the uptime of this
+    /// node.
     fn new(state: &State, words: impl Iterator<Item = ObserverReport>, up_ms: u64) -> Self {
         let mut newest: BTreeMap<u64, ObserverReport> = BTreeMap::new();
         for word in words {
@@ -92,7 +95,7 @@ impl ClusterDemand {
         asked
     }
 
-    /// Whether everybody told it: what is missing must not pass for nothing.
+    /// Returns whether all nodes reported. A missing report must not be mistaken for zero demand.
     pub(crate) fn is_whole(&self) -> bool {
         self.missing.is_empty() && self.missing_observers == 0
     }
@@ -105,7 +108,7 @@ impl Capacity {
         let work = move || {
             let cluster = &context.cluster;
             let most = if cluster.is_observer() {
-                // One alone gets no more than 1,024, and one of very many still 32.
+                // Each observer gets at most 1,024 lines and at least 32.
                 OBSERVERS_LINES / cluster.state().observers.len().clamp(8, 256)
             } else {
                 MEMBER_LINES
@@ -113,11 +116,11 @@ impl Capacity {
             let tally = Tally::new(&sampler.sample(), &geoip.table());
             tally.with_statics(&sampler.statics()).thinned(most).encode()
         };
-        // A full sample takes a while: off the threads that answer requests.
+        // Processing a full sample is slow, so use the blocking pool.
         spawn_blocking(work).await.unwrap_or_default()
     }
 
-    /// The same with what the observers told that this node feeds.
+    /// Returns the demand reports of this node and of the observers that replicate from it.
     async fn demands(&self) -> Vec<ObserverReport> {
         let said = self.own_demand().await.into();
         let mut words = self.context.cluster.observer_demands();
@@ -129,19 +132,20 @@ impl Capacity {
         postcard::to_stdvec(&self.demands().await).unwrap_or_default()
     }
 
-    /// What all nodes are asked for, as far as they tell it.
+    /// Collects the demand of all nodes that report it.
     pub(crate) async fn asked(&self) -> ClusterDemand {
         let state = self.context.cluster.state();
         let theirs = join_all(self.context.others().into_iter().map(|id| self.demands_of(id)));
         let (own, theirs) = tokio::join!(self.demands(), theirs);
         let theirs: Vec<ObserverReport> = theirs.into_iter().flatten().collect();
-        // A member that starts anew knows nothing of its observers until they tell it again.
+        // Store the observers' reports that other members hold. After a restart, this member has none until its
+        // observers report again.
         self.context.cluster.remember_demands(theirs.clone());
         let up_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         ClusterDemand::new(&state, theirs.into_iter().chain(own), up_ms)
     }
 
-    /// What a member tells; if it does not answer, what it told of itself a moment ago.
+    /// Fetches the demand reports of member `id`. Falls back to the member's cached report if the request fails.
     async fn demands_of(&self, id: u64) -> Vec<ObserverReport> {
         let body = self.context.got_from(id, PEER_PATH).await.unwrap_or_default();
         let mut told: Vec<ObserverReport> = postcard::from_bytes(&body).unwrap_or_default();
@@ -150,10 +154,10 @@ impl Capacity {
     }
 }
 
-/// How often an observer tells what it is asked for.
+/// Interval at which an observer reports its demand.
 pub(crate) const DEMAND_EVERY: Duration = Duration::from_secs(10);
 
-/// Tells what this node is asked for, and what those behind it told.
+/// Periodically sends the demand of this observer and of its downstream observers to the upstream node.
 pub(crate) async fn tell_demand(capacity: Arc<Capacity>) {
     let cluster = &capacity.context.cluster;
     loop {
@@ -174,7 +178,7 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
-    /// A member 1 and the observers 7 and 8.
+    /// Returns a state with member 1 and observers 7 and 8.
     fn state() -> State {
         let text = || "x".to_owned();
         let member = NodeRecord { name: "n1".into(), raft: text(), api: text() };
@@ -195,7 +199,7 @@ mod tests {
 
     #[test]
     fn only_the_newest_word_of_an_observer_counts_whoever_fed_it() {
-        // It left one member for another; 9 was removed.
+        // Observer 7 has switched to another member. Observer 9 has been removed.
         let words = [word(7, 40, 1_000), word(1, 0, 1), word(7, 3, 20), word(7, 9, 4_000)];
         let words = words.into_iter().chain([word(9, 1, 8_000), word(8, 5, 300)]);
         let asked = ClusterDemand::new(&state(), words, 0);
@@ -211,7 +215,7 @@ mod tests {
             (Some(600), 9_000, missed),
             (Some(3_599), 9_000, missed),
             (Some(3_600), 9_000, gone),
-            // Never heard: by a node that has just started, or that would know it.
+            // No report was ever received, either by a node that has just started or by a long-running node.
             (None, 10, missed),
             (None, 3_600, gone),
         ] {

@@ -1,4 +1,4 @@
-//! Where clients go.
+//! The flow of traffic from countries to regions.
 
 use super::Capacity;
 use super::loads::Demand;
@@ -9,7 +9,7 @@ use gslb_data_path::demand::{Flows, flows};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// `GET /v1/traffic`: from which countries clients are sent to which regions, by the queries of the last minutes.
+/// Handles `GET /v1/traffic`. Returns the regions that each country's clients are steered to, based on recent queries.
 pub(crate) async fn traffic_flows(
     capacity: Arc<Capacity>,
     Params(ask): Params<ReadParams>,
@@ -18,7 +18,7 @@ pub(crate) async fn traffic_flows(
     let Demand { tally, is_whole: complete, .. } = capacity.demand().await;
     let covers_s = tally.covers_s;
     let (revision, config) = (state.revision(), state.config.clone());
-    // Much may be asked for, by many places: off the threads that answer requests.
+    // This is slow with many names and locations, so use the blocking pool.
     let Flows { queries, busiest_name, flows } =
         spawn_blocking(move || flows(&tally, &state)).await.unwrap_or_default();
     let position = |region: &gslb_model::Region| RegionPosition {

@@ -19,24 +19,25 @@ use tokio::task::spawn_blocking;
 
 const MINUTE_MS: u64 = 60_000;
 
-/// As far back as the files reach, hours.
+/// Longest period that can be requested, in hours. The history files cover no more than that.
 const HOURS_MAX: u32 = 192;
 
 const POOLS_MAX: usize = 32;
 
-/// A node that does not tell what it was asked for within this time is not waited for.
+/// How long to wait for the demand of the other nodes.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 const STEPS_MAX: u64 = 1_440;
 
 impl Capacity {
-    /// Writes down what the regions answered, for as long as the node lives: spawn it once.
+    /// Records the load of the regions every minute. Never returns, and must be spawned only once.
     pub(crate) async fn keep_load_history(self: Arc<Self>, reports: Arc<Reports>) {
         let mut failed = false;
         loop {
             let rest = MINUTE_MS - clock::unix_ms() % MINUTE_MS;
             tokio::time::sleep(Duration::from_millis(rest)).await;
-            // The clock may have been set, or read a moment too early.
+            // Round to the nearest minute: the clock may have been adjusted, or the timer may have fired slightly
+            // early.
             let ended = (clock::unix_ms() + MINUTE_MS / 2) / MINUTE_MS;
             let (state, raft) = (self.context.cluster.state(), self.context.cluster.status());
             let (mut nodes, observers) = known_nodes(&reports, &state, &raft).await;
@@ -59,7 +60,8 @@ impl Capacity {
         }
     }
 
-    /// What the pools that are asked for most were answered with, by region. Sampled, and so only nearly exact.
+    /// Returns the answers per minute of the busiest pools, by pool and region. The counts are estimated from sampled
+    /// queries.
     async fn pools_last_minute(
         &self,
         state: &Arc<Agreed>,
@@ -78,7 +80,7 @@ impl Capacity {
     }
 }
 
-/// How fast the endpoints of each region answer, the median, us.
+/// Returns the median probe RTT of each region's endpoints, in microseconds.
 fn response_times(state: &Agreed, measures: &Measures) -> BTreeMap<String, u64> {
     let mut times = BTreeMap::<&RegionId, Vec<u32>>::new();
     for ((id, _), probe) in measures.all().into_iter().filter(|(_, probe)| probe.rtt_us_ewma > 0) {
@@ -98,11 +100,11 @@ fn response_times(state: &Agreed, measures: &Measures) -> BTreeMap<String, u64> 
 struct Step<'m> {
     minutes: u64,
     answers: BTreeMap<&'m str, u64>,
-    /// The sum of the response times of its minutes, us, and how many have one.
+    /// For each region, the sum of the per-minute RTTs in microseconds and the number of minutes that have an RTT.
     rtt_us: BTreeMap<&'m str, (u64, u64)>,
-    /// The answers for each pool, by the region that is asked for.
+    /// Number of answers for each pool in the requested region.
     pools: BTreeMap<&'m str, u64>,
-    /// The last that was reported.
+    /// The last load that each region's load balancers reported during the step.
     balancers: BTreeMap<&'m str, BalancerLoad>,
 }
 
@@ -141,7 +143,7 @@ fn hundredths(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
 }
 
-/// `GET /v1/load`: what each region answered over the last hours, up to eight days back.
+/// Handles `GET /v1/load`. Returns the answer rate of each region over time, for up to eight days.
 pub(crate) async fn load(
     capacity: Arc<Capacity>,
     Params(ask): Params<LoadParams>,
@@ -153,7 +155,7 @@ pub(crate) async fn load(
     let span_s = u64::from(ask.hours) * 3_600;
     let step_s = (u64::from(ask.step_minutes) * 60).max(span_s.div_ceil(STEPS_MAX));
     let step_s = step_s.min(span_s).next_multiple_of(60);
-    // The step that goes on now is the last.
+    // The last step is the current, incomplete step.
     let from_s =
         (clock::unix_ms() / 1_000 / step_s + 1) * step_s - span_s.div_ceil(step_s) * step_s;
     let history = capacity.history.clone();

@@ -1,11 +1,12 @@
-//! What the regions answered in each minute of the last eight days: a file a day, a line a minute.
+//! Stores the load of the regions for the last eight days, with one file per day and one line per minute.
 //!
 //! ```text
 //! load/2026-12-20.jsonl    {"at":1797800400,"answers":{"fra":6123},"rtt_us":{"fra":2150},"pools":{"web":{"fra":6123}}}
 //! ```
 //!
-//! Beside the agreed state: each node writes down what it heard from all, and lacks the minutes in which it did not
-//! run. A line that a crash cut short is left out, and so is one from a clock that was set back.
+//! The files are not replicated. Each node records the totals of all nodes, and has gaps for the minutes in which it
+//! was not running. Lines that were truncated by a crash are skipped, as are lines outside the requested period after
+//! the clock was set back.
 
 use gslb_api::BalancerLoad;
 use serde::{Deserialize, Serialize};
@@ -15,33 +16,33 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Days that are kept, today included.
+/// Number of days to retain, including today.
 const DAYS: u64 = 8;
 
 const DAY_S: u64 = 86_400;
 
-/// Most bytes of a day, enough for 250 regions: what comes after is not written.
+/// Maximum size of one day's file, enough for 250 regions. Further minutes are dropped.
 const DAY_BYTES_MAX: u64 = 16 << 20;
 
-/// What every region answered in a minute.
+/// The load of all regions during one minute.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LoadMinute {
-    /// When it began, s since 1970.
+    /// Start of the minute, in seconds since the Unix epoch.
     pub(crate) at: u64,
-    /// Steered answers of all nodes; a region that is not there had none.
+    /// Number of steered answers from all nodes, by region. Regions without answers are omitted.
     pub(crate) answers: BTreeMap<String, u64>,
-    /// How fast the endpoints of each region answer this node's probes, the median, us.
+    /// Median RTT of this node's probes to each region's endpoints, in microseconds.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) rtt_us: BTreeMap<String, u64>,
-    /// The answers for the pools that are asked for most, by pool and region.
+    /// Number of answers for the busiest pools, by pool and region.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) pools: BTreeMap<String, BTreeMap<String, u64>>,
-    /// What the load balancers of each region reported at its end.
+    /// The load that each region's load balancers reported at the end of the minute.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) balancers: BTreeMap<String, BalancerLoad>,
 }
 
-/// The folder with those files; clones share it.
+/// The directory of the history files. Clones use the same directory.
 #[derive(Clone, Debug)]
 pub(crate) struct LoadHistory(Arc<Path>);
 
@@ -55,7 +56,7 @@ impl LoadHistory {
         self.0.join(format!("{}.jsonl", at.unwrap_or_default().strftime("%Y-%m-%d")))
     }
 
-    /// Adds a minute, and removes what is too old.
+    /// Appends a minute. Removes expired files when it starts the file of a new day.
     pub(crate) fn add(&self, minute: &LoadMinute) -> io::Result<()> {
         let day = minute.at / DAY_S;
         let path = self.file(day);
@@ -73,7 +74,7 @@ impl LoadHistory {
     }
 
     fn forget_before(&self, day: u64) -> io::Result<()> {
-        // Dates sort as text.
+        // The file names are ISO dates, which sort chronologically.
         let oldest = self.file(day);
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
@@ -84,7 +85,7 @@ impl LoadHistory {
         Ok(())
     }
 
-    /// Every minute from one moment to before another, s since 1970.
+    /// Returns the recorded minutes in `from_s..to_s`, in seconds since the Unix epoch.
     pub(crate) fn between(&self, from_s: u64, to_s: u64) -> io::Result<Vec<LoadMinute>> {
         let mut minutes = Vec::new();
         for day in from_s / DAY_S..=to_s / DAY_S {

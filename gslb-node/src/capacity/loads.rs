@@ -1,4 +1,5 @@
-//! The load of the regions, by the demand of all nodes. A manual change that would overload one is refused.
+//! Computes the load of the regions from the demand of all nodes, and refuses manual changes that would overload a
+//! region.
 
 use super::Capacity;
 use super::projection::{after, without};
@@ -13,21 +14,21 @@ use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
-/// A node that does not tell what it was asked for within this time is not waited for.
+/// How long to wait for the demand of the other nodes.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(500);
-/// How old what was gathered may be.
+/// Maximum age of the cached demand.
 const FRESH: Duration = Duration::from_secs(5);
-/// Queries from which on shares are told by them: a share is then known to within ten points.
+/// Minimum number of queries for estimating shares. A share is then accurate to within ten percentage points.
 const ENOUGH: f64 = 100.0;
 
 #[derive(Clone)]
 pub(crate) struct Demand {
     pub(crate) cells: Arc<Cells>,
-    /// The same by name and place, for a configuration that tells them apart in another way.
+    /// The demand by name and location, which can be regrouped into cells for another configuration.
     pub(crate) tally: Arc<Tally>,
     /// Which nodes the queries of each country reached.
     pub(crate) arrivals: Arc<Arrivals>,
-    /// Whether all did: what is missing must not pass for nothing.
+    /// Whether all nodes reported their demand. A missing report must not be mistaken for zero demand.
     pub(crate) is_whole: bool,
 }
 
@@ -35,7 +36,7 @@ pub(crate) struct Demand {
 pub(crate) struct Gathered(Mutex<Option<(Instant, Demand)>>);
 
 impl Capacity {
-    /// What all nodes are asked for that tell it; at most 5 s old.
+    /// Returns the demand of all nodes that report it. The result is cached for 5 s.
     pub(crate) async fn demand(&self) -> Demand {
         let state = self.context.cluster.state();
         let mut gathered = self.cached_demand.0.lock().await;
@@ -56,26 +57,27 @@ impl Capacity {
         demand
     }
 
-    /// What is asked for by class of clients; none: nothing is, or it was not told in time.
+    /// Returns the recent demand by client class. Returns `None` if there were no queries or the collection timed out.
     pub(crate) async fn asked_lately(&self, patience: Duration) -> Option<Arc<Cells>> {
         let cells = timeout(patience, self.demand()).await.ok()?.cells;
         (cells.queries() > 0.0).then_some(cells)
     }
 
-    /// How the regions share in a state what is asked for, per mille; none: too few have asked lately.
+    /// Returns each region's share of the recent demand in `state`, in per mille. Returns `None` if there were too few
+    /// queries.
     pub(crate) async fn asked_shares(&self, state: &State) -> Option<BTreeMap<String, u16>> {
         let Demand { cells, .. } = self.demand().await;
         is_representative(&cells).then(|| shares_per_mille(&cells, state))
     }
 
-    /// Refuses a change by hand that would have a region asked for more than it can take.
+    /// Refuses a manual change that would push a region over its capacity.
     pub(crate) async fn refuse_overload(&self, proposal: &Proposal) -> Result<()> {
         let command = &proposal.command;
         let declares = |config: &Config| config.regions.values().any(|r| r.capacity.is_some());
         let state = self.context.cluster.state();
         let is_declared = match command {
             Command::PutConfig(put) => declares(&put.config),
-            // What it comes to may declare other capacities than are declared now.
+            // The restored configuration may declare capacities that the current configuration does not.
             Command::Revert(_) => true,
             _ => moves_clients(command) && declares(&state.config),
         };
@@ -85,7 +87,7 @@ impl Capacity {
         let Demand { cells, tally, .. } = self.demand().await;
         let proposal = proposal.clone();
         let work = move || {
-            // A region that starts slowly will have all its answers, whatever is changed.
+            // Treat slow starts as finished: those regions will get their full traffic regardless of this change.
             let now = state.once_started();
             let then = aimed_at(&now, &proposal)?;
             let is_other = then.config_index != now.config_index;
@@ -95,7 +97,7 @@ impl Capacity {
                 Scenario { demand: after, state: &then },
             )
         };
-        // Much may be asked for, and declared: off the threads that answer requests.
+        // This is slow with high demand or a large configuration, so use the blocking pool.
         let overload = spawn_blocking(work).await.unwrap_or_default();
         overload.map_or(Ok(()), |what| {
             let hint = "--plan shows where traffic would go. Admins can use --override-safety with --reason";
@@ -114,22 +116,22 @@ pub(crate) fn shares_per_mille(cells: &Cells, state: &State) -> BTreeMap<String,
     let (all, loads) = (cells.queries().max(f64::MIN_POSITIVE), cells.loads(state));
     let share = |region: &RegionId| {
         let load = loads.get(region).copied().unwrap_or_default();
-        // At most the whole.
+        // The load never exceeds the total, so the result is at most 1,000.
         (load / all * 1_000.0).round() as u16
     };
     state.config.regions.keys().map(|id| (id.to_string(), share(id))).collect()
 }
 
-/// The state that a change by hand is about; none: it is refused for itself, which the state tells.
+/// Returns the state that a manual change leads to. Returns `None` if the state machine will refuse the change anyway.
 fn aimed_at(now: &State, proposal: &Proposal) -> Option<State> {
     match &proposal.command {
-        // A scheduled one is not due yet by the time that was agreed last.
+        // Do not apply the command: a scheduled drill is not yet due by the last committed cluster time.
         Command::StartDrill(start) => Some(without(now, 0, &start.region, start.pool.as_ref())),
         _ => after(now, proposal).ok(),
     }
 }
 
-/// Whether a change by hand leads clients elsewhere by itself.
+/// Returns whether a manual command other than a configuration change steers clients to other regions.
 pub(crate) fn moves_clients(command: &Command) -> bool {
     matches!(
         command,
@@ -147,7 +149,7 @@ pub(crate) struct Scenario<'a> {
     pub(crate) state: &'a State,
 }
 
-/// That a change has regions asked for more than they can take, a line each.
+/// Describes the regions that a change would overload, one per line. Returns `None` if there are none.
 pub(crate) fn overload(now: Scenario<'_>, then: Scenario<'_>) -> Option<String> {
     let over = overloaded((now.demand, now.state), (then.demand, then.state));
     let line = |(region, [now, then, most]): (_, [f64; 3])| {

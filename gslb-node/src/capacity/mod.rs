@@ -31,7 +31,7 @@ pub(crate) struct Capacity {
     geoip: Arc<Geoip>,
     probes: Arc<Probes>,
     history: history_files::LoadHistory,
-    /// The demand that each member reported last.
+    /// The last demand report of each member.
     member_demand: demand::LastWords,
     cached_demand: loads::Gathered,
     cached_probes: balancers::LastProbes,

@@ -1,4 +1,4 @@
-//! What would be answered if a region was out, decided by the code that will decide.
+//! Predicts the traffic shares while a region is out of service, using the same code that steers real queries.
 
 use super::Capacity;
 use crate::context::{ApiError, Result};
@@ -9,7 +9,7 @@ use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A state in which a drill of that number has its region out.
+/// Returns a copy of the state in which drill `id` has taken `region` out of service.
 pub(crate) fn without(now: &State, id: u64, region: &RegionId, pool: Option<&PoolId>) -> State {
     let mut state = now.clone();
     let drill = Drill::seen(id, region.clone(), pool.cloned(), 0);
@@ -17,7 +17,8 @@ pub(crate) fn without(now: &State, id: u64, region: &RegionId, pool: Option<&Poo
     state
 }
 
-/// The state that a change comes to in the end: that of a drill has its region out.
+/// Returns the final state after a change: slow starts have finished, or a new drill has taken its region out of
+/// service.
 pub(crate) fn after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
     let tried = now.tried(proposal)?;
     Ok(match &proposal.command {
@@ -26,16 +27,17 @@ pub(crate) fn after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
     })
 }
 
-/// The shares of the regions while the region of a drill is out.
+/// The predicted shares of the regions while a drill has taken its region out of service.
 #[derive(Default)]
 pub(crate) struct Projection {
-    /// Per mille.
+    /// Share of each region, in per mille.
     pub(crate) shares: BTreeMap<String, u16>,
     /// Whether the shares are based on recent queries.
     pub(crate) is_measured: bool,
 }
 
-/// Refuses a drill whose own condition on a share would abort it. Returns `None` if it has no such condition.
+/// Refuses a drill whose predicted shares would trigger its own abort condition. Returns `None` if the drill has no
+/// condition on shares.
 pub(crate) async fn check_abort_shares(
     capacity: &Capacity,
     start: &StartDrill,
@@ -61,7 +63,7 @@ pub(crate) async fn check_abort_shares(
     Err(ApiError::refused(RefusalCode::Drill, what))
 }
 
-/// The shares by what would be decided, every class of a name alike.
+/// Compiles `state` and returns the shares of the regions, assuming equal traffic from every client class of a name.
 async fn decided_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
     let places = capacity.geoip.table();
     let compile = move || Compiler::new(0).compile(&state, &places);
@@ -72,7 +74,7 @@ async fn decided_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<St
     Ok(compiled.map_err(|fault| failed(fault.to_string()))?.shares())
 }
 
-/// The first condition on a share that does not hold by these shares, and what it is.
+/// Describes the first share condition whose threshold is exceeded, including the actual share.
 pub(crate) fn exceeded(tests: &[Test], shares: &BTreeMap<String, u16>) -> Option<String> {
     tests.iter().find_map(|test| {
         let Test::Share(region, over) = test else { return None };

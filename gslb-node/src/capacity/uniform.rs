@@ -6,7 +6,7 @@ use gslb_state::{Revision, State};
 use gslb_sync::IgnorePoison;
 use std::sync::{Arc, Mutex};
 
-/// What the queries would be if all names and countries were alike, kept for as long as the configuration stands.
+/// Demand that is uniform across all names and countries, cached until the configuration changes.
 #[derive(Default)]
 pub(crate) struct Alike(Mutex<Option<(Revision, Arc<Cells>)>>);
 

@@ -15,7 +15,7 @@ pub(crate) fn capacity_warnings(regions: &[RegionStatus]) -> Vec<String> {
         }
         let out =
             |of: &&RegionStatus| matches!(of.state, HealthState::Drained | HealthState::ForcedDown);
-        // What was taken out lately has had its clients a moment ago.
+        // Skip regions that are out of service: their measured load may predate the drain.
         let used = region.used_percent.filter(|used| *used > 100.0 && !out(&region));
         if let Some(used) = used {
             let hint = match regions.iter().find(out) {

@@ -1,4 +1,4 @@
-//! The certificate of DNS over TLS.
+//! The certificate for DNS over TLS.
 
 use crate::config::TlsConfig;
 use crate::watched_files::WatchedFiles;
@@ -27,7 +27,7 @@ impl DnsCertificate {
         Ok(Self { tls, report, watched, files })
     }
 
-    /// Reads the files as they are now; if they are good, new connections get them.
+    /// Reloads the certificate files. If they are valid, new connections use the new certificate.
     pub(crate) async fn reload(&mut self) {
         let files = self.files.clone();
         let loaded = spawn_blocking(move || files.load()).await;

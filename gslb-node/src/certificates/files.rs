@@ -1,4 +1,4 @@
-//! The node's certificate, and that for DNS over TLS: read again when their files are replaced, or on SIGHUP.
+//! Reloads the node's certificate and the certificate for DNS over TLS when their files are replaced, or on SIGHUP.
 //!
 //! ```text
 //!   files change, SIGHUP --> Identity::reload --> new connections show and trust the new ones
@@ -17,7 +17,7 @@ use crate::watched_files::WatchedFiles;
 use gslb_api::CertificateReport;
 use gslb_clock as clock;
 
-/// How often the files are looked at.
+/// Interval at which the files are checked for changes.
 const LOOK: Duration = Duration::from_secs(2);
 
 pub(crate) struct Certificates {
@@ -59,7 +59,7 @@ impl Certificates {
         }
     }
 
-    /// Reads the files as they are now; if they are good they are used from now on.
+    /// Reloads the node's certificate files, and switches to them if they are valid.
     async fn load(&mut self) {
         let identity = Arc::clone(&self.identity);
         let reload = move || identity.reload(SystemTime::now());
@@ -119,7 +119,7 @@ mod tests {
         let mut reports = certificates.reports.subscribe();
         let follow = tokio::spawn(certificates.follow());
         let (before, key) = (identity.server_config(), fs::read(own.join("node.key")).unwrap());
-        // Of another key: refused.
+        // A key that does not match the certificate is rejected.
         let other = folder.path().join("other");
         authority.issue_node(1, "n1", true, &[]).unwrap().save(&other).unwrap();
         fs::copy(other.join("node.key"), own.join("node.key")).unwrap();
@@ -127,7 +127,7 @@ mod tests {
         let report = reports.wait_for(refused).await.unwrap().clone();
         assert!(report.refused.unwrap().contains("node.pem"));
         assert!(Arc::ptr_eq(&before, &identity.server_config()));
-        // With its certificate: taken.
+        // The key is accepted once its certificate has been copied too.
         fs::copy(other.join("node.pem"), own.join("node.pem")).unwrap();
         reports.wait_for(|r| r.refused.is_none()).await.unwrap();
         assert!(!Arc::ptr_eq(&before, &identity.server_config()));

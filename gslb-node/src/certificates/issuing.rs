@@ -1,4 +1,4 @@
-//! Certificates that this node signs for nodes, with the key that lies sealed in the agreed state.
+//! Signs node certificates with the issuing key, which is stored encrypted in the replicated state.
 //!
 //! ```text
 //!  POST /join (token) ----------> SpendInvite -------+
@@ -6,8 +6,8 @@
 //!  POST /v1/certificate (mTLS) -> GrantCertificate --+
 //! ```
 //!
-//! What a certificate says and from when to when it lasts is agreed before it is signed: any node signs
-//! the same, and none is signed that the audit trail does not tell of.
+//! The contents and validity period of a certificate are committed before it is signed. Every node therefore signs the
+//! same contents, and every certificate appears in the audit trail.
 
 use crate::context::{ApiError, Body, Context, Result};
 use axum::{Extension, Json};
@@ -20,10 +20,10 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::timeout;
 
-/// How long this node may take to learn what was agreed.
+/// How long to wait for this node to apply a committed grant.
 const LEARN_WITHIN: Duration = Duration::from_secs(5);
 
-/// The key under which the secrets are sealed, and the key that it opens.
+/// Returns the cluster key, which encrypts the secrets, and the decrypted issuing key.
 pub(crate) fn issuing_key(context: &Context, state: &State) -> Result<(ClusterKey, IssuingKey)> {
     let Some(issuer) = &state.joining.issuer else {
         let what =
@@ -37,7 +37,7 @@ pub(crate) fn issuing_key(context: &Context, state: &State) -> Result<(ClusterKe
     Ok((key, opened))
 }
 
-/// Signs what was granted to a node, once this node knows that it was.
+/// Waits until this node has applied the grant for node `id`, then signs the certificate.
 pub(crate) async fn sign_granted(
     context: &Context,
     id: u64,
@@ -71,7 +71,7 @@ pub(crate) async fn sign_granted(
     Ok((record.clone(), signed))
 }
 
-/// Grants a node of the cluster a new certificate for the key that it shows, and signs it.
+/// Commits a certificate grant for node `id` and the key in `request`, then signs the certificate.
 pub(crate) async fn certify(context: &Context, id: u64, request: &str) -> Result<String> {
     let key = key_of_request(request).map_err(ApiError::bad_request)?;
     issuing_key(context, &context.cluster.state())?;
@@ -80,7 +80,8 @@ pub(crate) async fn certify(context: &Context, id: u64, request: &str) -> Result
     Ok(sign_granted(context, id, request).await?.1)
 }
 
-/// A new certificate for this node itself: the leader signs it, else whoever can.
+/// Obtains a new certificate for this node. Tries the leader first, then the other members, and finally signs it
+/// locally.
 pub(crate) async fn new_certificate(context: &Context, request: &str) -> Result<String, String> {
     let own = context.node_id();
     let status = context.cluster.status();
@@ -113,14 +114,15 @@ fn unable(what: impl ToString) -> ApiError {
     ApiError::unavailable(ErrorCode::CannotSign, what)
 }
 
-/// The origin of what a node asks for that joins from an address.
+/// Returns the audit origin for a request from node `name`, which is joining from address `from`.
 pub(crate) fn joiner(name: &str, from: String) -> Origin {
     let mut origin = Origin::new(format!("node {name}"));
     origin.caller = Caller { from, ..Caller::default() };
     origin
 }
 
-/// `POST /v1/certificate` of the nodes: a new certificate for the node that asks, by its present one.
+/// Handles `POST /v1/certificate` between nodes. Issues a new certificate to the caller, which is identified by its
+/// current certificate.
 pub(crate) async fn certificate(
     context: Arc<Context>,
     Extension(peer): Extension<Peer>,

@@ -1,4 +1,4 @@
-//! A certificate that the nodes signed is renewed in time, with a new key.
+//! Renews this node's certificate with a new key before it expires, if the cluster issued the certificate.
 
 use gslb_identity::{Identity, NodeKey, Validity};
 use std::time::Duration;
@@ -9,12 +9,12 @@ use crate::context::Context;
 use gslb_clock as clock;
 use std::sync::Arc;
 
-/// How often a node looks whether its certificate is due.
+/// Interval between checks of whether the certificate is due for renewal.
 const LOOK: Duration = Duration::from_secs(5);
-/// How long it rests after nobody could sign.
+/// Pause after each renewal attempt.
 const REST: Duration = Duration::from_secs(60);
 
-/// Asks for a new certificate each time that two thirds of the life of the present one are over.
+/// Requests a new certificate whenever two thirds of the current certificate's lifetime have passed.
 pub(crate) async fn run(context: Arc<Context>) {
     let identity = &context.identity;
     let mut ticks = clock::ticks(LOOK);
@@ -25,7 +25,7 @@ pub(crate) async fn run(context: Arc<Context>) {
             continue;
         }
         match renew(&context, identity).await {
-            // The files are found new, checked and taken as those of an operator are.
+            // The file watcher validates and loads the new files, as if an operator had replaced them.
             Ok(()) => tracing::info!("certificate renewed"),
             Err(why) => tracing::warn!(%why, "cannot renew the certificate; retrying"),
         }
@@ -38,7 +38,7 @@ fn is_due(validity: Validity, now_s: i64) -> bool {
     now_s.saturating_sub(validity.begins_s) >= life / 3 * 2
 }
 
-/// Has the cluster sign a new key, and puts both in the place of the present ones.
+/// Generates a key, obtains a certificate for it from the cluster, and replaces the key and certificate files.
 async fn renew(context: &Context, identity: &Identity) -> Result<(), String> {
     let text = |error: gslb_identity::IdentityError| error.to_string();
     let key = NodeKey::create().map_err(text)?;
@@ -56,7 +56,8 @@ mod tests {
         for (now_s, due) in [(0, false), (299, false), (300, true), (400, true), (9_000, true)] {
             assert_eq!(is_due(validity, now_s), due, "{now_s}");
         }
-        // As the cluster grants them: 30 days before the end there is time, and status is silent.
+        // With the lifetime that the cluster grants, renewal is due 30 days before expiry, before the status shows a
+        // warning.
         let day = 86_400;
         let granted = Validity { begins_s: -day, ends_s: 90 * day, authority_ends_s: 0 };
         assert!(!is_due(granted, 59 * day) && is_due(granted, 60 * day));

@@ -1,13 +1,14 @@
-//! What an operator should know of the nodes' certificates, and what to do.
+//! Warnings about rejected or expiring certificates, with the recommended action.
 
 use gslb_api::released_text::HAS_EXPIRED;
 use gslb_api::{DnsCertificateReport, NodeStatus};
 use gslb_state::State as Agreed;
 
-/// From when on the end of a certificate is told, s before it: 30 days.
+/// How long before a certificate expires the warning starts, in seconds (30 days).
 const SOON_S: i64 = 30 * 86_400;
 
-/// The same for DNS over TLS, whose certificates are commonly renewed 30 days or less before their end.
+/// Like `WARN_BEFORE_S`, but for DNS over TLS, whose certificates are commonly renewed only 30 days or less before they
+/// expire.
 const DNS_SOON_S: i64 = 2 * 86_400;
 
 pub(crate) fn certificate_warnings(
@@ -56,7 +57,7 @@ fn of_dns(node: &str, report: &DnsCertificateReport, now_s: i64) -> Option<Strin
 fn told(what: &str, ends_s: i64, now_s: i64, to_do: &str) -> Option<String> {
     let left_s = ends_s.saturating_sub(now_s);
     match left_s {
-        // The node did not say it.
+        // The node did not report an expiry time.
         _ if ends_s == 0 => None,
         ..=0 => Some(format!("{what} {HAS_EXPIRED}: {to_do}")),
         1..SOON_S => Some(format!("{what} expires in {} days: {to_do}", left_s / 86_400)),

@@ -1,4 +1,4 @@
-//! The arguments of the command line.
+//! Command-line arguments of `gslb-node`.
 
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
@@ -36,13 +36,13 @@ pub(super) struct Cli {
     /// The token from `gslbctl node invite`
     #[arg(long, value_name = "FILE", requires = "join")]
     pub(super) token_file: Option<PathBuf>,
-    /// Create all files of the joining node in this folder, unless it has a node.toml
+    /// Create all files of the joining node in this directory, unless it has a node.toml
     #[arg(long, value_name = "DIR", requires = "join", conflicts_with = "config")]
     pub(super) dir: Option<PathBuf>,
-    /// Join, and leave it to a service to start the node
+    /// Join the cluster but do not start the node, so that a service manager can start it
     #[arg(long, requires = "join")]
     pub(super) no_start: bool,
-    /// End when standard input ends, as when the program that started the node is gone
+    /// Exit when standard input closes, for example when the parent process is gone
     #[arg(long, hide = true)]
     pub(super) end_with_stdin: bool,
     #[command(subcommand)]
@@ -51,26 +51,26 @@ pub(super) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Check a configuration file against this machine; errors name line and path
+    /// Check a configuration file against this machine; errors include the line and the field
     Check {
         /// The node's configuration file
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
-    /// Ask the node on this machine whether it is ready for queries; exit code 0 or 1
+    /// Check whether the node on this machine is ready for queries; exit code 0 or 1
     Ready {
         /// The node's configuration file
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
-    /// Copy the files of a node's folder, as from a Kubernetes Secret, and make them private
+    /// Copy a node's files, for example from a Kubernetes Secret, and make them private
     Copy {
-        /// The folder that gslbctl created
+        /// The directory that gslbctl created
         from: PathBuf,
-        /// The folder that the node runs in; its data stays
+        /// The directory that the node runs in; existing data is kept
         to: PathBuf,
     },
-    /// Inspect a node's data folder
+    /// Inspect a node's data directory
     #[command(subcommand)]
     Data(Data),
     /// Run a demo cluster on loopback: three nodes, and endpoints in three regions
@@ -84,25 +84,25 @@ pub(super) enum Command {
     },
     /// Print a shell completion script
     Completions {
-        /// Which shell
+        /// The shell to generate the script for
         shell: Shell,
     },
     /// Print the man page, in roff format
     Man,
 }
 
-/// Inspect a node's data folder.
+/// Inspect a node's data directory.
 #[derive(Debug, Subcommand)]
 pub(super) enum Data {
-    /// Check every file of a data folder for damage; change nothing
+    /// Check every file in a data directory for damage, without changing anything
     ///
     /// While the node runs, its log cannot be checked.
     /// Exit codes: 0 intact, 1 not everything was checked, 3 damaged.
     Verify {
-        /// The node's configuration file, which names the folder
+        /// The node's configuration file, which names the data directory
         #[arg(long, value_name = "FILE", conflicts_with = "folder")]
         config: Option<PathBuf>,
-        /// The data folder
+        /// The data directory
         #[arg(value_name = "DIR", required_unless_present = "config")]
         folder: Option<PathBuf>,
         /// Print JSON
@@ -114,13 +114,13 @@ pub(super) enum Data {
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(super) struct Demo {
-    /// Keep the demo's temporary folder when it ends
+    /// Keep the demo's temporary directory when the demo ends
     #[arg(long)]
     pub(super) keep: bool,
-    /// Print more to try in the running demo; if none is running, start one
+    /// Print more commands to try in the running demo; if none is running, start one
     #[arg(long)]
     pub(super) more: bool,
-    /// Address of that demo, if more than one is running
+    /// Address of the demo, if more than one is running
     #[arg(long, value_name = "ADDRESS:PORT", requires = "more")]
     pub(super) at: Option<SocketAddr>,
     #[command(subcommand)]

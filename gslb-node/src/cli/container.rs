@@ -1,4 +1,4 @@
-//! What a container without a shell needs besides the node: a copy of its folder, and a health check.
+//! Helper commands for containers without a shell: copying the node's files, and a readiness check.
 
 use crate::config;
 use gslb_identity::{Identity, create_private_folder, with_causes, write_atomic};
@@ -10,8 +10,8 @@ use std::time::Duration;
 
 const READY_WITHIN: Duration = Duration::from_secs(3);
 
-/// Copies the files of a node's folder, for their new owner alone. The files of a Kubernetes Secret belong to root and
-/// can be read by a group, which a node refuses for its keys.
+/// Copies a node's files and makes the copies readable only by the current user. Files in a Kubernetes Secret belong to
+/// root and are group-readable, and a node rejects key files with such permissions.
 pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
     let failed = |verb: &str, path: &Path, error: io::Error| {
         format!("cannot {verb} {}: {error}", path.display())
@@ -32,7 +32,7 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
     for entry in fs::read_dir(from).map_err(|error| failed("read", from, error))? {
         let entry = entry.map_err(|error| failed("read", from, error))?;
         let (source, target) = (entry.path(), to.join(entry.file_name()));
-        // Follows links: a Secret has one for each file.
+        // `is_file` follows symlinks, which matters because every file in a Kubernetes Secret is a symlink.
         if source.is_file() {
             let content = fs::read(&source).map_err(|error| failed("read", &source, error))?;
             write_atomic(&target, &content, 0o600).map_err(|e| failed("write", &target, e))?;
@@ -41,7 +41,8 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// What `/readyz` of the node says that runs here with this file; an error if it is not ready.
+/// Requests `/readyz` from the local node that `file` configures. Returns the response body, or an error if the node is
+/// not ready.
 pub(super) async fn ready(file: &Path) -> Result<String, String> {
     let config = config::load(file).map_err(|faults| faults.to_string())?;
     let identity = Identity::load(&config.identity).map_err(|error| error.to_string())?;
@@ -51,7 +52,7 @@ pub(super) async fn ready(file: &Path) -> Result<String, String> {
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => at.set_ip(Ipv6Addr::LOCALHOST.into()),
         _ => {}
     }
-    // The name in its certificate, whatever address it listens on.
+    // Use the host name from the node's certificate, regardless of the address it listens on.
     let kind = if identity.observer { 'o' } else { 'n' };
     let host = format!("{kind}{}.{}.gslb.internal", identity.node_id, identity.cluster);
     let tls = identity.client_config().map_err(|error| error.to_string())?;

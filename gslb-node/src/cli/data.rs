@@ -1,4 +1,4 @@
-//! `gslb-node data verify`.
+//! The `gslb-node data verify` command.
 
 use gslb_api::Broken;
 use gslb_consensus::raft::{DataReport, FileReport, NOT_OF_RAFT, Verdict, verify_data};
@@ -11,10 +11,10 @@ use std::process::ExitCode;
 use super::run::{CONFIGURATION, FAILED, fail};
 use crate::config;
 
-/// A file is damaged.
+/// Exit code for a damaged file.
 const STORAGE: u8 = 3;
 
-/// Checks a data folder and prints what was found; exit code 0 if all of it is whole.
+/// Checks a data directory and prints the findings. Returns exit code 0 if all files are intact.
 pub(super) fn verify(file: Option<&Path>, folder: Option<PathBuf>, json: bool) -> ExitCode {
     let folder = match (file, folder) {
         (Some(file), _) => match config::load(file) {
@@ -42,8 +42,8 @@ pub(super) fn verify(file: Option<&Path>, folder: Option<PathBuf>, json: bool) -
     exit_code(&report).into()
 }
 
-/// Adds what is kept beside the log: the audit trail, in which each record has to follow from the one before, and what a
-/// node could do without.
+/// Adds the files outside the Raft log to the report. Verifies that each record of the audit trail follows from the
+/// previous one, and lists the non-essential files as skipped.
 fn add_others(folder: &Path, report: &mut DataReport) {
     for name in NOT_OF_RAFT.into_iter().filter(|name| folder.join(name).exists()) {
         let (verdict, says) = match name {
@@ -60,7 +60,7 @@ fn add_others(folder: &Path, report: &mut DataReport) {
                     }
                 },
             },
-            // The node checks them when it reads them, and does without what is damaged.
+            // The node validates these files when it reads them, and ignores damaged ones.
             "load" => (Verdict::Skipped, "the load of the last days".to_owned()),
             "places" => (Verdict::Skipped, "rolled-out GeoIP files".to_owned()),
             _ => (Verdict::Skipped, "DNSSEC signatures that were made before".to_owned()),
@@ -77,7 +77,7 @@ fn exit_code(report: &DataReport) -> u8 {
     }
 }
 
-/// A line for each file, then what to do.
+/// Formats the report: one line for each file, followed by a summary with advice.
 fn told(report: &DataReport) -> String {
     let mut text = String::new();
     for file in &report.files {

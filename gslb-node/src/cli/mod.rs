@@ -1,4 +1,4 @@
-//! The command line of `gslb-node`: run a node, check its file, run the demo, or be `gslbctl`.
+//! The command line of `gslb-node`: runs a node, checks its configuration, runs the demo, or acts as `gslbctl`.
 //!
 //! Exit codes: 0 ok, 1 failed, 2 usage or configuration, 3 storage.
 

@@ -1,4 +1,4 @@
-//! `gslbctl snapshot restore`: begins a cluster again from a backup, in the data folder of a node on this machine.
+//! `gslbctl snapshot restore`: recreates a cluster from a backup, in the data directory of a node on this machine.
 
 use crate::config;
 use gslb_backup::{Backup, BackupFile};
@@ -132,23 +132,24 @@ fn print_lost_headers(monitors: &[String], o: Output) {
     }
 }
 
-/// What is lost because no key decrypts it.
+/// Objects whose secrets were lost, because no available key decrypts them.
 struct Lost {
-    /// Monitors without their secret headers.
+    /// Monitors that lost their secret headers.
     headers: Vec<String>,
-    /// Signed zones without their keys.
+    /// Signed zones that lost their DNSSEC keys.
     zones: Vec<String>,
-    /// Keys for DNS updates without their secrets.
+    /// TSIG keys that lost their secrets.
     keys: Vec<String>,
 }
 
-/// The backup with its secrets under the key of this node's cluster.
+/// Re-encrypts the backup's secrets with the key of this node's cluster. Returns the backup and the secrets that were
+/// lost.
 fn resealed(
     backup: Backup,
     identity: &Identity,
     args: &SnapshotRestore,
 ) -> Result<(Backup, Lost), CtlError> {
-    // A key that opens the secrets of the monitors is the right one, and so is one that opens a zone's.
+    // The cluster key counts as correct if it decrypts the monitors' secrets or the keys of at least one zone.
     let is_sealed = backup.is_sealed();
     let (mut backup, headers) = opened(backup, identity, args)?;
     let (zones, keys) = seal_keys(&mut backup, identity, args)?;
@@ -159,7 +160,8 @@ fn resealed(
     Ok((backup, Lost { headers, zones, keys }))
 }
 
-/// The backup with its secrets, or, if that is asked for, without; and the monitors that lack theirs.
+/// Decrypts the monitors' secret headers in the backup, or drops them if `--without-secrets` is set. Returns the backup
+/// and the monitors that lost their headers.
 fn opened(
     backup: Backup,
     identity: &Identity,
@@ -181,7 +183,7 @@ fn opened(
     opened.map(|backup| (backup, Vec::new())).ok_or_else(|| cannot_open(&cluster))
 }
 
-/// That another key is needed than the one that is given or lies here.
+/// Returns the error for a backup that neither the given nor the local cluster key decrypts.
 fn cannot_open(cluster: &str) -> CtlError {
     CtlError::Usage(format!(
         "nothing was restored: this key does not decrypt the secrets in the backup. Use --cluster-key with the \
@@ -190,7 +192,7 @@ fn cannot_open(cluster: &str) -> CtlError {
     ))
 }
 
-/// Says how the other nodes come into the cluster.
+/// Prints the steps that bring the other nodes into the restored cluster.
 fn tell_what_is_next(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
     let names = others.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     match (new_cluster, others.is_empty()) {
@@ -213,7 +215,7 @@ fn tell_what_is_next(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
     }
 }
 
-/// Says which signed zones and keys for DNS updates have lost their secrets, and what to do.
+/// Prints the signed zones and TSIG keys that lost their secrets, and how to recover them.
 fn tell_lost_keys(zones: &[String], keys: &[String], o: Output) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
@@ -233,8 +235,8 @@ fn tell_lost_keys(zones: &[String], keys: &[String], o: Output) {
     }
 }
 
-/// Has the keys of signed zones and of DNS updates sealed under the key of this node's cluster; gives the zones whose keys
-/// nothing opens, and such keys for updates.
+/// Re-encrypts the DNSSEC keys and TSIG secrets with the key of this node's cluster. Returns the zones and the TSIG
+/// keys whose secrets no available key decrypts.
 fn seal_keys(
     backup: &mut Backup,
     identity: &Identity,
@@ -263,28 +265,29 @@ fn seal_keys(
     Ok((lost.iter().map(ToString::to_string).collect(), lost_keys))
 }
 
-/// The other nodes that the cluster began with, or is known to have had.
+/// Returns the names of all other known nodes: the founders, the known members and the nodes in `saved`.
 fn others(identity: &Identity, saved: Vec<String>) -> BTreeSet<String> {
     let known = identity.founders.iter().chain(&identity.members).map(|node| node.name.clone());
     known.chain(saved).filter(|name| *name != identity.name).collect()
 }
 
-/// The name by which whoever asks logged in to this machine: behind sudo too.
+/// Returns the login name of the invoking user, also when run through sudo.
 ///
-/// Who may write the data folder may say what it likes; the record is for those who mean well.
+/// Anyone with write access to the data directory can forge this name, so the audit record only identifies honest
+/// operators.
 fn login() -> String {
     let named = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
     let found = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(named);
     found.unwrap_or_else(|| format!("uid {}", rustix::process::getuid()))
 }
 
-/// The name of this machine; empty if the system does not say.
+/// Returns the host name of this machine, or an empty string if it is unavailable.
 fn machine() -> String {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     name.trim().to_owned()
 }
 
-/// Has the operator type the name of the cluster that is given up.
+/// Requires the operator to confirm by entering the name of the cluster whose state will be replaced.
 fn confirm(cluster: &str, is_new: bool, given: Option<&str>) -> Result<(), CtlError> {
     let typed = match given {
         Some(given) => given.to_owned(),
@@ -299,7 +302,7 @@ fn confirm(cluster: &str, is_new: bool, given: Option<&str>) -> Result<(), CtlEr
     Err(CtlError::Usage(format!("{what}, or use --confirm {cluster}{hint}")))
 }
 
-/// For a node without data that does not found its cluster.
+/// The hint for a node that has no data and is not the founder of its cluster.
 const NOT_THE_FIRST: &str =
     ". If the cluster is new, restore on its first node instead: the others then join";
 

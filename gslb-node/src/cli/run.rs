@@ -1,4 +1,4 @@
-//! Runs the command.
+//! Parses the command line and runs the selected command.
 
 use clap::{CommandFactory, Parser};
 use std::ffi::OsString;
@@ -19,12 +19,12 @@ use crate::node::{RunningNode, StartError, keep_no_large_blocks};
 use gslb_consensus::raft::is_in_use;
 
 pub(super) const FAILED: u8 = 1;
-/// Wrong usage or configuration.
+/// Exit code for a usage or configuration error.
 pub(super) const CONFIGURATION: u8 = 2;
 
-/// Runs `gslb-node`, or `gslbctl` if it is called by that name.
+/// Runs `gslb-node`, or `gslbctl` if the binary is invoked under that name.
 ///
-/// Not generic, or the program would compile the whole node again.
+/// This function is not generic, because the binary crate would then compile the whole node again.
 pub fn main(args: Vec<OsString>) -> ExitCode {
     let name = args.first().and_then(|name| Path::new(name).file_stem()).unwrap_or_default();
     if name == "gslbctl" {
@@ -72,7 +72,8 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// Joins a cluster, unless that is done; gives the node's configuration file, or the exit code once it has said why not.
+/// Joins a cluster, unless the node has already joined. Returns the path of the node's configuration file. On failure,
+/// prints the error and returns the exit code.
 fn join(
     address: &str,
     token: &Path,
@@ -140,7 +141,7 @@ fn run_demo(args: Demo) -> ExitCode {
     block_on(run, |_: &String| FAILED).err().unwrap_or(ExitCode::SUCCESS)
 }
 
-/// Prints a text and gives an exit code; a reader that went away is no failure.
+/// Prints `text` and returns `code` as the exit code. Write errors, such as a closed pipe, are ignored.
 fn print(text: impl Display, code: u8) -> ExitCode {
     let _ = write!(io::stdout(), "{text}");
     code.into()
@@ -151,9 +152,9 @@ pub(super) fn fail(error: impl Display, code: u8) -> ExitCode {
     code.into()
 }
 
-/// Runs one task to its end; if it fails, says why and gives the exit code.
+/// Runs a task to completion on a new runtime. On failure, prints the error and returns the exit code.
 ///
-/// Boxed, or all that it calls would be compiled once for each kind of runtime.
+/// The task is boxed. Otherwise all code that it calls would be compiled once for each runtime flavor.
 fn block_on<T, E: Display>(
     task: impl Future<Output = Result<T, E>>,
     exit_code: impl Fn(&E) -> u8,
@@ -163,7 +164,7 @@ fn block_on<T, E: Display>(
     let runtime = runtime.map_err(|error| fail(error, FAILED))?;
     let task: Pin<Box<dyn Future<Output = _> + '_>> = Box::pin(task);
     let done = runtime.block_on(task);
-    // Threads that wait for standard input or a slow disk must not hold up the end.
+    // Threads that are blocked on standard input or a slow disk must not delay the exit.
     runtime.shutdown_background();
     done.map_err(|error| fail(&error, exit_code(&error)))
 }

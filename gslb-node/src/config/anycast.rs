@@ -1,4 +1,4 @@
-//! `[anycast]` of `node.toml`: what is announced, when, and to which routers.
+//! The `[anycast]` table of `node.toml`: the prefixes to announce, the self-checks and the routers.
 
 use super::family::Family;
 use super::read::{count, millis};
@@ -11,20 +11,20 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
-/// Most addresses and prefixes, and most routers.
+/// Maximum number of anycast addresses, and maximum number of routers.
 const ADDRESSES_MAX: usize = 32;
 const ROUTERS_MAX: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnycastConfig {
-    /// Where clients ask, and the node asks itself.
+    /// The anycast addresses that clients query. The node's self-checks query them too.
     pub addresses: Vec<SocketAddr>,
     pub prefixes: Vec<Prefix>,
     pub asn: u32,
-    /// The node's name among the neighbours of a router; none: its IPv4 address there.
+    /// The node's BGP identifier. If `None`, the local IPv4 address of each session is used.
     pub router_id: Option<Ipv4Addr>,
     pub check: AnycastCheck,
-    /// A drained site is withdrawn after so long, whatever queries still come.
+    /// Time after which a draining site is withdrawn, even if queries still arrive.
     pub drain_max: Duration,
     pub routers: Vec<RouterConfig>,
 }
@@ -32,16 +32,16 @@ pub struct AnycastConfig {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnycastCheck {
     pub interval: Duration,
-    /// The same while the results are changing.
+    /// The check interval while the results contradict the current condition.
     pub fast_interval: Duration,
     pub timeout: Duration,
-    /// So many answers in a row, and it is announced.
+    /// Number of consecutive successful checks after which the routes are announced.
     pub rise: usize,
-    /// So many failures in a row, and it is withdrawn.
+    /// Number of consecutive failed checks after which the routes are withdrawn.
     pub fall: usize,
 }
 
-/// Whether an AS number is for private use (RFC 6996).
+/// Returns whether an AS number is reserved for private use (RFC 6996).
 fn is_private(asn: u32) -> bool {
     (64_512..=65_534).contains(&asn) || asn >= 4_200_000_000
 }
@@ -51,7 +51,8 @@ impl AnycastConfig {
         self.prefixes.iter().filter(move |prefix| router.families.contains(&Family::of(prefix)))
     }
 
-    /// What a router of another network will not take, if there is such a prefix.
+    /// Returns a warning if a router in another, public AS would get a prefix longer than /24 or /48, which other
+    /// networks ignore.
     pub fn too_long_for(&self, router: &RouterConfig) -> Option<String> {
         let most = |prefix: &&Prefix| if prefix.address().is_ipv4() { 24 } else { 48 };
         let long = self.prefixes_for(router).find(|prefix| prefix.length() > most(prefix))?;
@@ -64,7 +65,7 @@ impl AnycastConfig {
         })
     }
 
-    /// What is allowed and hardly meant.
+    /// Returns warnings about settings that are valid but probably unintended.
     pub fn warnings(&self) -> Vec<String> {
         let about = |of: &RouterConfig| [self.too_long_for(of), of.without_effect(self.asn)];
         let of_routers = self.routers.iter().flat_map(about).flatten();
@@ -76,13 +77,13 @@ impl AnycastConfig {
         of_routers.chain(untold).collect()
     }
 
-    /// Queries a second that the node asks itself.
+    /// Returns the query rate of the node's self-checks, in queries per second.
     pub fn own_queries(&self) -> f64 {
         2.0 * self.addresses.len() as f64 / self.check.interval.as_secs_f64()
     }
 }
 
-/// Reads the table; `listen` is where the node answers DNS.
+/// Reads the `[anycast]` table. `listen` holds the addresses of the node's DNS listeners.
 pub(super) fn read_anycast(
     fields: &Fields<'_, '_>,
     listen: &[SocketAddr],
@@ -147,7 +148,7 @@ fn read_check(fields: &Fields<'_, '_>) -> AnycastCheck {
     }
 }
 
-/// Where the node answers at an address.
+/// Returns the DNS socket address for an anycast IP. Records an error if no DNS listener covers it.
 fn listener(fields: &Fields<'_, '_>, ip: IpAddr, listen: &[SocketAddr]) -> Option<SocketAddr> {
     let takes = |at: &&SocketAddr| {
         at.ip() == ip || at.ip().is_unspecified() && at.is_ipv4() == ip.is_ipv4()
@@ -230,7 +231,7 @@ mod tests {
             (vec!["192.0.2.53/32".into()], vec!["2001:db8:53::53/128".into()])
         );
         assert!(config.warnings().is_empty());
-        // Without the second session nobody gets the IPv6 route.
+        // Without the second session, no router gets the IPv6 route.
         let first = AnycastConfig { routers: config.routers[..1].into(), ..config.clone() };
         assert_eq!(first.warnings().len(), 1, "{:?}", first.warnings());
         assert_eq!(config.routers[0].families, [Family::Ipv4]);

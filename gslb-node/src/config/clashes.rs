@@ -4,16 +4,16 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::node_config::NodeConfig;
 
-/// A socket that the node listens at; every one is TCP, that of DNS is UDP besides.
+/// A listening socket of the node. All listeners use TCP, and the DNS listener also uses UDP.
 struct Listener {
     path: &'static str,
     address: SocketAddr,
 }
 
 impl Listener {
-    /// Whether connections to this address of the machine would come here.
+    /// Returns whether this listener would accept connections to the local address `ip`.
     fn takes(&self, ip: IpAddr) -> bool {
-        // `[::]` is every IPv4 address too, but not for DNS, which opens a socket for each family.
+        // `[::]` also covers all IPv4 addresses, except for DNS listeners, which open one socket per address family.
         let every = self.address.ip().is_unspecified();
         let both = self.address.is_ipv6() && !self.path.starts_with("dns.");
         self.address.ip() == ip || every && (both || self.address.is_ipv4() == ip.is_ipv4())
@@ -25,7 +25,7 @@ impl Listener {
     }
 }
 
-/// Every listener that one before it leaves no room for: its field, and what is wrong.
+/// Returns the field path and an error message for every listener that conflicts with an earlier one.
 pub(super) fn clashes(config: &NodeConfig) -> Vec<(&'static str, String)> {
     let dns = config.dns.listen.iter().map(|address| ("dns.listen", *address));
     let tls = config.dns.tls.iter().flat_map(|tls| &tls.listen);
@@ -53,7 +53,8 @@ pub(super) fn clashes(config: &NodeConfig) -> Vec<(&'static str, String)> {
     found
 }
 
-/// A node checks an anycast address by a query from that address, which has no PROXY header.
+/// Returns an error if `proxy_from` contains an anycast address. The node's self-checks come from that address and have
+/// no PROXY header, so they would fail.
 fn checked_through_proxy(config: &NodeConfig) -> Option<String> {
     config.anycast.iter().flat_map(|anycast| &anycast.addresses).find_map(|own| {
         let proxies = config.dns.proxy_from.iter().find(|prefix| prefix.contains(own.ip()))?;
@@ -70,7 +71,7 @@ mod tests {
     use crate::config::read;
     use std::path::Path;
 
-    /// The faults of a file with these listeners.
+    /// Returns the configuration errors of a file with these listeners.
     fn faults(dns: &[&str], api: &str, raft: &str) -> Vec<String> {
         let text = format!(
             "[dns]\nlisten = {dns:?}\n[api]\nadvertise = \"a:1\"\nlisten = \"{api}\"\n\

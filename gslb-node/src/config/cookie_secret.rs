@@ -1,10 +1,10 @@
-//! The secret of DNS cookies, shared with other servers behind the same address.
+//! The DNS cookie secret, which is shared with other servers behind the same address.
 
 use gslb_model::digest::unhex;
 use std::fmt;
 use std::str::FromStr;
 
-/// 16 bytes, as BIND and Knot have them in their files (RFC 9018).
+/// A 16-byte cookie secret, written in hex as in BIND and Knot configuration files (RFC 9018).
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct CookieSecret(pub [u8; 16]);
 

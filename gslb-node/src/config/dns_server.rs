@@ -1,11 +1,11 @@
-//! Which servers a node asks: for the DS records of its zones, or for host names.
+//! The DNS servers that a node queries for the DS records of its zones or for host names.
 
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DnsServer {
-    /// Those that the system has.
+    /// The resolvers that are configured in the operating system.
     System,
     At(SocketAddr),
 }

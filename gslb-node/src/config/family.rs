@@ -21,7 +21,7 @@ impl Family {
         if address.is_ipv4() { Self::Ipv4 } else { Self::Ipv6 }
     }
 
-    /// As files, paths and `--json` have it.
+    /// Returns the name used in configuration files, URL paths and `--json` output.
     pub fn word(self) -> &'static str {
         match self {
             Self::Ipv4 => "ipv4",

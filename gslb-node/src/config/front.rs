@@ -1,4 +1,4 @@
-//! How queries reach a node beside plain UDP and TCP: over TLS, and through proxies.
+//! Settings for queries that do not arrive over plain UDP or TCP: DNS over TLS, and proxies.
 
 use super::read::read_addresses;
 use geo::Prefix;
@@ -8,19 +8,19 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-/// RFC 7858 3.1.
+/// The default port of DNS over TLS (RFC 7858 3.1).
 const TLS_PORT: u16 = 853;
-/// Most prefixes of proxies: each datagram is compared with all of them.
+/// Maximum number of proxy prefixes. The limit exists because each datagram is compared with all of them.
 const PROXIES_MAX: usize = 64;
 
-/// DNS over TLS.
+/// Settings for DNS over TLS.
 #[derive(Clone, Debug)]
 pub struct TlsConfig {
     pub listen: Vec<SocketAddr>,
     pub files: CertificateFiles,
 }
 
-/// `plain` are the addresses for UDP and TCP.
+/// Reads the `[dns.tls]` table. `plain` holds the UDP and TCP listen addresses, whose IPs are the default for TLS.
 pub(super) fn read_tls(fields: &Fields<'_, '_>, plain: &[SocketAddr], folder: &Path) -> TlsConfig {
     let listen = read_addresses(fields).unwrap_or_else(|| {
         let mut beside: Vec<_> =
@@ -47,7 +47,7 @@ pub(super) fn read_proxies(fields: &Fields<'_, '_>) -> Vec<Prefix> {
     proxies.into_iter().map(|proxy| proxy.0).collect()
 }
 
-/// An address or a prefix.
+/// An entry of `proxy_from`: an address or a prefix.
 struct Proxy(Prefix);
 
 impl FromStr for Proxy {

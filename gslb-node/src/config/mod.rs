@@ -1,11 +1,11 @@
-//! The node's own file, `node.toml`: what is local to one node and not agreed on.
+//! The node's configuration file, `node.toml`. It holds the settings that are local to one node and not replicated.
 //!
 //! ```text
 //! node.toml --[read: every fault with its line]--> NodeConfig --[world: ports, folders, data]--> start
 //! ```
 //!
-//! Paths in the file are relative to the file. Zones, regions and all else that answers follow is no
-//! part of it: that is the traffic file, which `gslbctl apply` sends to the whole cluster.
+//! Paths in the file are relative to the file's directory. Zones, regions and everything else that determines DNS
+//! answers belong in the traffic file, which `gslbctl apply` sends to the whole cluster.
 
 mod anycast;
 mod clashes;

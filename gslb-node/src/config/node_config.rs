@@ -15,33 +15,34 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     pub file: PathBuf,
-    /// The name that the identity must have, if it is given.
+    /// The expected node name. If set, it must match the name in the node's identity.
     pub name: Option<String>,
-    /// Where the node is; empty: the file does not say.
+    /// The site at which the node runs. Empty if the file sets no site.
     pub site: String,
-    /// Hosts that it reaches if its own network is well, `host:port`.
+    /// Reference hosts, as `host:port`. The node connects to them to check that its own network works.
     pub references: Vec<String>,
-    /// What probes show to servers that ask for a certificate.
+    /// The client certificate that probes present to servers that request one.
     pub probe_certificate: Option<CertificateFiles>,
-    /// The folder with the node's certificate and key.
+    /// The directory that holds the node's certificate and key.
     pub identity: PathBuf,
-    /// The folder with the log and the snapshots.
+    /// The directory that holds the Raft log and the snapshots.
     pub data: PathBuf,
-    /// Free bytes of the data folder's file system below which the node takes its steps.
+    /// Thresholds of free space on the data directory's file system, in bytes, below which the node takes protective
+    /// steps.
     pub space: SpaceLimits,
-    /// Cut off from the quorum for so long, the node marks its answers as stale.
+    /// Time without a quorum after which the node marks its answers as stale.
     pub stale_after: Duration,
     pub budget: BudgetConfig,
     pub backup: Option<BackupConfig>,
     pub dns: DnsConfig,
     pub api: ApiConfig,
     pub raft: RaftConfig,
-    /// Whom an observer follows: `host:port` of their `[raft]`, best first.
+    /// The Raft addresses (`host:port`) of the nodes that an observer replicates from, in order of preference.
     pub observe_from: Vec<String>,
-    /// Whether an observer decides by the place data of the node that feeds it.
+    /// Whether an observer uses the GeoIP data of the node that it replicates from.
     pub places_from_feed: bool,
     pub anycast: Option<AnycastConfig>,
-    /// MaxMind DB files, each filling in what those before it leave open; none: the built-in table.
+    /// MaxMind DB files. Each file fills in the data that the earlier files lack. If empty, the built-in table is used.
     pub databases: Vec<PathBuf>,
     pub log: LogConfig,
     pub query_log: Option<QueryLogConfig>,
@@ -49,7 +50,7 @@ pub struct NodeConfig {
 }
 
 impl NodeConfig {
-    /// Where this node alone answers DNS: no anycast address, and none that stands for all.
+    /// Returns the DNS listen addresses that are specific to this node, which excludes anycast and wildcard addresses.
     pub fn own_dns_addresses(&self) -> Vec<IpAddr> {
         let anycast = self
             .anycast
@@ -70,7 +71,7 @@ pub struct BudgetConfig {
     pub cpu: Duration,
 }
 
-/// Backups that the node makes by itself.
+/// Settings for the backups that the node makes automatically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupConfig {
     pub dir: PathBuf,
@@ -82,49 +83,49 @@ pub struct BackupConfig {
 pub struct DnsConfig {
     pub listen: Vec<SocketAddr>,
     pub tls: Option<TlsConfig>,
-    /// The sources that name their clients by the PROXY protocol.
+    /// Source prefixes of the proxies that send the client address with the PROXY protocol.
     pub proxy_from: Vec<Prefix>,
-    /// What the node does while its answers would be marked as stale.
+    /// The node's behaviour while its state is stale.
     pub when_stale: WhenStale,
-    /// Threads that answer UDP; 0: one a core, each tied to its own.
+    /// Number of threads that answer UDP queries. 0 means one thread per core, each pinned to its core.
     pub workers: usize,
-    /// Whether a query goes to the thread of the core that received it, not to that of its hash.
+    /// Whether a query is handled by the thread of the CPU that received it, instead of a thread chosen by hash.
     pub steer_by_cpu: bool,
     pub tcp_connections: usize,
     pub tcp_per_source: usize,
-    /// A TCP connection that says nothing for so long is closed.
+    /// Idle time after which a TCP connection is closed.
     pub tcp_idle: Duration,
-    /// How many equal answers a network gets in a second over UDP; 0: any number; none: those above the default are only
-    /// counted.
+    /// Maximum number of identical UDP responses per second to one client network. 0 means unlimited. With `None`,
+    /// responses above the default limit are counted but not limited.
     pub rate_limit: Option<u32>,
-    /// Whether clients get DNS cookies, and are not limited once they send one back.
+    /// Whether clients get DNS cookies. A client that returns a valid cookie is exempt from rate limiting.
     pub cookies: bool,
-    /// What they are made with; none: a secret of the cluster, another one each day.
+    /// The secret for DNS cookies. If `None`, a cluster-wide secret is used, which changes daily.
     pub cookie_secret: Option<CookieSecret>,
-    /// Where the DS records of the zones are looked up; none: nowhere.
+    /// The servers that are queried for the DS records of the zones. If empty, DS records are not looked up.
     pub parents: Vec<DnsServer>,
-    /// Who is asked for host names of endpoints; none: the system's resolvers.
+    /// The resolvers for the host names of endpoints. If empty, the system's resolvers are used.
     pub resolvers: Vec<DnsServer>,
-    /// Whether the /24 or /56 of some clients is kept in memory, to tell what a change would do.
+    /// Whether a sample of client networks (/24 or /56) is kept in memory, to preview the effect of a change.
     pub sample_clients: bool,
 }
 
-/// What a node does while it has been cut off for long.
+/// The behaviour of a node that has been cut off from the quorum for a long time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum WhenStale {
-    /// It answers by the last agreed state.
+    /// The node answers from the last committed state.
     #[default]
     Serve,
-    /// It answers by that, and leaves out besides what its own probes call down.
+    /// Like `Serve`, but the node also omits endpoints that fail its own probes.
     Subtract,
-    /// The same, and it begins as soon as it cannot bring a verdict to a quorum.
+    /// Like `Subtract`, but starts as soon as the node cannot get a verdict committed.
     Failover,
-    /// It answers SERVFAIL.
+    /// The node answers with SERVFAIL.
     Servfail,
 }
 
 impl WhenStale {
-    /// What becomes of its answers without a quorum.
+    /// Describes what happens to the node's DNS answers without a quorum.
     pub fn in_words(self) -> &'static str {
         match self {
             Self::Serve => "DNS answers continue from the last agreed state",
@@ -141,31 +142,31 @@ impl WhenStale {
     }
 }
 
-/// Where operators reach the node.
+/// Settings of the HTTP API that operators connect to.
 #[derive(Clone, Debug)]
 pub struct ApiConfig {
     pub listen: SocketAddr,
-    /// What is told to others, `host:port`.
+    /// The API address that is advertised to other nodes and to clients, as `host:port`.
     pub advertise: String,
     /// A loopback address that serves /metrics, /readyz and /livez without TLS.
     pub plain: Option<SocketAddr>,
 }
 
-/// Where the other nodes reach the node.
+/// Settings for the Raft connections between nodes.
 #[derive(Clone, Debug)]
 pub struct RaftConfig {
     pub listen: SocketAddr,
-    /// What is told to others, `host:port`.
+    /// The Raft address that is advertised to other nodes, as `host:port`.
     pub advertise: String,
-    /// `host:port` where other nodes may be, if they are not where the cluster has them.
+    /// Additional addresses (`host:port`) to try when other nodes are not reachable at their recorded addresses.
     pub peers: Vec<String>,
     pub timers: Timers,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
-    /// One JSON object a line, rather than a line for people.
+    /// Whether to log one JSON object per line instead of human-readable lines.
     pub is_json: bool,
-    /// Which events, as `info,gslb_node::probe=debug`; `GSLB_LOG` goes before it.
+    /// The log filter, such as `info,gslb_node::probe=debug`. `GSLB_LOG` takes precedence.
     pub filter: String,
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const SAMPLE_MAX: i64 = 1_000_000;
 const SIZE_MIB_MAX: i64 = 100_000;
 
-/// Files that take no more than so much together.
+/// A directory of log files, with a limit on their total size.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogFiles {
     pub dir: PathBuf,
@@ -17,14 +17,14 @@ pub struct LogFiles {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueryLogConfig {
-    /// One query in so many is logged.
+    /// The sampling ratio: one in `sample` queries is logged.
     pub sample: u32,
     pub files: LogFiles,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DnstapConfig {
-    /// One query in so many is sent.
+    /// The sampling ratio: one in `sample` queries is sent.
     pub sample: u32,
     pub to: DnstapTo,
 }
@@ -35,7 +35,8 @@ pub enum DnstapTo {
     Files(LogFiles),
 }
 
-/// `folder` is that of the file, `data` that of the node's data.
+/// Reads the `[query_log]` table. `config_dir` is the directory of `node.toml`, and `data` is the node's data
+/// directory.
 pub(super) fn read_query_log(
     fields: &Fields<'_, '_>,
     folder: &Path,

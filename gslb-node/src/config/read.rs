@@ -22,18 +22,18 @@ use super::world::line_of;
 use gslb_identity::{API_PORT, CertificateFiles, DNS_PORT, Dialable, RAFT_PORT};
 
 const WORKERS_MAX: i64 = 256;
-/// Most hosts by which a node tells whether its network is well.
+/// Maximum number of reference hosts, which a node uses to check its own network.
 const REFERENCES_MAX: usize = 16;
 const TCP_CONNECTIONS_MAX: i64 = 1_000_000;
-/// Most addresses at which a node looks for others.
+/// Maximum number of addresses in `raft.peers`.
 const PEERS_MAX: usize = 64;
-/// Largest step of free space, MiB.
+/// Maximum value of a free-space threshold, in MiB.
 const SPACE_MIB_MAX: i64 = 1_000_000;
-/// Most answers a second of a network; they are counted in 16 bits.
+/// Maximum rate limit, in responses per second and network. The counters have 16 bits.
 const RATE_LIMIT_MAX: i64 = 60_000;
 const BUDGET_MIB_MAX: i64 = 100_000_000;
 const BACKUPS_MAX: i64 = 10_000;
-/// What is logged if the file does not say: what of Raft matters, the node says itself.
+/// The default log filter. Openraft's logging is off because the node logs the relevant Raft events itself.
 const LOG_FILTER: &str = "info,openraft=off";
 
 pub fn load(path: &Path) -> Result<NodeConfig, Faults> {
@@ -46,7 +46,8 @@ pub fn load(path: &Path) -> Result<NodeConfig, Faults> {
     read(&text_of(bytes), path)
 }
 
-/// Reads the text of a node's file; `path` is where it came from, and what paths in it start from.
+/// Parses the text of `node.toml`. `path` names the file in errors, and relative paths are resolved against its
+/// directory.
 pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
     let name = path.display().to_string();
     let reading = Reading::new(text, Some(&name));
@@ -87,7 +88,8 @@ pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
     };
     root.done();
     let mut faults = reading.finish();
-    // A field that cannot be read has its default, which may clash though what is meant does not.
+    // Look for conflicts only if parsing succeeded. An invalid field falls back to its default, which could cause a
+    // false conflict.
     if faults.0.is_empty() {
         for (path, what) in clashes(&config) {
             let (file, line) = (Some(name.clone()), line_of(text, path));
@@ -97,7 +99,7 @@ pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
     faults.or(config)
 }
 
-/// The certificate that probes show, and its key.
+/// Reads the paths of the client certificate that probes present, and of its key.
 fn read_probes(fields: &Fields<'_, '_>, folder: &Path) -> Option<CertificateFiles> {
     let [certificate, key] = ["certificate", "key"].map(|field| fields.text(field));
     if certificate.is_some() != key.is_some() {
@@ -107,7 +109,7 @@ fn read_probes(fields: &Fields<'_, '_>, folder: &Path) -> Option<CertificateFile
     Some(CertificateFiles { certificate: folder.join(certificate?), key: folder.join(key?) })
 }
 
-/// A name for what fails together: a data centre, a provider.
+/// Reads the site name. A site is a failure domain, such as a data centre or a provider.
 fn read_site(fields: &Fields<'_, '_>) -> String {
     let site = fields.text("site").unwrap_or_default().trim();
     if fields.has("site") && !(1..=SITE_LEN_MAX).contains(&site.len()) {
@@ -116,7 +118,8 @@ fn read_site(fields: &Fields<'_, '_>) -> String {
     site.to_owned()
 }
 
-/// What tells that the node's own network is well; without any it is taken for well.
+/// Reads the reference hosts that show whether the node's own network works. Without any, the network is assumed to
+/// work.
 fn read_references(fields: &Fields<'_, '_>) -> Vec<String> {
     let references: Vec<String> = fields.list("references");
     let has_port = |text: &String| {
@@ -177,7 +180,7 @@ fn read_dns(fields: &Fields<'_, '_>, observes: bool, folder: &Path) -> DnsConfig
     config
 }
 
-/// The list `listen`, if the table has it.
+/// Reads the `listen` list. Returns `None` if the table has no such key.
 pub(super) fn read_addresses(fields: &Fields<'_, '_>) -> Option<Vec<SocketAddr>> {
     if !fields.has("listen") {
         return None;
@@ -290,7 +293,8 @@ fn read_log(fields: &Fields<'_, '_>) -> LogConfig {
     LogConfig { is_json, filter }
 }
 
-/// `listen` and `advertise` of a table; what is bound is told to others unless it is no address to dial.
+/// Reads the `listen` and `advertise` addresses of a table. `advertise` defaults to `listen`, and is required if
+/// `listen` is a wildcard address.
 fn endpoint(fields: &Fields<'_, '_>, port: u16) -> (SocketAddr, String) {
     let default = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port);
     let listen = fields.parsed("listen").unwrap_or(default);

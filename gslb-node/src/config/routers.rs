@@ -1,4 +1,4 @@
-//! `[[anycast.routers]]` of `node.toml`: the routers that get the node's routes.
+//! The `[[anycast.routers]]` tables of `node.toml`: the routers that the node announces its routes to.
 
 use super::family::Family;
 use gslb_model::document::input::{Address, Fields};
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::str::FromStr;
 
 const BGP: i64 = 179;
-/// Longest password that the kernel takes, bytes.
+/// Maximum length of a TCP MD5 password that the kernel accepts, in bytes.
 pub const PASSWORD_MAX: usize = 80;
 const COMMUNITIES_MAX: usize = 32;
 
@@ -15,30 +15,31 @@ const COMMUNITIES_MAX: usize = 32;
 pub struct RouterConfig {
     pub address: SocketAddr,
     pub asn: u32,
-    /// The address that it knows the node by; none: the system chooses.
+    /// The node's source address for the session. If `None`, the operating system chooses it.
     pub local_address: Option<IpAddr>,
     pub families: Vec<Family>,
-    /// At most so many hops away (RFC 5082); none: anywhere.
+    /// Maximum distance of the router, in hops (TTL security, RFC 5082). `None` means no limit.
     pub ttl_security_hops: Option<u8>,
-    /// After so many seconds of silence the routes are gone.
+    /// The BGP hold time, in seconds. The router drops the routes if it receives no message for this long.
     pub hold_s: u16,
-    /// Where it sends the clients; none: the node's address in the session.
+    /// The next hop of IPv4 routes. If `None`, the node's local address in the session is used.
     pub next_hop_v4: Option<Ipv4Addr>,
-    /// The same for IPv6.
+    /// The next hop of IPv6 routes. If `None`, the node's local address in the session is used.
     pub next_hop_v6: Option<Ipv6Addr>,
-    /// What the session is signed with (RFC 2385), if it is.
+    /// The TCP MD5 password of the session (RFC 2385), if any.
     pub password: Option<String>,
-    /// The metric among several ways to one AS.
+    /// The multi-exit discriminator (MED), which ranks several routes from the same AS.
     pub med: Option<u32>,
-    /// How much longer the path is made.
+    /// Number of extra times that the node's AS number is prepended to the AS path.
     pub prepend: u8,
-    /// How much routers of the same AS prefer the routes; none: as is usual.
+    /// The LOCAL_PREF for a router in the same AS. If `None`, the conventional default of 100 is used.
     pub local_pref: Option<u32>,
     pub communities: Vec<Community>,
 }
 
 impl RouterConfig {
-    /// A path attribute that is set and does nothing towards this router, from the AS of the node.
+    /// Returns a warning if a path attribute is set that has no effect on this router. `own_asn` is the node's AS
+    /// number.
     pub(super) fn without_effect(&self, own: u32) -> Option<String> {
         let (at, is_inside) = (self.address.ip(), self.asn == own);
         if is_inside && self.prepend > 0 {
@@ -56,16 +57,16 @@ impl RouterConfig {
     }
 }
 
-/// Communities with names (RFC 1997, 8326).
+/// Well-known communities that can be given by name (RFC 1997, RFC 8326).
 const KNOWN: [(&str, u32); 3] =
     [("no-export", 0xffff_ff01), ("no-advertise", 0xffff_ff02), ("graceful-shutdown", 0xffff_0000)];
 
-/// What a route is marked with.
+/// A BGP community that is attached to announced routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Community {
-    /// Such as `65010:42` (RFC 1997).
+    /// A standard community, such as `65010:42` (RFC 1997).
     Plain(u32),
-    /// Such as `4200000000:1:42` (RFC 8092).
+    /// A large community, such as `4200000000:1:42` (RFC 8092).
     Large([u32; 3]),
 }
 
@@ -99,7 +100,8 @@ pub(super) fn as_number(fields: &Fields<'_, '_>) -> u32 {
     u32::try_from(fields.number("as", 1, i64::from(u32::MAX), 1)).unwrap_or(1)
 }
 
-/// The password in a file of its own, so that `node.toml` can be shown to everybody.
+/// Reads the session password from `password_file`. The password has its own file so that `node.toml` contains no
+/// secret.
 fn read_password(fields: &Fields<'_, '_>, folder: &Path) -> Option<String> {
     let file = folder.join(fields.text("password_file")?);
     let text = std::fs::read_to_string(&file);
@@ -112,7 +114,8 @@ fn read_password(fields: &Fields<'_, '_>, folder: &Path) -> Option<String> {
     None
 }
 
-/// The families of the routes that a router gets, out of those of the prefixes.
+/// Reads the address families that a router receives routes for. `announced` holds the families of the configured
+/// prefixes.
 fn read_families(fields: &Fields<'_, '_>, announced: &[Family]) -> Vec<Family> {
     if !fields.has("families") {
         return Family::ALL.into();
@@ -125,7 +128,7 @@ fn read_families(fields: &Fields<'_, '_>, announced: &[Family]) -> Vec<Family> {
     Family::ALL.into_iter().filter(|family| named.contains(family)).collect()
 }
 
-/// Reads a router; `announced`: the families of the prefixes.
+/// Reads one router's table. `announced` holds the address families of the configured prefixes.
 pub(super) fn read_router(
     fields: &Fields<'_, '_>,
     announced: &[Family],
@@ -154,7 +157,7 @@ pub(super) fn read_router(
         password: read_password(fields, folder),
         med: optional("med", 0, u32::MAX),
         prepend: u8::try_from(fields.number("prepend", 0, 10, 0)).unwrap_or_default(),
-        // Those of a drained site have 0.
+        // The minimum is 1, because the routes of a draining site use 0.
         local_pref: optional("local_pref", 1, u32::MAX),
         communities,
     };

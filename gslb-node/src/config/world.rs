@@ -1,4 +1,4 @@
-//! Checks `node.toml` against the machine that it is to run on.
+//! Checks `node.toml` against the machine that the node will run on.
 
 use geo::PlaceTable;
 use gslb_consensus::raft::is_in_use;
@@ -14,8 +14,8 @@ use std::path::Path;
 use super::node_config::NodeConfig;
 use super::query_logs::DnstapTo;
 
-/// Everything that would keep the node from starting: ports, folders, identity, place data. While it runs, ports in use
-/// are taken for its own.
+/// Returns every problem with ports, directories, the identity or GeoIP databases that would prevent the node from
+/// starting. If the node is running, ports that are in use are assumed to be its own.
 pub fn check_world(config: &NodeConfig) -> Faults {
     let mut faults = Faults::default();
     check_sockets(config, is_in_use(&config.data), &mut faults);
@@ -62,7 +62,7 @@ pub fn check_world(config: &NodeConfig) -> Faults {
     faults
 }
 
-/// What others are told must lead to the listener that is meant, as far as that can be seen here.
+/// Checks that each advertised address points to its listener, as far as that can be verified locally.
 fn check_advertised(config: &NodeConfig, faults: &mut Faults) {
     let (api, raft) = (&config.api, &config.raft);
     if api.advertise == raft.advertise && raft.listen.port() != 0 {
@@ -73,7 +73,7 @@ fn check_advertised(config: &NodeConfig, faults: &mut Faults) {
         ("api.advertise", api.listen, &api.advertise),
         ("raft.advertise", raft.listen, &raft.advertise),
     ] {
-        // Elsewhere another port may be led here.
+        // Only compare the ports if the IPs match. On another address, a different port may be forwarded here.
         let told = advertise.parse::<SocketAddr>().ok().filter(|told| told.ip() == listen.ip());
         if told.is_some_and(|told| told.port() != listen.port()) {
             let what =
@@ -95,7 +95,7 @@ fn check_sockets(config: &NodeConfig, runs: bool, faults: &mut Faults) {
                 let taken =
                     error.kind() == io::ErrorKind::AddrInUse && address.ip().is_unspecified();
                 let what = if taken {
-                    // A resolver of the machine has port 53 of one loopback address.
+                    // A local stub resolver often holds port 53 on one loopback address.
                     format!("{why}, on at least one address: list single addresses instead")
                 } else {
                     why
@@ -121,7 +121,7 @@ fn check_sockets(config: &NodeConfig, runs: bool, faults: &mut Faults) {
     let listeners = [("api.listen", config.api.listen), ("raft.listen", config.raft.listen)];
     for (path, address) in listeners.into_iter().chain(plain) {
         if let Err(error) = bindable(address, Type::STREAM) {
-            // As cloud machines have it that are known by a public address.
+            // This is common on cloud machines, whose public address is translated by NAT.
             let is_elsewhere = error.kind() == io::ErrorKind::AddrNotAvailable;
             let hint = if is_elsewhere && path != "api.plain" {
                 format!(
@@ -136,20 +136,20 @@ fn check_sockets(config: &NodeConfig, runs: bool, faults: &mut Faults) {
     }
 }
 
-/// Whether the kernel refuses pings of this process; then monitors of kind `icmp` have no result.
+/// Returns whether the kernel denies this process ICMP sockets. Monitors of kind `icmp` then produce no result.
 pub fn may_not_ping() -> bool {
     let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::ICMPV4));
     socket.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
 
-/// Whether this machine lacks the address that others are to use, `host:port`; a host name may be any.
+/// Returns whether `address` (`host:port`) has an IP that this machine lacks. Returns `false` for a host name.
 pub fn is_elsewhere(address: &str) -> bool {
     let address = address.parse::<SocketAddr>().map(|at| SocketAddr::new(at.ip(), 0));
     let bound = address.ok().and_then(|at| bindable(at, Type::DGRAM).err());
     bound.is_some_and(|error| error.kind() == io::ErrorKind::AddrNotAvailable)
 }
 
-/// Binds an address for UDP and TCP for a moment.
+/// Checks that `address` can be bound for UDP and TCP, and releases it again.
 pub fn try_bind(address: SocketAddr) -> io::Result<()> {
     bindable(address, Type::DGRAM)?;
     bindable(address, Type::STREAM)
@@ -165,11 +165,11 @@ fn bindable(address: SocketAddr, kind: Type) -> io::Result<()> {
         socket.set_reuse_address(true)?;
     }
     socket.bind(&address.into())?;
-    // Two listeners at one address are told apart by listening only.
+    // With `SO_REUSEADDR`, a conflict between two TCP sockets may only show up in `listen`.
     if kind == Type::STREAM { socket.listen(1) } else { Ok(()) }
 }
 
-/// What a failed bind means, and what to do.
+/// Describes a bind error for operators, with a remedy if one is known.
 pub fn in_words(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::AddrInUse => "another program already uses this port".to_owned(),
@@ -181,13 +181,13 @@ pub fn in_words(error: &io::Error) -> String {
     }
 }
 
-/// Whether files can be made in a folder; it is made if it is not there.
+/// Checks that files can be created in `dir`. Creates the directory if it does not exist.
 pub fn writable(folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     tempfile::tempfile_in(folder).map(drop)
 }
 
-/// Whether a folder can be written, or made where it is to be; leaves nothing behind.
+/// Checks that `dir` is writable or could be created, without leaving anything on disk.
 fn could_be_written(folder: &Path) -> io::Result<()> {
     let there = folder.ancestors().find(|f| f.exists() || f.as_os_str().is_empty());
     match there {
@@ -197,14 +197,14 @@ fn could_be_written(folder: &Path) -> io::Result<()> {
     }
 }
 
-/// Gives a fault the file, and the line of the field that it is about.
+/// Adds the file name, and the line of the affected field, to a diagnostic.
 fn locate(fault: &mut Fault, config: &NodeConfig) {
     fault.file = Some(config.file.display().to_string());
     let text = text_of(fs::read(&config.file).unwrap_or_default());
     fault.line = line_of(&text, &fault.path);
 }
 
-/// The line at which the value of a path such as `dns.listen` starts.
+/// Returns the line on which the value of a field path such as `dns.listen` starts.
 pub(super) fn line_of(text: &str, path: &str) -> Option<u32> {
     let table = Reading::new(text, None).parse();
     let mut keys = path.split('.');
@@ -222,7 +222,7 @@ mod tests {
     use gslb_identity::{Authority, ClusterKey};
     use std::net::{TcpListener, UdpSocket};
 
-    /// Listeners at ports that the system chooses.
+    /// A configuration whose listeners use ports chosen by the operating system.
     const FREE: &str = "[dns]\nlisten = [\"127.0.0.1:0\"]\n[api]\nlisten = \"127.0.0.1:0\"\n[raft]\nlisten = \"127.0.0.1:0\"\n";
 
     fn folder_with_identity() -> tempfile::TempDir {
@@ -263,7 +263,7 @@ mod tests {
             found,
             ["node.toml:8: raft.advertise: a.example.net:8053 is also used by api.advertise"]
         );
-        // A port that was changed in one line of two.
+        // The port was changed in `listen` but not in `advertise`.
         let found = check(folder.path(), &text("a.example.net:8053", "127.0.0.1:1"));
         let told = format!(
             "node.toml:8: raft.advertise: other nodes will use 127.0.0.1:1, but this node listens on 127.0.0.1:{port}"

@@ -14,13 +14,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A change that members build before it becomes active.
 pub(crate) trait Pending {
-    /// Names the change in the log.
+    /// Name of the change in log messages.
     const NAME: &'static str;
 
     /// Returns whether `state` still has this change pending.
     fn is_pending(&self, state: &State) -> bool;
 
-    /// Returns whether a member has built the change, `waited` after the leader first saw the change.
+    /// Returns whether a member has built the change. `waited` is the time since the leader first saw the change.
     fn is_built(&self, report: &NodeReport, waited: Duration) -> bool;
 
     /// Returns whether the timeout activates the change even if no member has built it.
@@ -81,7 +81,7 @@ mod tests {
     fn a_latency_table_waits_for_every_reachable_member_until_the_timeout() {
         let built = Some(member(7, None));
         assert_eq!(activation(&table(), &[built.clone(), built.clone()], Duration::ZERO), Some(0));
-        // Still building, has not received the table yet, has not reported yet.
+        // The other member is still building, has not received the table yet, or has not reported yet.
         for other in [Some(member(8, Some(0))), Some(member(6, None)), None] {
             let reports = [built.clone(), other];
             assert_eq!(activation(&table(), &reports, TIMEOUT - SECOND), None);

@@ -1,4 +1,4 @@
-//! The limits of memory and CPU time for large work, and the threads on which such work runs.
+//! Memory and CPU time limits for expensive work, and the threads on which that work runs.
 
 use super::Context;
 use super::error::{ApiError, Result};
@@ -9,7 +9,8 @@ use gslb_consensus::background::{Priority, on_thread};
 use gslb_state::RefusalCode;
 use std::time::Duration;
 
-/// Runs `work` with low priority, so that it does not delay failover. `failed` is the error message if it panics.
+/// Runs `work` on a low-priority thread, so that it does not delay failover. `panic_message` is the error message if
+/// `work` panics.
 pub(crate) async fn off_requests<T: Send + 'static>(
     failed: &str,
     work: impl FnOnce() -> T + Send + 'static,
@@ -17,7 +18,7 @@ pub(crate) async fn off_requests<T: Send + 'static>(
     on_thread(Priority::Low, work).await.map_err(|_| ApiError::internal(failed))
 }
 
-/// The smallest budgets among the members, with the nodes that have them.
+/// The smallest memory budget and the smallest CPU budget among the members, each with the node that has it.
 pub(crate) struct ClusterBudget {
     pub(crate) memory_bytes: u64,
     pub(crate) memory_node: String,
@@ -45,17 +46,19 @@ impl ClusterBudget {
         self
     }
 
-    /// Returns the limits for work on this node alone that may exceed the budget, such as finding out by how much.
+    /// Returns higher limits for work that only this node does and that may exceed the budget, such as measuring the
+    /// size of an overrun.
     pub(crate) fn exploring_limits(&self) -> Limits {
         let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * memory_in_use());
         Limits { memory_bytes, cpu: self.cpu }
     }
 }
 
-/// The default budget, as a part of a node's memory. The rest is for queries, probes, snapshots and requests.
+/// Default memory budget, as a percentage of a node's memory. The rest is left for queries, probes, snapshots and
+/// requests.
 const DEFAULT_MEMORY_PERCENT: u64 = 75;
 
-/// Returns the budget of this node. It follows the memory limit, since a container can be resized.
+/// Returns the budget of this node. The memory limit is read on each call, since a container can be resized.
 pub(crate) fn own_budget(config: &BudgetConfig) -> Budget {
     let default = || memory_limit().map_or(u64::MAX, |bytes| bytes / 100 * DEFAULT_MEMORY_PERCENT);
     Budget {
@@ -65,8 +68,8 @@ pub(crate) fn own_budget(config: &BudgetConfig) -> Budget {
 }
 
 impl Context {
-    /// Returns the budget for large changes. Members that are down count with their last report; older versions
-    /// report no budget.
+    /// Returns the cluster's budget for large changes. Members that are down count with their last report. Members of
+    /// older versions report no budget and are ignored.
     pub(crate) fn budget(&self) -> ClusterBudget {
         let own = ClusterBudget::of(&self.identity.name, own_budget(&self.budget));
         let reports =

@@ -1,4 +1,4 @@
-//! The caller of a change, and the id of its request.
+//! The authenticated caller of a request, and the ID by which a repeated change is recognised.
 
 use super::error::{ApiError, Result};
 use axum::extract::FromRequestParts;
@@ -8,8 +8,8 @@ use gslb_api::ErrorCode;
 use gslb_consensus::raft::Origin;
 use gslb_state::{Caller, Grant};
 
-/// A person or machine with a role, and the origin of what it asks for. Whether the role is enough depends on
-/// the change.
+/// Extractor for a user or token that requests a change, with the origin to record for the change. The caller's role is
+/// checked later, because the required role depends on the change.
 #[derive(Clone)]
 pub(crate) struct Operator {
     pub(crate) who: Who,
@@ -38,7 +38,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
 }
 
 impl Operator {
-    /// The same one, for a second change that its request needs.
+    /// Returns the same operator without the request's ID, for an additional change that the request needs.
     pub(crate) fn for_another(&self) -> Self {
         let Origin { actor, caller, .. } = self.origin.clone();
         Self { who: self.who.clone(), origin: Origin { caller, ..Origin::new(actor) } }
@@ -47,27 +47,27 @@ impl Operator {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Who {
-    /// Its name: of a certificate or of a token.
+    /// Name of the caller's certificate or token.
     pub(crate) name: String,
     pub(crate) caller: Caller,
     pub(crate) grant: Grant,
-    /// The number, if it is a node: nodes only read here.
+    /// Node ID if the caller is a node. Nodes have read-only access to the operator API.
     pub(crate) node: Option<u64>,
 }
 
 impl Who {
-    /// What tells callers apart where each has its own share.
+    /// Returns the key that identifies this caller in per-caller rate limits and queues.
     pub(crate) fn key(&self) -> String {
         format!("{:?} {}", self.caller.proof, self.name)
     }
 }
 
-/// 401: nobody knows who asks.
+/// Returns a 401 error, for a caller that is not authenticated.
 pub(crate) fn nobody(message: &str) -> ApiError {
     ApiError::new(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized, message)
 }
 
-/// What a change and its repeats have in common, as the agreed state remembers it.
+/// ID that a change shares with its retries. The replicated state stores it, so that the change applies only once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ChangeId {
     pub(crate) client: u128,

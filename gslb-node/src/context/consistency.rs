@@ -9,18 +9,19 @@ use gslb_state::{Revision, State, State as Agreed};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// The agreed time: this node's clock, but not before what the state tells of.
+/// Returns the cluster time in ms: this node's clock, but no earlier than the time of the replicated state.
 pub(crate) fn now_ms(state: &State) -> u64 {
     clock::unix_ms().max(state.time_ms)
 }
 
 impl Context {
-    /// The agreed state, and how current it is. Without a quorum there is no linearizable read.
+    /// Returns the replicated state and a label with its age. A linearizable read fails without a quorum.
     pub(crate) async fn read(&self, consistency: Consistency) -> Result<(Arc<State>, ReadLabel)> {
         let cluster = &self.cluster;
         match consistency {
             Consistency::Local => {
-                // The age first: what comes between the two makes the state newer than it says.
+                // Read the age first, so that an update between the two reads can only make the state newer than its
+                // label.
                 let age_ms = cluster.status().quorum_age_ms;
                 Ok((cluster.state(), ReadLabel { consistency, age_ms }))
             }
@@ -39,20 +40,22 @@ impl Context {
     }
 }
 
-/// A leader hears of its quorum several times within this, whatever the timers, ms.
+/// Time without contact with a quorum after which the quorum counts as lost, in ms. With any Raft timer settings, a
+/// leader contacts its quorum several times in this period.
 pub(crate) const QUORUM_AGE_MS_MAX: u64 = 8_000;
 
 pub(crate) fn is_lost(raft: &RaftStatus) -> bool {
     raft.leader.is_none() || raft.quorum_age_ms.is_some_and(|ms| ms > QUORUM_AGE_MS_MAX)
 }
 
-/// Whether this node heard lately that there is a quorum; not before it has heard anything at all.
+/// Returns whether this node has had recent confirmation of a quorum. Returns false before the first confirmation.
 pub(crate) fn hears_a_quorum(raft: &RaftStatus) -> bool {
     !is_lost(raft) && raft.quorum_age_ms.is_some()
 }
 
 impl Context {
-    /// Whether this node was removed from the cluster: by its own log, or as the others say while it hears of no quorum.
+    /// Returns whether this node was removed from the cluster, according to its own log or, while it has no quorum,
+    /// according to another node.
     pub(crate) fn was_removed(&self) -> bool {
         let (state, raft) = (self.cluster.state(), self.cluster.status());
         let is_refused = || {

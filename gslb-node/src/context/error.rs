@@ -17,7 +17,7 @@ pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) body: ErrorBody,
-    /// After how many seconds it is worth asking again.
+    /// Value of the `Retry-After` header, in seconds.
     again_s: Option<f64>,
 }
 
@@ -35,17 +35,17 @@ impl ApiError {
         &self.body.message
     }
 
-    /// 500: this node could not do it.
+    /// Returns a 500 error, for an internal failure of this node.
     pub(crate) fn internal(message: impl ToString) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Internal, message)
     }
 
-    /// 503: another node may do it, or this one later.
+    /// Returns a 503 error. The request may succeed on another node, or later on this node.
     pub(crate) fn unavailable(code: ErrorCode, message: impl ToString) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, code, message)
     }
 
-    /// 429: it is worth asking again in so many seconds.
+    /// Returns a 429 error with a `Retry-After` header of `retry_after_s` seconds.
     pub(crate) fn too_many(code: ErrorCode, message: impl ToString, again_s: f64) -> Self {
         let error = Self::new(StatusCode::TOO_MANY_REQUESTS, code, message);
         Self { again_s: Some(again_s), ..error }
@@ -67,12 +67,12 @@ impl ApiError {
         Self::new(StatusCode::FORBIDDEN, ErrorCode::Forbidden, message)
     }
 
-    /// 422: what was sent breaks rules; each is named.
+    /// Returns a 422 error for input that fails validation, with a diagnostic for each violation.
     pub(crate) fn invalid(message: impl ToString, faults: Faults) -> Self {
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, ErrorCode::Invalid, message).with(faults.0)
     }
 
-    /// 503: an observer does not do this; `members` are the APIs of those that do.
+    /// Returns a 503 error for a request that observers do not support. `members` are the API addresses to use instead.
     pub(crate) fn observer(members: &[String]) -> Self {
         let at = if members.is_empty() { "a member".to_owned() } else { members.join(", ") };
         let what = format!(
@@ -81,7 +81,7 @@ impl ApiError {
         Self::unavailable(ErrorCode::Observer, what)
     }
 
-    /// The change is refused; nothing was changed.
+    /// Returns the error for a change that was refused and had no effect.
     pub(crate) fn refused(code: RefusalCode, message: impl AsRef<str>) -> Self {
         let status = match code {
             RefusalCode::Conflict
@@ -103,7 +103,7 @@ impl ApiError {
         self
     }
 
-    /// The change did not get through the cluster.
+    /// Returns the error for a proposal that the cluster did not commit, or whose outcome is unknown.
     pub(crate) fn propose(context: &Context, error: ProposeError) -> Self {
         let (code, message) = match error {
             ProposeError::NoQuorum { .. } => (

@@ -1,4 +1,5 @@
-//! Bodies and parameters, read strictly: what is not known is refused, in the API's own words.
+//! Extractors for request bodies and query parameters. Unknown fields and invalid values are rejected with an
+//! `ApiError`.
 
 use super::error::ApiError;
 use super::lenient_json;
@@ -32,12 +33,12 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
     }
 }
 
-/// A value as it is meant, if it cannot be read strictly.
+/// Deserializes a JSON value strictly, and falls back to lenient parsing if that fails.
 pub(crate) fn read<T: DeserializeOwned>(value: Value) -> Result<T, serde_json::Error> {
     T::deserialize(&value).or_else(|_| lenient_json::from_value(value))
 }
 
-/// A body of text, however it was saved.
+/// Extractor for a text body. Accepts UTF-8 or UTF-16, with or without a byte order mark, and any line endings.
 pub(crate) struct Text(pub(crate) String);
 
 impl<S: Send + Sync> FromRequest<S> for Text {
@@ -62,7 +63,7 @@ pub(crate) async fn body_bytes<S: Send + Sync>(
     })
 }
 
-/// The parameters behind the question mark.
+/// Extractor for the parameters in the query string.
 pub(crate) struct Params<T>(pub(crate) T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
@@ -80,10 +81,10 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
     }
 }
 
-/// Deepest JSON that a body may hold; the API's own goes to 3.
+/// Maximum nesting depth of a JSON body. The API's own request types have a depth of at most 3.
 pub(crate) const DEPTH_MAX: usize = 16;
 
-/// How deep the lists and objects of a JSON text lie in each other, before anything else is read of it.
+/// Returns the maximum nesting depth of arrays and objects in a JSON text, without parsing the text.
 pub(crate) fn depth(json: &[u8]) -> usize {
     let (mut depth, mut deepest) = (0_usize, 0);
     let (mut in_text, mut escaped) = (false, false);

@@ -1,6 +1,6 @@
-//! Lenient JSON: numbers and booleans in quotes, words in another letter case.
+//! Lenient JSON parsing, which accepts quoted numbers and booleans, and enum values in any letter case.
 //!
-//! Only what cannot be read strictly is read so: nothing that has a meaning gets another one.
+//! It is used only after strict parsing has failed, so it never changes the meaning of valid input.
 
 use gslb_model::document::input::{choice, flag, whole};
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
@@ -12,7 +12,7 @@ pub(crate) fn from_value<T: DeserializeOwned>(value: Value) -> Result<T, Error> 
     T::deserialize(Meant(value))
 }
 
-/// A value whose kind is the one that is asked for, if that can be.
+/// Deserializer that converts a JSON value to the requested type where possible.
 struct Meant(Value);
 
 impl IntoDeserializer<'_, Error> for Meant {

@@ -38,15 +38,15 @@ pub(crate) use extract::{Body, Params, Text};
 pub(crate) struct Context {
     pub(crate) cluster: Cluster,
     pub(crate) identity: Arc<Identity>,
-    /// The revision that this node answers DNS by.
+    /// Revision from which this node answers DNS queries.
     pub(crate) served: watch::Receiver<Revision>,
-    /// The progress of the node while a later revision is not served in full.
+    /// Progress of this node on a later revision that it does not serve in full yet.
     pub(crate) pending: watch::Receiver<PendingChange>,
     pub(crate) when_stale: WhenStale,
-    /// The limits of this node for large changes.
+    /// Memory and CPU time limits of this node for large changes.
     pub(crate) budget: BudgetConfig,
     pub(crate) heartbeats: peers::Heartbeats,
-    /// For what takes a node long: one of each caller at a time.
+    /// Per-caller queues for expensive requests, so that each caller runs only one such request at a time.
     pub(crate) queues: Queues<String>,
     pub(crate) started: Instant,
 }

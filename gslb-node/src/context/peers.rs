@@ -1,4 +1,4 @@
-//! When each node was last heard, and what it said.
+//! Heartbeats between nodes: the last report of each peer, and the state of the link to it.
 
 use super::Context;
 use bytes::Bytes;
@@ -12,14 +12,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-/// A node that has not been heard for so long counts as silent: nobody waits for it.
+/// Time without a response after which a node counts as silent. Requests do not wait for silent nodes.
 pub(crate) const SILENT_AFTER: Duration = Duration::from_secs(5);
-/// How often each node asks the others how they are.
+/// Interval at which each member requests the reports of the other members.
 const EVERY: Duration = Duration::from_secs(1);
-/// An answer that takes longer counts as none.
+/// Timeout of a request for a peer's report.
 pub(crate) const ASK_WITHIN: Duration = Duration::from_millis(1500);
 
-/// The same of a node that did not answer last time, while somebody waits.
+/// Shorter timeout for a peer that did not answer the previous request, used while an API caller is waiting.
 const ASK_MISSING_WITHIN: Duration = Duration::from_millis(100);
 
 const HEARTBEAT_PATH: &str = "/v1/node";
@@ -30,7 +30,7 @@ pub(crate) struct LastReport {
     pub(crate) report: NodeReport,
 }
 
-/// Round trips to a node of which the shortest tells how long the way is: others were held up.
+/// Number of RTT samples kept for each peer. The minimum is reported, because the other samples include delays.
 const ROUND_TRIPS: usize = 5;
 
 struct PeerLink {
@@ -51,8 +51,9 @@ impl Heartbeats {
         self.reports.lock().ignore_poison().insert(id, last);
     }
 
-    /// Notes how a question to a node went, and how long the answer took if only that was asked.
-    /// Says whether it is news that the two ends do not trust each other.
+    /// Records the outcome of a request to a peer. A success includes the RTT if the request was a plain heartbeat.
+    ///
+    /// Returns true for a new trust failure: a failed authentication, or a reply that this node was removed.
     fn travelled(&self, id: u64, trip: Result<Option<Duration>, (Miss, Option<String>)>) -> bool {
         let mut links = self.links.lock().ignore_poison();
         let new = || PeerLink { since: Instant::now(), missed: None, trips: VecDeque::new() };
@@ -75,7 +76,8 @@ impl Heartbeats {
         }
     }
 
-    /// How long who reads waits for a node: only a moment if its last question went unanswered.
+    /// Returns the timeout for a request to a peer while an API caller is waiting. It is short if the previous request
+    /// failed.
     pub(crate) fn patience(&self, id: u64) -> Duration {
         let links = self.links.lock().ignore_poison();
         match links.get(&id).is_some_and(|link| link.missed.is_some()) {
@@ -84,7 +86,7 @@ impl Heartbeats {
         }
     }
 
-    /// The ways to the nodes that were ever asked, for as long as the cluster has them.
+    /// Returns the link state for each of `nodes` that this node has tried to contact.
     pub(crate) fn ways(&self, nodes: impl Iterator<Item = u64>) -> BTreeMap<u64, Way> {
         let links = self.links.lock().ignore_poison();
         let way = |id: u64| {
@@ -103,8 +105,7 @@ impl Heartbeats {
         self.reports.lock().ignore_poison().get(&id).cloned()
     }
 
-    /// Whether a node has been quiet for long enough that nobody waits for it; one that was not asked yet
-    /// has not.
+    /// Returns whether a node has not responded for `SILENT_AFTER`. A node that has never been polled is not silent.
     pub(crate) fn is_silent(&self, id: u64) -> bool {
         let asked = || {
             let links = self.links.lock().ignore_poison();
@@ -116,20 +117,20 @@ impl Heartbeats {
 }
 
 impl Context {
-    /// Asks the other nodes how they are, each second, for as long as the node lives: spawn it once.
+    /// Requests the reports of the other members every second until the node stops. Spawn this task once.
     pub(crate) async fn send_heartbeats(self: Arc<Self>) {
         let mut tick = interval(EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tick.tick().await;
-            // An observer asks the members only when it is asked itself: there may be hundreds.
+            // There may be hundreds of observers, so an observer polls the members only to answer an API request.
             if !self.cluster.is_observer() {
                 self.ask_each(HEARTBEAT_PATH, |_| ASK_WITHIN).await;
             }
         }
     }
 
-    /// Asks every other node of the cluster how it is, for somebody who waits for that.
+    /// Requests the report of every other member, with the timeouts for a waiting API caller.
     pub(crate) async fn ask_all(&self, path: &str) {
         self.ask_each(path, |id| self.heartbeats.patience(id)).await;
     }
@@ -143,31 +144,32 @@ impl Context {
         state.nodes.keys().copied().filter(|id| *id != own).collect()
     }
 
-    /// What another member has at a path; nobody who waits for that waits for one that hangs.
+    /// Sends a GET request to another member and returns the body. Returns `None` on a timeout, an error or a status
+    /// other than 200.
     pub(crate) async fn got_from(&self, id: u64, path: &str) -> Option<Bytes> {
         let got = timeout(self.heartbeats.patience(id), self.cluster.peer(id).get(path)).await;
         got.ok()?.ok().filter(|(status, _)| *status == 200).map(|(_, body)| body)
     }
 
-    /// The lists that the other members have at a path, as one.
+    /// Fetches a JSON list from `path` on every other member, and concatenates the lists.
     pub(crate) async fn listed_by_others<T: DeserializeOwned>(&self, path: &str) -> Vec<T> {
         let got = join_all(self.others().into_iter().map(|id| self.got_from(id, path))).await;
         let lists = got.iter().flatten().filter_map(|body| serde_json::from_slice(body).ok());
         lists.flat_map(|list: Vec<T>| list).collect()
     }
 
-    /// Asks one node by its peers' routes; what it says is noted.
+    /// Requests the report of one node through its peer API, and records the report and the link state.
     pub(crate) async fn ask(&self, id: u64, path: &str, within: Duration) -> Option<NodeReport> {
         let (peer, asked) = (self.cluster.peer(id), Instant::now());
         let answer = timeout(within, peer.get(path)).await;
         let trip = match &answer {
-            // What has it wait for something says nothing of the way.
+            // Only plain heartbeats yield an RTT sample, because other requests may wait on the peer.
             Ok(Ok((403, _))) => Err((Miss::Removed, None)),
             Ok(Ok(_)) => Ok((path == HEARTBEAT_PATH).then(|| asked.elapsed())),
             Ok(Err(error)) => Err(miss(error)),
             Err(_) => Err((Miss::Silence, None)),
         };
-        // What was hardly waited for says nothing of the way.
+        // A failure under the short timeout is no evidence of a broken link, so it is not recorded.
         let missed = trip.as_ref().err().cloned();
         if (missed.is_none() || within >= ASK_WITHIN) && self.heartbeats.travelled(id, trip) {
             let name = self.cluster.state().nodes.get(&id).map(|node| node.name.clone());
@@ -209,7 +211,7 @@ mod tests {
             roll.travelled(2, Ok(Some(ms(took))));
         }
         assert_eq!(way().unwrap().rtt_ms, None, "too few to tell");
-        // What had to wait for something is no measure.
+        // A request that waited on the peer yields no RTT sample.
         roll.travelled(2, Ok(None));
         roll.travelled(2, Ok(Some(ms(99))));
         assert_eq!(way().unwrap().rtt_ms, Some(90));

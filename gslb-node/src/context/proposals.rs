@@ -1,4 +1,4 @@
-//! Proposes commands to the cluster, for a caller or as a task of the leader.
+//! Proposes commands to the cluster, on behalf of an API caller or a leader task.
 
 use super::{ApiError, Context, Result};
 use gslb_consensus::raft::Origin;
@@ -18,8 +18,8 @@ impl Context {
         }
     }
 
-    /// Proposes a change of the leader's own; tells whether it was made. A refusal is no fault: the last leader may have
-    /// been faster.
+    /// Proposes a command of a leader task, and returns whether it was applied. A refusal is not an error, because the
+    /// previous leader may have made the same change.
     pub(crate) async fn propose_as_leader(&self, command: Command) -> bool {
         let what = command.summary();
         match self.cluster.propose(command, Origin::new("leader")).await {

@@ -10,16 +10,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How often an observer says how it is, though nothing changed.
+/// Interval at which an observer sends its report, even if nothing has changed.
 pub(crate) const EVERY: Duration = Duration::from_secs(2);
 
-/// How long an observer may be silent, ms: one report may come late.
+/// Returns the report age at which an observer counts as silent, in ms. It allows for one late report.
 fn silent_after_ms(report: &NodeReport) -> u64 {
     2 * report.every_ms.unwrap_or(5_000) + 1_000
 }
 
 impl Context {
-    /// What the observers said that are fed by this node, directly or through others.
+    /// Returns the last reports of the observers that replicate from this node, directly or through other observers.
     pub(crate) fn observer_reports(&self) -> Vec<ObserverLine> {
         let line = |observer: gslb_consensus::follow::ObserverReport| {
             let report: NodeReport = serde_json::from_slice(&observer.said).ok()?;
@@ -29,7 +29,7 @@ impl Context {
         self.cluster.observer_reports().into_iter().filter_map(line).collect()
     }
 
-    /// Every observer, as far as it was heard by any member that answers.
+    /// Returns the status of every observer, from the newest report that any reachable member has received.
     pub(crate) async fn observers(&self, state: &State) -> Vec<NodeStatus> {
         if state.observers.is_empty() || self.cluster.is_observer() {
             return Vec::new();
@@ -79,13 +79,13 @@ impl Reports {
         (self.own)()
     }
 
-    /// What this node says of itself, as an observer sends it.
+    /// Returns the report of this node as JSON, the form in which an observer sends it upstream.
     pub(crate) fn own_report(&self) -> Vec<u8> {
         serde_json::to_vec(&self.report()).unwrap_or_default()
     }
 
-    /// Returns the last report of each member that is not silent, this node included. `None` stands for a member that has
-    /// not had time to answer yet.
+    /// Returns the last report of each member that is not silent, including this node. An entry is `None` if the member
+    /// has not had time to respond yet.
     pub(crate) fn reachable_members(&self) -> Vec<Option<NodeReport>> {
         let reachable =
             self.context.others().into_iter().filter(|id| !self.context.heartbeats.is_silent(*id));
@@ -93,7 +93,7 @@ impl Reports {
         reports.chain([Some(self.report())]).collect()
     }
 
-    /// When the certificate of a node ends, as it last told, s since 1970.
+    /// Returns the expiry time of a node's certificate according to its last report, in seconds since the Unix epoch.
     pub(crate) fn certificate_end(&self, id: u64) -> Option<i64> {
         let ends_s = if id == self.context.node_id() {
             self.report().certificate.ends_s
@@ -104,7 +104,8 @@ impl Reports {
     }
 }
 
-/// The members, this node too if it is an observer, and the other observers, as they were last heard.
+/// Returns the last known status of the members and, separately, of the observers. If this node is an observer, it is
+/// appended to the members.
 pub(crate) async fn known_nodes(
     reports: &Reports,
     state: &Agreed,
@@ -121,7 +122,8 @@ pub(crate) async fn known_nodes(
     (nodes, observed)
 }
 
-/// Marks the leader of the latest term that the members report. An observer is not in Raft, and has no other source.
+/// Marks the leader of the latest term that the members report. An observer does not take part in Raft, so it has no
+/// other way to find the leader.
 fn mark_reported_leader(members: &mut [NodeStatus]) {
     let latest = heard_reports(members).map(|report| (report.term, report.leader)).max();
     let leader = latest.and_then(|(_, leader)| leader);
@@ -145,19 +147,19 @@ fn node(reports: &Reports, line: NodeLine) -> NodeStatus {
     }
 }
 
-/// The line of this node, which is an observer.
+/// Returns the entry for this node in a node list, given that it is an observer.
 pub(crate) fn own_line(reports: &Reports) -> NodeLine {
     let (id, name) = (reports.context.node_id(), reports.context.identity.name.clone());
     let (member, certificate_ends_s) = (MemberKind::Observer, reports.certificate_end(id));
     NodeLine { id, name, member, certificate_ends_s, ..NodeLine::default() }
 }
 
-/// How long a node that is just serving a change is waited for, ms.
+/// How long a status request waits for a node to serve the latest revision, in ms.
 const CATCH_UP_MS: u64 = 500;
 
-/// Has every node tell how it is; gives the agreed state that they were asked about.
+/// Requests a fresh report from every member. Returns the revision that the members were given time to serve.
 pub(crate) async fn hear_all(context: &Context) -> Revision {
-    // A change that is on its way is no difference between the nodes: they get a moment to serve it.
+    // Give the nodes a moment to serve the latest revision, so that a change in flight does not show up as lag.
     let at = context.cluster.state().revision();
     let mut own = context.served.clone();
     let own = timeout(Duration::from_millis(CATCH_UP_MS), own.wait_for(|served| *served >= at));
@@ -171,7 +173,7 @@ pub(crate) fn lines(state: &Agreed, raft: &RaftStatus) -> Vec<NodeLine> {
     let member = |id: u64| match raft.members.iter().find(|m| m.id == id) {
         Some(member) if member.voter => MemberKind::Voter,
         Some(_) => MemberKind::Learner,
-        // Who is in Raft, an observer is not told.
+        // Observers do not receive the Raft membership.
         None if is_observer => MemberKind::Member,
         None => MemberKind::Added,
     };
@@ -188,7 +190,7 @@ pub(crate) fn lines(state: &Agreed, raft: &RaftStatus) -> Vec<NodeLine> {
     state.nodes.iter().map(line).collect()
 }
 
-/// An observer as the members know it.
+/// Builds the entry for an observer in a node list from its record in the replicated state.
 pub(crate) fn observer_line(id: u64, record: &ObserverRecord) -> NodeLine {
     NodeLine {
         id,
@@ -209,7 +211,7 @@ pub(crate) fn heard_reports(nodes: &[NodeStatus]) -> impl Iterator<Item = &NodeR
     nodes.iter().filter(|node| node.heard).filter_map(|node| node.report.as_ref())
 }
 
-/// What each region answered, by the nodes that are heard.
+/// Sums one answer statistic for each region over all reachable nodes.
 pub(crate) fn answers(nodes: &[NodeStatus], of: impl Fn(&Answers) -> f64) -> BTreeMap<&str, f64> {
     let mut sums = BTreeMap::new();
     for (region, answers) in heard_reports(nodes).flat_map(|report| &report.answers) {

@@ -3,12 +3,12 @@
 use gslb_state::State;
 use std::fmt::Display;
 
-/// The name of a member; the number of one that was removed.
+/// Returns the name of a member, or its ID if it was removed.
 pub(crate) fn node_name(state: &State, id: u64) -> String {
     state.nodes.get(&id).map_or_else(|| id.to_string(), |record| record.name.clone())
 }
 
-/// Returns " (by OWNER: REASON)", or an empty string on an observer, which receives neither.
+/// Returns " (by OWNER: REASON)". Returns an empty string on an observer, which receives neither owners nor reasons.
 pub(crate) fn attribution(owner: &str, reason: &str) -> String {
     if owner.is_empty() { String::new() } else { format!(" (by {owner}: {reason})") }
 }
@@ -21,7 +21,7 @@ pub(crate) fn first_and_more(things: &[impl Display]) -> String {
     }
 }
 
-/// A span in its largest unit.
+/// Formats a duration in a single unit: the largest of which it spans at least two.
 pub(crate) fn span_words(seconds: u64) -> String {
     match seconds {
         172_800.. => format!("{} days", seconds / 86_400),

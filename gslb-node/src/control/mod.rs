@@ -6,14 +6,17 @@
 //!                                                         `-> the handlers of one feature
 //! ```
 //!
-//! `gslb-api` has the JSON of every answer; `gslbctl` reads the same types. [`Control`] is the state of
-//! the routers. Who asks shows a certificate of the cluster or a bearer token (`http::token`), and needs a role:
-//! every role reads, and what a change needs is looked up here first and decided when it applies. Nodes
-//! may only read. Only `/livez` and `/readyz` answer everybody. A caller that sends the headers
-//! `gslb-client` and `gslb-seq` may retry: the same request never applies twice (`http::repeats`).
+//! `gslb-api` defines the JSON of every reply, and `gslbctl` reads the same types. [`Control`] is the state of the
+//! routers.
 //!
-//! Reads are local to the node that is asked, and as old as `age_ms` says; `?consistency=linearizable`
-//! asks the leader first, and fails without a quorum. `/v1/status` and `/v1/wait` ask all nodes.
+//! A caller presents a certificate of the cluster or a bearer token (`http::token`), and needs a role. Every role
+//! except `reporter` may read. The role that a change requires is checked here first, and again when the change is
+//! applied. Nodes may only read. Only `/livez`, `/readyz` and `/join` are open to unauthenticated callers. A caller
+//! that sends the headers `gslb-client` and `gslb-seq` may retry safely, because the same request never applies twice
+//! (`http::repeats`).
+//!
+//! Reads use the local state of the node, whose age is reported as `age_ms`. With `?consistency=linearizable` the node
+//! contacts the leader first, and fails without a quorum. `/v1/status` and `/v1/wait` query all nodes.
 
 mod changes;
 mod cluster;

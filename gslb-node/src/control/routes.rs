@@ -1,4 +1,4 @@
-//! Which path leads to which handler.
+//! The route tables, which map each path to its handler.
 
 use super::Control;
 use super::changes::{drill, make, plan, routes, safety_rule};
@@ -31,13 +31,13 @@ use gslb_identity::Peer;
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use std::sync::Arc;
 
-/// Longest body of a request that is no configuration.
+/// Maximum size of a request body other than a configuration, in bytes.
 const BODY_MAX: usize = 64 << 10;
-/// Longest body of a request to join.
+/// Maximum size of the body of a join request, in bytes.
 const JOIN_BODY_MAX: usize = 8 << 10;
 
-/// Every route of the operators' API. All but `/livez`, `/readyz` and `/join` need a caller that is known, by the
-/// `Peer` that [`super::serve_tls`] adds or by a token.
+/// Builds all routes of the operator API. Except for `/livez`, `/readyz` and `/join`, they require a caller that is
+/// authenticated by a token or by the `Peer` that [`super::serve_tls`] adds.
 pub(crate) fn operator_routes(control: Control) -> Router {
     let large = Router::new()
         .route("/v1/config", get(apply::export).put(apply::apply))
@@ -107,14 +107,16 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         })
 }
 
-/// Whether this node is the one to ask comes first: one that was removed does not know everybody. Then, who asks.
+/// Adds the middleware for authenticated routes. The check for a removed node runs before authentication, because a
+/// removed node's users and tokens are out of date.
 fn for_known_callers(routes: Router<Control>, control: &Control) -> Router<Control> {
     let routes = routes.layer(from_fn_with_state(control.clone(), after_dns));
     let routes = routes.layer(from_fn_with_state(control.clone(), identify));
     routes.layer(from_fn_with_state(control.clone(), mark_removed))
 }
 
-/// `/join`: for a node that has a token and no certificate yet. Open to all, and rate-limited.
+/// Builds the `/join` route, for a node that has a token but no certificate yet. It is unauthenticated and
+/// rate-limited.
 fn join_route(control: Control) -> Router {
     Router::new()
         .route("/join", post(joining::join))
@@ -123,14 +125,14 @@ fn join_route(control: Control) -> Router {
         .with_state(control)
 }
 
-/// `/livez`, `/readyz` and `/metrics` for the plain listener on loopback: what load balancers and
-/// Prometheus ask.
+/// Builds `/livez`, `/readyz` and `/metrics` for the plain HTTP listener on loopback, which load balancers and
+/// Prometheus use.
 pub(crate) fn probe_routes(control: Control) -> Router {
     let metrics = Router::new().route("/metrics", get(ready::metrics)).with_state(control.clone());
     metrics.merge(liveness_routes(control))
 }
 
-/// What everybody may ask: whether the node lives, and whether it should be sent queries.
+/// Builds the unauthenticated liveness and readiness routes.
 fn liveness_routes(control: Control) -> Router {
     Router::new()
         .route("/livez", get(ready::live))
@@ -138,7 +140,8 @@ fn liveness_routes(control: Control) -> Router {
         .with_state(control)
 }
 
-/// What the other nodes ask this one, beside Raft; 503 until the slot is filled.
+/// Builds the routes that other nodes call in addition to Raft. They return 503 until the node has started and `slot`
+/// is filled.
 pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
     let for_members = Router::new()
         .route("/v1/observers", get(async |context: Arc<Context>| Json(context.observer_reports())))

@@ -1,4 +1,4 @@
-//! The state of the routers, and the extractors that give each handler the parts that it names.
+//! The state of the routers, and the extractors that pass each handler the features that it declares as parameters.
 //!
 //! A handler declares a parameter such as `capacity: Arc<Capacity>`, so it depends on that feature alone.
 
@@ -67,7 +67,7 @@ impl Control {
 /// Holds the [`Control`] once the node has started. The routes for peers must exist before the cluster does.
 pub(crate) type ControlSlot = Arc<OnceLock<Control>>;
 
-/// The state of routes that are there before the node has started.
+/// Router state for the peer routes, which exist before the node has started.
 #[derive(Clone)]
 pub(super) struct Starting(pub(super) ControlSlot);
 

@@ -1,4 +1,5 @@
-//! What the demo prints once it runs: three lines to try, and with `--more` all others. Each can be pasted.
+//! The instructions that the demo prints once it runs: three commands to try, and all others with `--more`. Each
+//! command can be pasted into a shell.
 
 use gslb_sync::IgnorePoison;
 use std::env;
@@ -11,25 +12,25 @@ use super::endpoints::REGIONS;
 use super::files::{CLIENTS, NODES, ZONE, first_address, quoted};
 use super::ports::{Ports, SWITCH};
 
-/// What a terminal has at least.
+/// The minimum terminal width that is assumed, in columns.
 const COLUMNS: usize = 80;
 
-/// A title, and lines to paste with what they show.
+/// A title and a list of example commands.
 type Section = (&'static str, Vec<Line>);
-/// What is pasted, and what it shows.
+/// A command to paste, and a note on what it demonstrates.
 type Line = (String, &'static str);
 
 pub(super) struct Card {
-    /// `gslb-node` and `gslbctl`, as they are typed.
+    /// The shell-quoted paths of `gslb-node` and `gslbctl`.
     node: String,
     ctl: String,
     folder: String,
-    /// Where it listens, if that must be said.
+    /// The `--at` argument for demo commands. Empty if the demo listens on the default address.
     at: String,
     dig: bool,
     ports: Ports,
     console: String,
-    /// The nodes' processes, as they run now.
+    /// The current process IDs of the nodes.
     pids: Mutex<Vec<Option<u32>>>,
 }
 
@@ -53,7 +54,7 @@ impl Card {
         *self.pids.lock().ignore_poison() = pids;
     }
 
-    /// What is printed first. Lines that start with two spaces can be pasted.
+    /// Returns the text that is printed at startup. Lines that start with two spaces can be pasted into a shell.
     pub(super) fn first(&self) -> String {
         let mut text = format!(
             "Console: {}\n\nThree DNS nodes for {ZONE} are running on this machine. Open the console\n\
@@ -70,7 +71,7 @@ impl Card {
         text
     }
 
-    /// The first lines: each sends clients in Europe elsewhere, one after the other.
+    /// Returns the first three commands. Run in order, each one changes where clients in Europe are sent.
     fn three(&self) -> [Line; 3] {
         let Self { node, ctl, at, .. } = self;
         [
@@ -80,7 +81,7 @@ impl Card {
         ]
     }
 
-    /// Everything else, for `--more`; the same holds for its lines.
+    /// Returns the text for `--more`. Lines that start with two spaces can be pasted into a shell.
     pub(super) fn more(&self) -> String {
         let mut text = format!("The demo's files are in {}\n\n", self.folder);
         self.nodes(&mut text);
@@ -99,7 +100,7 @@ impl Card {
         text
     }
 
-    /// Shows where a client is sent.
+    /// Returns a command that shows where a client is sent: `dig` if it is installed, otherwise `gslbctl explain`.
     fn look(&self, node: usize, client: Ipv4Addr) -> String {
         if self.dig {
             self.dig(node, &format!("www.{ZONE} +short +subnet={client}/24"))
@@ -222,7 +223,8 @@ impl Card {
     }
 }
 
-/// Adds what can be pasted, with the notes behind or, if that is wider than a terminal, above.
+/// Appends commands to `text`. Each note follows its command, or goes above it if the lines would be wider than a
+/// terminal.
 fn add_lines(text: &mut String, lines: &[Line]) {
     let width = lines.iter().map(|(line, _)| line.len()).max().unwrap_or(0);
     let is_wide = lines.iter().any(|(_, note)| width + note.len() + 7 > COLUMNS);
@@ -235,7 +237,7 @@ fn add_lines(text: &mut String, lines: &[Line]) {
     }
 }
 
-/// The first client.
+/// Returns the network of the first sample client, which is in Europe.
 fn europe() -> Ipv4Addr {
     let [(_, net, _), ..] = CLIENTS;
     net

@@ -1,4 +1,4 @@
-//! One node of the demo: a process of its own that ends with this one.
+//! A node of the demo, run as a child process that exits with this process.
 
 use std::fs::OpenOptions;
 use std::io::ErrorKind;
@@ -8,9 +8,9 @@ use std::time::Duration;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::timeout;
 
-/// How long a node may take to end.
+/// Time that a node gets to exit before it is killed.
 const END_WITHIN: Duration = Duration::from_secs(5);
-/// How many lines of its log are shown when it ends by itself.
+/// Number of log lines that are shown when a node exits unexpectedly.
 const LOG_LINES: usize = 8;
 
 pub(super) struct Node {
@@ -18,15 +18,16 @@ pub(super) struct Node {
     folder: PathBuf,
     log: PathBuf,
     child: Child,
-    /// Open for as long as the node is to run; apart from the child, whose `wait` would close it.
+    /// The node's standard input. The node runs as long as this pipe is open. It is stored separately because
+    /// `Child::wait` would close it.
     input: Option<ChildStdin>,
 }
 
 impl Node {
-    /// Starts the executable that runs now with `folder`/node.toml.
+    /// Starts the current executable as a node, with the `node.toml` in `dir`.
     ///
-    /// It is in a group of its own, so that Ctrl-C reaches this process only; and it ends when its
-    /// standard input does, which happens even if this process is killed.
+    /// The child has its own process group, so that Ctrl-C only reaches this process. The child exits when its standard
+    /// input closes, which happens even if this process is killed.
     pub(super) fn start(name: &str, folder: &Path) -> Result<Self, String> {
         let executable =
             std::env::current_exe().map_err(|error| format!("this executable: {error}"))?;
@@ -53,7 +54,7 @@ impl Node {
         self.child.id()
     }
 
-    /// Waits until it ends by itself, which it should not.
+    /// Waits until the node exits unexpectedly. Returns an error message with the end of its log.
     pub(super) async fn ended(&mut self) -> String {
         let why = match self.child.wait().await {
             Ok(status) => format!("ended: {status}"),

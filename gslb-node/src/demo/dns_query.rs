@@ -1,4 +1,4 @@
-//! Asks a node over UDP for the addresses of a name, as a client in some prefix.
+//! Queries a node over UDP for the addresses of a name, with an EDNS Client Subnet (ECS) option.
 
 use gslb_dns_client::transport;
 use hickory_proto::op::{Edns, Message, Query};
@@ -9,10 +9,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A node on this machine that has not answered by then does not answer yet.
+/// The query timeout. A local node that takes longer is not serving yet.
 const WITHIN: Duration = Duration::from_millis(250);
 
-/// The A records of `name` for a client of `prefix`/24; none if there is no answer.
+/// Returns the A records of `name` for a client in `prefix`/24. The list is empty if the query times out.
 pub(super) async fn addresses(
     node: SocketAddr,
     name: &Name,

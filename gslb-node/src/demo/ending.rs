@@ -1,4 +1,4 @@
-//! What ends the demo: a signal, or a closed output.
+//! The events that end the demo: a signal, or a closed standard output.
 
 use crate::node::Signals;
 use rustix::event::{PollFd, PollFlags, poll};
@@ -7,7 +7,8 @@ use std::fs;
 use std::io::{self, stdout};
 use tokio::signal::unix::SignalKind;
 
-/// SIGINT (Ctrl-C), SIGTERM, SIGHUP (the terminal is closed) unless under `nohup`, and a closed standard output.
+/// Listens for SIGINT (Ctrl-C), SIGTERM, a closed standard output, and SIGHUP (closed terminal) unless run under
+/// `nohup`.
 pub(super) fn ending() -> io::Result<Signals> {
     let signals = Signals::new()?;
     if !ignores_hangup(&fs::read_to_string("/proc/self/status").unwrap_or_default()) {
@@ -17,18 +18,18 @@ pub(super) fn ending() -> io::Result<Signals> {
     Ok(signals)
 }
 
-/// Whether the process was started to outlive its terminal, by what the kernel says of it.
+/// Returns whether the process ignores SIGHUP, as under `nohup`. `status` is the content of `/proc/self/status`.
 fn ignores_hangup(status: &str) -> bool {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let signals = ignored.and_then(|hex| u64::from_str_radix(hex.trim(), 16).ok());
-    // SIGHUP is signal 1, and its bit the lowest.
+    // SIGHUP is signal 1, which is the lowest bit of the mask.
     signals.is_some_and(|signals| signals & 1 == 1)
 }
 
-/// Waits until nobody can read standard output any more; a file never comes to that.
+/// Blocks until standard output has no reader left. This never happens if the output is a file.
 fn output_closes() -> bool {
     let output = stdout();
-    // Errors and hang-ups are told unasked.
+    // `poll` reports errors and hang-ups even if no events are requested.
     let mut watched = [PollFd::new(&output, PollFlags::empty())];
     loop {
         let polled = poll(&mut watched, None);

@@ -1,4 +1,4 @@
-//! The services that the demo's names lead to: two small HTTP servers in each of three regions.
+//! The endpoints behind the demo's names: two small HTTP servers in each of three regions.
 
 use axum::Router;
 use axum::routing::get;
@@ -10,9 +10,9 @@ use tokio::task::JoinHandle;
 pub(super) struct Region {
     pub(super) id: &'static str,
     pub(super) label: &'static str,
-    /// Where it is, degrees.
+    /// Latitude and longitude, in degrees.
     pub(super) location: (f64, f64),
-    /// The third byte of its endpoints' addresses.
+    /// The third octet of the region's endpoint addresses.
     net: u8,
 }
 
@@ -27,7 +27,8 @@ impl Region {
         REGIONS.iter().find(|region| region.id == id)
     }
 
-    /// The addresses of its endpoints: loopback, so that they can be connected to as they are given.
+    /// Returns the region's endpoint addresses. They are loopback addresses, so that the addresses in DNS answers are
+    /// reachable.
     pub(super) fn addresses(&self) -> [IpAddr; 2] {
         [1, 2].map(|host| IpAddr::V4(Ipv4Addr::new(127, 0, self.net, host)))
     }
@@ -56,14 +57,14 @@ impl Endpoints {
                 async move { name }
             }));
             self.running.push(tokio::spawn(async move {
-                // It ends by being aborted only.
+                // The server runs until its task is aborted.
                 let _ = axum::serve(listener, routes).await;
             }));
         }
         Ok(())
     }
 
-    /// Closes their sockets: connections are refused from now on.
+    /// Closes the endpoints' sockets, so that new connections are refused.
     pub(super) async fn kill(&mut self) {
         for task in self.running.drain(..) {
             task.abort();

@@ -1,4 +1,4 @@
-//! The files of the demo: what an operator would write.
+//! Writes the demo's configuration files, as an operator would.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -13,7 +13,7 @@ pub(super) const ZONE: &str = "gslb.example";
 
 pub(super) const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
-/// A client of each region, by the built-in place data: a /24 and who holds it.
+/// One sample client per region: the region ID, a /24 network, and its country in the built-in GeoIP table.
 pub(super) const CLIENTS: [(&str, Ipv4Addr, &str); 3] = [
     ("eu", Ipv4Addr::new(194, 25, 0, 0), "Germany"),
     ("na", Ipv4Addr::new(12, 0, 0, 0), "United States"),
@@ -24,13 +24,13 @@ pub(super) fn clients() -> Vec<(&'static Region, Ipv4Addr)> {
     CLIENTS.iter().filter_map(|(id, net, _)| Some((Region::find(id)?, *net))).collect()
 }
 
-/// Writes `traffic.toml` and the zone file that it names.
+/// Writes `traffic.toml` and the zone file that it refers to.
 pub(super) fn write_traffic(folder: &Path, ports: &Ports) -> Result<(), String> {
     write(&folder.join("gslb.example.zone"), &zone())?;
     write(&folder.join("traffic.toml"), &traffic(ports.endpoints()))
 }
 
-/// Writes the file of node `n` (from 1) into its folder, over the one that `node add` left there.
+/// Writes the `node.toml` of node `n` (counted from 1), replacing the file that `node add` created.
 pub(super) fn write_node(folder: &Path, name: &str, n: usize, ports: &Ports) -> Result<(), String> {
     let (dns, api, raft, plain) = (ports.dns(n), ports.api(n), ports.raft(n), ports.plain(n));
     let text = format!(
@@ -42,8 +42,8 @@ pub(super) fn write_node(folder: &Path, name: &str, n: usize, ports: &Ports) -> 
     write(&folder.join("node.toml"), &text)
 }
 
-/// Puts both programs into the folder, under names that can be typed: `gslb-node`, and the short form of
-/// `gslb-node ctl --context <folder>/ctl.toml`.
+/// Creates two short commands in `dir`: a `gslb-node` symlink, and a `gslbctl` script that runs `gslb-node ctl
+/// --context DIR/ctl.toml`.
 pub(super) fn write_programs(folder: &Path, executable: &Path) -> Result<(), String> {
     let node = folder.join("gslb-node");
     symlink(executable, &node).map_err(|error| format!("{}: {error}", node.display()))?;
@@ -55,7 +55,7 @@ pub(super) fn write_programs(folder: &Path, executable: &Path) -> Result<(), Str
     fs::set_permissions(&path, mode).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// A path as a shell takes it.
+/// Quotes a path for the shell, if necessary.
 pub(super) fn quoted(path: &Path) -> String {
     let path = path.display().to_string();
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+".contains(c);
@@ -178,7 +178,7 @@ id = \"main\"
 filters = [{ kind = \"failover\", order = [\"eu\", \"na\", \"as\"] }]
 ";
 
-/// The address that an operator would use to reach an endpoint of a region.
+/// Returns the address of a region's first endpoint.
 pub(super) fn first_address(id: &str) -> IpAddr {
     let region = Region::find(id).map(Region::addresses);
     region.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |[first, _]| first)

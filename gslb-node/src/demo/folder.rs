@@ -1,4 +1,5 @@
-//! The demo's temporary folder, which holds keys: it goes with the demo, or before the next one starts.
+//! The demo's temporary directory. It holds keys, so it is removed when the demo ends, or else before the next demo
+//! starts.
 
 use std::fs::{self, DirEntry, File, Permissions};
 use std::io;
@@ -8,28 +9,28 @@ use std::thread;
 use std::time::Duration;
 use tempfile::{Builder, TempDir};
 
-/// How the folders of all demos begin.
+/// The name prefix of all demo directories.
 const NAME: &str = "gslb-demo";
-/// Held locked by the demo that the folder is of; a kept folder has none.
+/// The lock file that a running demo holds in its directory. A directory created with `--keep` has no lock file.
 const LOCK: &str = "lock";
 
-/// How often the folder of a demo that was killed is tried to be removed.
+/// Number of attempts to remove the directory of a killed demo.
 const TRIES: usize = 40;
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) struct Folder {
     dir: TempDir,
     kept: bool,
-    /// Locked for as long as this process lives.
+    /// The lock file, which stays locked as long as this process runs.
     _lock: Option<File>,
 }
 
 impl Folder {
-    /// Makes the folder in `within`, after it has removed what demos left there that were killed.
+    /// Creates the demo's directory in `parent`, after removing the directories that killed demos left there.
     pub(super) fn make(within: &Path, keep: bool) -> Result<Self, String> {
         let failed = |error| format!("a temporary folder: {error}");
         remove_left(within);
-        // A name that can be typed, unless another demo has it.
+        // Use a short name that is easy to type, unless another demo already has it.
         let make = |prefix: &str, random| {
             let mut builder = Builder::new();
             builder.prefix(prefix).rand_bytes(random).permissions(Permissions::from_mode(0o700));
@@ -46,7 +47,7 @@ impl Folder {
         self.dir.path()
     }
 
-    /// Removes it; gives where it is if it is to be kept.
+    /// Removes the directory. If it is to be kept, returns its path instead.
     pub(super) fn end(self) -> Result<Option<PathBuf>, String> {
         let path = self.path().to_owned();
         if self.kept {
@@ -56,7 +57,8 @@ impl Folder {
     }
 }
 
-/// Makes the locked file; it has its name only once it is locked, or another demo might take this one for dead.
+/// Creates and locks the lock file. The file gets its final name only once it is locked, or another demo could mistake
+/// this one for dead.
 fn lock(folder: &Path) -> io::Result<File> {
     let unnamed = folder.join("lock.new");
     let file = File::create(&unnamed)?;
@@ -65,11 +67,11 @@ fn lock(folder: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Removes the folders of this user's demos that run no more.
+/// Removes the directories of this user's demos that are no longer running.
 fn remove_left(within: &Path) {
     let entries = fs::read_dir(within).into_iter().flatten().flatten();
     for entry in entries.filter(is_left) {
-        // The nodes of a demo that was killed end a moment after it, and write until then. What cannot be removed at all,
+        // Retry, because the nodes of a killed demo keep writing for a moment until they exit. If removal still fails,
         // the next demo tries again.
         for _ in 0..TRIES {
             if fs::remove_dir_all(entry.path()).is_ok() || !entry.path().exists() {
@@ -80,10 +82,10 @@ fn remove_left(within: &Path) {
     }
 }
 
-/// Whether this is the folder of a demo that was killed.
+/// Returns whether `entry` is the directory of a demo that was killed.
 fn is_left(entry: &DirEntry) -> bool {
     let named = entry.file_name().to_string_lossy().starts_with(NAME);
-    // Not through links: in a temporary folder anybody may make one.
+    // Do not follow symlinks, because any user can create one in the shared temporary directory.
     let own = rustix::process::geteuid().as_raw();
     let ours = || entry.metadata().is_ok_and(|meta| meta.is_dir() && meta.uid() == own);
     named && ours() && File::open(entry.path().join(LOCK)).is_ok_and(|lock| lock.try_lock().is_ok())
@@ -103,7 +105,7 @@ mod tests {
             (Folder::make(within, false).unwrap(), Folder::make(within, true).unwrap());
         assert_eq!(lives.path(), within.join(NAME), "a name that can be typed");
         assert_eq!(fs::metadata(lives.path()).unwrap().mode() & 0o777, 0o700);
-        // One that is killed: its lock goes with the process, its folder stays.
+        // Simulate a killed demo: its lock is released, but its directory remains.
         let mut killed = Folder::make(within, false).unwrap();
         killed.dir.disable_cleanup(true);
         let left = killed.path().to_owned();

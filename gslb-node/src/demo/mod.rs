@@ -7,8 +7,8 @@
 //!                with the demo, or before the next one starts
 //! ```
 //!
-//! All is made as an operator makes it: by the functions behind `gslbctl cluster init`, `gslbctl node
-//! add` and `gslbctl apply`. The children end with this process, however that ends.
+//! The cluster is set up as an operator would do it, with the functions behind `gslbctl cluster init`, `gslbctl node
+//! add` and `gslbctl apply`. The child processes exit with this process, even if it is killed.
 
 mod card;
 mod child;

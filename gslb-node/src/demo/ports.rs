@@ -1,25 +1,26 @@
-//! Which ports the demo uses.
+//! The ports that the demo uses.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
 use crate::config::try_bind;
 
-/// Where the switch of the first demo on a machine listens; it also keeps two demos apart.
+/// The control server address of the first demo on a machine. Binding the control port also reserves the demo's port
+/// range.
 pub const SWITCH: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5300);
 
-/// Distance between the ports of two demos.
+/// Size of the port range of one demo.
 const SPAN: u16 = 20;
 const PLACES: u16 = 100;
 
-/// The ports of a demo: its switch, and those of each node, and the one of all endpoints.
+/// The port range of a demo: the control port, the ports of each node, and one port shared by all endpoints.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ports {
     base: u16,
 }
 
 impl Ports {
-    /// The first span of ports that is wholly free, and the switch, bound: as long as it is held, no other
-    /// demo takes these ports.
+    /// Finds the first port range that is completely free, and binds its control port. No other demo uses the range
+    /// while the returned listener is open.
     pub(super) fn find() -> Option<(Self, TcpListener)> {
         (0..PLACES).find_map(|place| {
             let base = SWITCH.port() + place * SPAN;
@@ -38,7 +39,7 @@ impl Ports {
         self.at(0)
     }
 
-    /// Where node `n` (from 1) answers DNS.
+    /// Returns the DNS address of node `n` (counted from 1).
     pub(super) fn dns(self, n: usize) -> SocketAddr {
         self.at(n)
     }
@@ -51,12 +52,12 @@ impl Ports {
         self.at(6 + n)
     }
 
-    /// Where node `n` serves metrics without TLS.
+    /// Returns the address at which node `n` serves metrics without TLS.
     pub(super) fn plain(self, n: usize) -> SocketAddr {
         self.at(9 + n)
     }
 
-    /// The port of all endpoints; their addresses differ.
+    /// Returns the port that all endpoints share. Each endpoint has its own IP address.
     pub(super) fn endpoints(self) -> u16 {
         self.at(13).port()
     }

@@ -1,4 +1,4 @@
-//! Runs the demo: makes everything, prints the card, and ends everything.
+//! Runs the demo: sets up the cluster, prints the instructions, and cleans up at the end.
 
 use hickory_proto::rr::Name;
 use std::env;
@@ -30,18 +30,18 @@ use gslbctl::context::Context;
 use gslbctl::node::{NewNode, add, add_founder};
 
 const CLUSTER: &str = "demo";
-/// How long the cluster may take to form.
+/// Timeout for forming the cluster.
 const FORM_WITHIN: Duration = Duration::from_secs(30);
-/// How long a node that has ended stays away.
+/// Delay before a node that has exited is restarted.
 const START_AGAIN: Duration = Duration::from_secs(5);
-/// How often a node that is still starting is asked again.
+/// Interval for polling a node that is still starting.
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
-/// Runs the demo until it is told to end or nobody reads what it prints; with `all` it prints everything that
-/// there is to try.
+/// Runs the demo until it receives a signal or its standard output is closed. With `all`, prints every example command
+/// at startup.
 ///
 /// # Errors
-/// What keeps it from running, in a sentence; everything is ended and removed all the same.
+/// Returns a message if the demo cannot run. The nodes are stopped and the files are removed in that case too.
 pub async fn run(keep: bool, all: bool) -> Result<(), String> {
     let mut ending = ending().map_err(|error| format!("signals: {error}"))?;
     let folder = Folder::make(&env::temp_dir(), keep)?;
@@ -57,10 +57,10 @@ pub async fn run(keep: bool, all: bool) -> Result<(), String> {
     ended
 }
 
-/// Prints what else there is to try in the demo that runs; if none does, runs one and prints all of it.
+/// Prints more example commands for the running demo. If no demo is running, starts one and prints all commands.
 ///
 /// # Errors
-/// None runs at the address that is given, or what keeps a new one from running.
+/// Fails if no demo is running at the given address, or if a new demo cannot be started.
 pub async fn more(at: Option<SocketAddr>, keep: bool) -> Result<(), String> {
     match ask_more(at.unwrap_or(SWITCH)).await? {
         Some(text) => say(&text),
@@ -72,7 +72,7 @@ pub async fn more(at: Option<SocketAddr>, keep: bool) -> Result<(), String> {
     Ok(())
 }
 
-/// Starts everything, prints the card, and then keeps the nodes running.
+/// Starts the endpoints and nodes, prints the instructions, and then keeps the nodes running.
 async fn show(folder: &Path, nodes: &mut Vec<Node>, all: bool) -> Result<(), String> {
     let none = || cluster_error("no free ports between 5300 and 7300");
     let (ports, switch) = Ports::find().ok_or_else(none)?;
@@ -127,7 +127,7 @@ fn cluster_error(why: impl Display) -> String {
     format!("cannot form the cluster: {why}")
 }
 
-/// Starts nodes again that end, as a service manager would; gives up only if one cannot be started.
+/// Restarts nodes that exit, as a service manager would. Only returns if a node cannot be restarted.
 async fn watch_over(nodes: &mut [Node], card: &Card) -> String {
     loop {
         let ends = nodes.iter_mut().map(|node| Box::pin(node.ended()));
@@ -143,7 +143,7 @@ async fn watch_over(nodes: &mut [Node], card: &Card) -> String {
     }
 }
 
-/// Makes the cluster, starts its nodes and applies the traffic file.
+/// Creates the cluster, starts its nodes and applies the traffic file.
 async fn form(folder: &Path, ports: &Ports, nodes: &mut Vec<Node>) -> Result<(), String> {
     cluster::init(folder, CLUSTER, "you").map_err(cluster_error)?;
     for (name, n) in NODES.into_iter().zip(1..) {
@@ -181,7 +181,7 @@ async fn gslbctl(folder: &Path, args: &[&str]) -> Result<Vec<u8>, String> {
     }
 }
 
-/// Waits until every node votes, so that the loss of any one is survived.
+/// Waits until every node is a voter, so that the cluster survives the loss of any one node.
 async fn all_vote(folder: &Path) -> Result<(), String> {
     let mut ticks = clock::ticks(ASK_EVERY);
     loop {
@@ -196,7 +196,7 @@ async fn all_vote(folder: &Path) -> Result<(), String> {
     }
 }
 
-/// Adds a node as soon as the founder takes it, and fails at once if the founder has ended.
+/// Adds a node as soon as the founding node accepts the request. Fails immediately if a running node exits.
 async fn add_when_ready(folder: &Path, new: &NewNode, nodes: &mut [Node]) -> Result<(), String> {
     let until = Instant::now() + FORM_WITHIN;
     let added = async {
@@ -216,7 +216,7 @@ async fn add_when_ready(folder: &Path, new: &NewNode, nodes: &mut [Node]) -> Res
     }
 }
 
-/// Waits until every node votes and gives the clients of every region its endpoints.
+/// Waits until every node is a voter and answers the clients of each region with that region's endpoints.
 async fn all_settled(board: &Board, folder: &Path) -> Result<(), String> {
     let answers = async {
         for region in &REGIONS {

@@ -1,4 +1,4 @@
-//! Kills and revives regions of a running demo, and waits until the answers have moved.
+//! The demo's control server and its client: kills and revives regions, and waits until the DNS answers have changed.
 
 use axum::Router;
 use axum::extract::{Path, State};
@@ -17,22 +17,23 @@ use super::card::Card;
 use super::dns_query::addresses;
 use super::endpoints::{Endpoints, REGIONS, Region};
 
-/// How often the nodes are asked while something is waited for.
+/// Interval for querying the nodes while waiting for their answers to change.
 const ASK_EVERY: Duration = Duration::from_millis(20);
-/// How long the answers may take to move.
+/// Timeout for the DNS answers to change.
 const MOVE_WITHIN: Duration = Duration::from_secs(15);
 
 pub(super) struct Board {
     pub(super) endpoints: Mutex<Vec<(&'static Region, Endpoints)>>,
     pub(super) nodes: Vec<SocketAddr>,
-    /// The name that shows whether the answers have moved.
+    /// The name that is queried to detect whether the answers have changed.
     pub(super) name: Name,
     pub(super) clients: Vec<(&'static Region, Ipv4Addr)>,
     pub(super) card: Arc<Card>,
 }
 
 impl Board {
-    /// Waits until each node gives clients of `region` its endpoints, or, if not `given`, others; gives these.
+    /// Waits until every node answers clients of `region` with that region's endpoints or, if `expect_local` is false,
+    /// with other endpoints only. Returns the last answer.
     pub(super) async fn settled(
         &self,
         region: &Region,
@@ -117,7 +118,7 @@ async fn turn(board: State<Arc<Board>>, Path(region): Path<String>, up: bool) ->
     }
 }
 
-/// The regions of these endpoints, with their addresses.
+/// Describes an answer by listing each of its regions with that region's addresses.
 fn places(answer: &[IpAddr]) -> String {
     let of = |region: &Region| {
         let own = region.addresses();
@@ -128,7 +129,7 @@ fn places(answer: &[IpAddr]) -> String {
     REGIONS.iter().filter_map(of).collect::<Vec<_>>().join(" and ")
 }
 
-/// Turns a region of the demo that listens at `at` off or on, and prints what came of it.
+/// Kills or revives a region of the demo that listens at `at`, and prints the result.
 pub async fn switch(at: SocketAddr, region: &str, up: bool) -> Result<(), String> {
     let verb = if up { "revive" } else { "kill" };
     let text = call(at, Method::POST, &format!("{verb}/{region}")).await?;
@@ -137,17 +138,17 @@ pub async fn switch(at: SocketAddr, region: &str, up: bool) -> Result<(), String
     Ok(())
 }
 
-/// What else there is to try in the demo that listens at `at`; none: none runs there.
+/// Fetches the additional example commands from the demo at `at`. Returns `None` if no demo is running there.
 pub(super) async fn ask_more(at: SocketAddr) -> Result<Option<String>, String> {
     call(at, Method::GET, "more").await
 }
 
-/// No demo listens there.
+/// Returns the error message for an address at which no demo is running.
 pub(super) fn nobody(at: SocketAddr) -> String {
     format!("no demo is running at {at}: use the --at address that the demo printed")
 }
 
-/// Asks the demo that listens at `at`; none: nothing does.
+/// Sends a request to the demo at `at`. Returns `None` if nothing listens there.
 async fn call(at: SocketAddr, method: Method, path: &str) -> Result<Option<String>, String> {
     let client = Client::builder().tls_backend_preconfigured(plain_only()?).no_proxy().build();
     let client = client.map_err(|error| error.to_string())?;
@@ -161,7 +162,7 @@ async fn call(at: SocketAddr, method: Method, path: &str) -> Result<Option<Strin
     if status.is_success() { Ok(Some(text)) } else { Err(text.trim_end().to_owned()) }
 }
 
-/// TLS settings that trust nobody: the client that they are for speaks plain HTTP only.
+/// Returns a TLS configuration without trusted roots, for a client that only uses plain HTTP.
 fn plain_only() -> Result<rustls::ClientConfig, String> {
     let provider = gslb_identity::crypto::provider();
     let builder = rustls::ClientConfig::builder_with_provider(provider)

@@ -1,4 +1,4 @@
-//! Sample clients all over the world, so that the console has something to show.
+//! Simulates clients all over the world, so that the console has traffic to show.
 
 use super::dns_query::addresses;
 use hickory_proto::rr::Name;
@@ -6,10 +6,10 @@ use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-/// One query in this time.
+/// Interval between two queries.
 const EVERY: Duration = Duration::from_millis(50);
 
-/// Networks by the built-in place data, and how often each asks in one round.
+/// Client networks from the built-in GeoIP table, each with its number of queries per round.
 const VISITORS: [([u8; 3], usize); 18] = [
     ([194, 25, 0], 5),  // Germany
     ([81, 2, 69], 4),   // United Kingdom
@@ -31,7 +31,7 @@ const VISITORS: [([u8; 3], usize); 18] = [
     ([1, 128, 0], 2),   // Australia
 ];
 
-/// Asks the nodes in turn, for as long as it is polled.
+/// Sends queries to the nodes in turn, until the future is dropped.
 pub(super) async fn visit(nodes: &[SocketAddr], name: &Name) -> Infallible {
     let mut ticks = gslb_clock::ticks(EVERY);
     let round = VISITORS.iter().flat_map(|(net, times)| std::iter::repeat_n(*net, *times));
@@ -39,7 +39,7 @@ pub(super) async fn visit(nodes: &[SocketAddr], name: &Name) -> Infallible {
     loop {
         ticks.tick().await;
         if let Some(([a, b, c], node)) = visits.next() {
-            // A node that was killed does not answer: so it is meant.
+            // Ignore errors: a node that the user killed is expected not to answer.
             let _ = addresses(*node, name, Ipv4Addr::new(a, b, c, 0)).await;
         }
     }

@@ -1,4 +1,4 @@
-//! Answers by region over the last minute and the last seconds.
+//! Counts the answers of each region over the last minute and the last five seconds.
 
 use super::server::Dns;
 use gslb_api::Answers;
@@ -9,10 +9,10 @@ use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
-/// What counts as now.
+/// The window for the current rate.
 pub(crate) const NOW: Duration = Duration::from_secs(5);
 
-/// Samples of rising counters, one a second, for as long as the window.
+/// Samples of monotonic counters, taken once per second and kept for one minute.
 #[derive(Default)]
 pub(crate) struct Rates {
     samples: Mutex<VecDeque<(Instant, BTreeMap<String, u64>)>>,
@@ -22,13 +22,14 @@ impl Rates {
     pub(crate) fn sample(&self, now: Instant, counters: BTreeMap<String, u64>) {
         let mut samples = self.samples.lock().ignore_poison();
         samples.push_back((now, counters));
-        // One sample older than the window stays: it is what the newest is compared with.
+        // Keep one sample that is older than the window, as the baseline for the newest sample.
         while samples.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= MINUTE) {
             samples.pop_front();
         }
     }
 
-    /// By how much each counter rose within the last `window` up to `counters`, if it rose evenly since the sample before.
+    /// Returns the increase of each counter during the last `window`. Assumes a constant rate since the baseline
+    /// sample.
     pub(crate) fn within(
         &self,
         window: Duration,
@@ -92,7 +93,7 @@ mod tests {
         let end = start + Duration::from_secs(90);
         assert_eq!(rates.within(MINUTE, end, &counters(900)), counters(600));
         assert_eq!(rates.within(NOW, end, &counters(900)), counters(50));
-        // Between two samples it is no more.
+        // Between two samples, the increase is scaled down to the length of the window.
         let later = end + Duration::from_millis(900);
         assert_eq!(rates.within(NOW, later, &counters(909)), counters(50));
     }

@@ -1,4 +1,5 @@
-//! What DNS cookies are made with. Clients of an anycast address reach any node, so all have the same secrets.
+//! Maintains the secrets for DNS cookies. All nodes use the same secrets, because clients of an anycast address can
+//! reach any node.
 //!
 //! ```text
 //!  member:   cluster key, day --> secrets --> Publication
@@ -17,12 +18,12 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// How often it is looked whether there are new ones.
+/// Interval between refreshes of the secrets.
 const LOOK: Duration = Duration::from_secs(60);
-/// The same for an observer that was told of none yet.
+/// Refresh interval for an observer that has not received any secrets yet.
 const LOOK_FIRST: Duration = Duration::from_secs(1);
 
-/// Keeps the secrets of a node those of its cluster, and offers them to its followers.
+/// Keeps this node's cookie secrets in sync with the cluster, and offers them to downstream observers.
 pub(crate) async fn follow(
     identity: Arc<Identity>,
     cluster: Cluster,
@@ -30,7 +31,7 @@ pub(crate) async fn follow(
     offered: Arc<watch::Sender<Bytes>>,
     given: Option<CookieSecret>,
 ) {
-    // For a node without the cluster's key, and an observer that has heard nobody yet.
+    // Fallback for a node without the cluster key, and for an observer that has not received secrets yet.
     let own = match ClusterKey::create() {
         Ok(own) => own,
         Err(error) => return tracing::warn!(%error, "cannot make DNS cookies"),

@@ -7,7 +7,7 @@ use gslb_data_path::answer::counters::Count;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What of a thread's counters is read: the value of a label and a count each.
+/// Reads labelled counts from a thread's counters, as pairs of label value and count.
 type By = fn(&Counters) -> Vec<(&'static str, u64)>;
 
 pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {

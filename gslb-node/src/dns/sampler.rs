@@ -1,4 +1,4 @@
-//! Counts demand: collects the workers' samples each second, and sets their sampling rate.
+//! Measures demand. Collects the query samples of the DNS workers every second, and adjusts their sampling rate.
 
 use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
@@ -11,16 +11,16 @@ use gslb_clock as clock;
 use gslb_data_path::answer::Counters;
 use gslb_data_path::demand::{SAMPLE_MAX, Sample, SampledQuery, WINDOW_S};
 
-/// How often what was noted is taken.
+/// Interval at which the workers' samples are collected.
 const EVERY: Duration = Duration::from_secs(1);
-/// Samples a second that fill the sample within its window.
+/// Number of samples per second that fills the sample exactly within its window.
 const A_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
 
-/// The samples of this node; clones share them.
+/// The query samples of this node. Clones share the samples.
 #[derive(Clone, Default)]
 pub(crate) struct Sampler {
     steered: Arc<Mutex<Sample>>,
-    /// Of names that are not steered; without who asked.
+    /// Sampled queries for names that are not steered, without client addresses.
     statics: Arc<Mutex<Sample>>,
 }
 
@@ -38,12 +38,12 @@ impl Sampler {
         rates.into_iter().map(|(name, rate)| (name, (rate * 3_600.0) as u64)).collect()
     }
 
-    /// The same of names that are not steered.
+    /// Returns the sample of queries for names that are not steered.
     pub(crate) fn statics(&self) -> Sample {
         self.statics.lock().ignore_poison().clone()
     }
 
-    /// Follows the workers for as long as the node lives; without `keep` nothing is ever noted.
+    /// Collects the workers' samples until the node stops. If `enabled` is false, no queries are sampled.
     pub(crate) async fn follow(self, dns: Arc<Dns>, keep: bool) {
         let (started, mut seen, mut rate) = (Instant::now(), Vec::new(), Rate::default());
         let mut others = Rate::default();
@@ -51,7 +51,7 @@ impl Sampler {
         loop {
             tick.tick().await;
             let steered = dns.total(Counters::steered);
-            // Whoever removes an alias takes it from those who ask for it.
+            // Count queries for aliases too, because removing an alias affects the clients that query it.
             let all = dns.total(|counters| {
                 let queries = counters.by_type().map(|(_, count)| count);
                 queries.sum::<u64>() + counters.aliased.get()
@@ -81,7 +81,7 @@ impl Sampler {
     }
 }
 
-/// How many queries there are in a second, lately.
+/// Tracks the recent number of queries per second.
 #[derive(Default)]
 struct Rate {
     total: Option<u64>,
@@ -89,13 +89,14 @@ struct Rate {
 }
 
 impl Rate {
-    /// Queries since the last call, by a count that only rises.
+    /// Returns the number of queries since the last call, given the monotonic total.
     fn count(&mut self, total: u64) -> u64 {
         let since = self.total.replace(total).unwrap_or(0);
         total.saturating_sub(since)
     }
 
-    /// One in how many fills the sample just so; it rises at once and falls slowly.
+    /// Returns `n` such that sampling one in `n` queries just fills the sample. The value rises immediately and decays
+    /// slowly.
     fn one_in(&mut self, queries: u64) -> u32 {
         self.smooth = queries.max(self.smooth - self.smooth.div_ceil(8));
         u32::try_from(self.smooth.div_ceil(A_SECOND).max(1)).unwrap_or(u32::MAX)
@@ -121,7 +122,7 @@ mod tests {
         assert_eq!(rate.one_in(0), 1);
         assert_eq!(rate.one_in(A_SECOND), 1);
         assert_eq!(rate.one_in(300_000), 2_753);
-        // A lull does not have all of the next burst noted.
+        // The rate decays slowly, so that a pause does not cause the next burst to be sampled in full.
         assert_eq!(rate.one_in(0), 2_409);
         assert_eq!((0..99).map(|_| rate.one_in(0)).min(), Some(1));
     }

@@ -1,4 +1,4 @@
-//! The threads that answer DNS, which run once there is something to answer by.
+//! The threads that answer DNS queries. They start once there is a serving set.
 
 use gslb_sync::IgnorePoison;
 use std::net::SocketAddr;
@@ -93,7 +93,7 @@ impl Dns {
         Ok(addresses)
     }
 
-    /// Stops answering; blocks until the threads have ended.
+    /// Stops answering queries. Blocks until the threads have exited.
     pub(crate) fn close(&self) {
         let running = self.running().take();
         if let Some(running) = running {
@@ -101,7 +101,7 @@ impl Dns {
         }
     }
 
-    /// The counters of each thread, with its transport.
+    /// Returns the transport and the counters of each thread.
     pub(crate) fn counters(&self) -> Vec<(&'static str, Arc<Counters>)> {
         let running = self.running();
         let Some(running) = running.as_ref() else { return Vec::new() };
@@ -112,12 +112,12 @@ impl Dns {
         self.running().as_ref().map_or_else(Vec::new, |running| running.samples().to_vec())
     }
 
-    /// Where each thread notes names that are not steered.
+    /// Returns each thread's ring of sampled queries for names that are not steered.
     pub(crate) fn statics(&self) -> Vec<Arc<SampleRing>> {
         self.running().as_ref().map_or_else(Vec::new, |running| running.statics().to_vec())
     }
 
-    /// The sum of a count over all threads.
+    /// Returns the sum of a counter over all threads.
     pub(crate) fn total(&self, count: impl Fn(&Counters) -> u64) -> u64 {
         let running = self.running();
         let counters = running.as_ref().map_or(&[][..], Running::counters);
@@ -128,7 +128,7 @@ impl Dns {
         self.running().as_ref().map_or(0, Running::receive_drops)
     }
 
-    /// Returns the networks whose answers the rate limit has cut recently.
+    /// Returns the networks whose answers were recently rate limited.
     pub(crate) fn cut_networks(&self) -> Vec<CutNetworkLine> {
         let line = |cut: CutNetwork| {
             let length = if cut.network.is_ipv4() { 24 } else { 56 };

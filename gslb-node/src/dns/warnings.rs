@@ -1,4 +1,4 @@
-//! Resolvers that get less than all of their answers.
+//! Warnings about resolvers whose answers are rate limited.
 
 use crate::context::reports::heard_reports;
 use gslb_api::{CutNetworkLine, NodeStatus};

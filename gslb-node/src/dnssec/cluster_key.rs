@@ -6,7 +6,8 @@ use crate::tsig;
 use gslb_identity::ZoneKey;
 use gslb_state::State;
 
-/// Why this node cannot open what is sealed in the agreed state, if something is and it cannot.
+/// Returns the reason why this node cannot decrypt the secrets in the replicated state. Returns `None` if it can, or if
+/// there are no secrets.
 pub(crate) fn sealed(context: &Context, state: &State) -> Option<String> {
     let issuer = state.joining.issuer.as_ref().map(|_| issuing_key(context, state).map(drop));
     if let Some(Err(error)) = issuer {
@@ -17,7 +18,7 @@ pub(crate) fn sealed(context: &Context, state: &State) -> Option<String> {
     {
         return Some("this node cannot decrypt the keys for DNS updates".to_owned());
     }
-    // Observers have the public keys alone.
+    // Observers only have the public keys.
     let signed = state.dnssec.values().find(|signed| !signed.sealed.is_empty())?;
     let cluster = context.identity.cluster_key().ok().flatten();
     let Some(cluster) = cluster else {
@@ -27,7 +28,8 @@ pub(crate) fn sealed(context: &Context, state: &State) -> Option<String> {
     opened.err().map(|error| error.to_string())
 }
 
-/// A member that said last that it cannot open what is sealed in the agreed state, and why.
+/// Returns the name of a member whose latest report shows that it cannot decrypt the replicated secrets, and the
+/// reason.
 pub(crate) fn cannot_open_keys(context: &Context) -> Option<(String, String)> {
     let state = context.cluster.state();
     state.nodes.iter().find_map(|(id, node)| {

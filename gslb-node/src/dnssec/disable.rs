@@ -1,5 +1,5 @@
-//! A zone that is to be answered without signatures again stays signed until caches have forgotten its DS record and keys:
-//! the steps that the leader takes, and what operators are told meanwhile.
+//! Disables DNSSEC for a zone. The zone stays signed until its DS record and keys have expired from caches. This module
+//! has the leader's steps and the messages that operators see in the meantime.
 
 use crate::context::words::span_words;
 use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
@@ -8,7 +8,7 @@ use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZ
 use gslb_state::{Command, State as Agreed};
 use std::collections::BTreeMap;
 
-/// The steps that are due, by what was seen at the parents.
+/// Returns the disable steps that are due, given the DS records observed at the parent zones.
 pub(crate) fn disable_steps(
     state: &Agreed,
     seen: &BTreeMap<DnsName, ParentLine>,

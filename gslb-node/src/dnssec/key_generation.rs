@@ -13,14 +13,14 @@ use gslb_state::State as Agreed;
 use gslb_state::dnssec::{RecordKey, SealZoneKeys};
 use std::collections::BTreeSet;
 
-/// A key for another one's tag is made anew so often: tags are short.
+/// Maximum number of keys to generate when key tags collide. A tag has only 16 bits.
 const ATTEMPTS: usize = 8;
 
 fn unable(what: impl ToString) -> RequestError {
     RequestError::new(503, ErrorCode::CannotSign, what.to_string())
 }
 
-/// Refuses while a node could not open a key that is made now.
+/// Returns an error if some member would be unable to decrypt a new key.
 fn all_nodes_open_keys(context: &Context) -> Result<(), RequestError> {
     let Some((node, why)) = cannot_open_keys(context) else { return Ok(()) };
     Err(unable(format!(
@@ -74,7 +74,7 @@ fn sealed_key(context: &Context, key: &ZoneKey) -> Result<RecordKey, RequestErro
     Ok(RecordKey { public: key.public(), sealed: key.seal(&cluster).map_err(unable)? })
 }
 
-/// A new key for a zone that is signed; by default of the algorithm that it has.
+/// Generates a new key for a signed zone. The algorithm defaults to the zone's current algorithm.
 pub(crate) fn new_key(
     context: &Context,
     zone: &DnsName,
@@ -88,7 +88,7 @@ pub(crate) fn new_key(
     let taken = tags(&state);
     let mut key = create()?;
     for _ in 1..ATTEMPTS {
-        // Signatures name their key by its tag.
+        // Avoid duplicate tags, because signatures identify their key by its tag.
         if tags_of(&key.public()).is_disjoint(&taken) {
             break;
         }
@@ -101,13 +101,13 @@ fn tags(state: &Agreed) -> BTreeSet<u16> {
     state.zone_secrets().into_iter().flat_map(|(public, _)| tags_of(public)).collect()
 }
 
-/// Those that a key has if it signs keys, and if it signs records only.
+/// Returns the key tags that a public key has as a KSK and as a ZSK.
 fn tags_of(public: &[u8]) -> BTreeSet<u16> {
     let for_records = RecordKey { public: public.to_vec(), sealed: Vec::new() }.dnskey();
     [key_tag(&SigningAlgorithm::dnskey(public)), key_tag(&for_records)].into()
 }
 
-/// The keys of all signed zones, for nodes that have this cluster key, and for those that have the next one already.
+/// Encrypts the keys of all signed zones for both the current and the next cluster key.
 pub(crate) fn seal_for_both(
     state: &Agreed,
     KeyRotation { cluster, next }: KeyRotation<'_>,
@@ -116,7 +116,8 @@ pub(crate) fn seal_for_both(
     seal_all(state, cluster, reason, |key| key.seal_for_both(cluster, next))
 }
 
-/// Whether this can be the next cluster key: while nodes still need the last one, only the one that follows it now.
+/// Returns whether `next` may become the next cluster key. While a rotation is in progress, only the key of that
+/// rotation may.
 pub(crate) fn may_follow(state: &Agreed, next: &ClusterKey) -> bool {
     let opens = |(public, sealed): (&[u8], &[u8])| {
         !ClusterKey::is_for_both(sealed)
@@ -125,7 +126,8 @@ pub(crate) fn may_follow(state: &Agreed, next: &ClusterKey) -> bool {
     state.zone_secrets().into_iter().all(opens)
 }
 
-/// The same for the cluster key of this node alone, if they are for two; none: they are not.
+/// Re-encrypts the zone keys for this node's cluster key only. Returns `None` if no key is encrypted for two cluster
+/// keys, or on failure.
 pub(crate) fn seal_for_one(state: &Agreed, identity: &Identity) -> Option<SealZoneKeys> {
     if !state.zone_secrets().iter().any(|(_, of)| ClusterKey::is_for_both(of)) {
         return None;

@@ -1,4 +1,5 @@
-//! The signed zones with their keys. Members open the keys; observers have none, see [`super::signatures::feed`].
+//! The keys of the signed zones. Members decrypt the private keys. Observers have no private keys, see
+//! [`super::signatures::feed`].
 
 use bytes::Bytes;
 use gslb_api::SigningReport;
@@ -20,32 +21,34 @@ use super::signatures::validity::SigningTime;
 use super::signatures::{feed, validity};
 use gslb_clock as clock;
 
-/// Knows what zones are signed with; clones are the same one.
+/// Provides the signing keys of the zones. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct Keyring(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    /// None in tests, where nothing is signed.
+    /// The node's identity. `None` in tests that sign nothing.
     identity: Option<Arc<Identity>>,
     store: Arc<SignatureStore>,
-    /// Open keys by their public ones.
+    /// Decrypted keys, by public key.
     open: Mutex<BTreeMap<Vec<u8>, Arc<dyn Sign>>>,
     last: Mutex<Arc<ZoneKeys>>,
     served: Mutex<ServedKeys>,
     clock: WallClock,
-    /// The last time that most voters' clocks confirmed, s since 1970; at the start, that of the stored signatures.
+    /// The latest time that was confirmed by the clocks of a majority of voters, in seconds since the Unix epoch.
+    /// Initialized from the stored signatures.
     confirmed_s: AtomicU64,
 }
 
-/// How many signatures the signed zones need at most: one for each set of records and its proof, and for each steered
-/// name those of every region.
+/// Returns an upper bound for the number of signatures that the signed zones need: one for each RRset and its denial
+/// record, and those of every region for each steered name.
 pub(crate) fn needed(state: &State, keys: &ZoneKeys) -> usize {
     let signed = |zone: &DnsName| keys.contains_key(zone);
     let zones = keys.keys().filter_map(|apex| state.zone(apex));
     let declared: usize = zones.map(|zone| 2 * zone.records.len() + 8).sum();
     let records = declared + 2 * state.single_records.record_count();
-    // Those of names that did not change are not used again until all names are compiled, and must outlast the changes.
+    // Leave room for changes. The signatures of unchanged names are not used again until all names are recompiled, and
+    // must not be evicted before then.
     let records =
         records + 2 * (records / 4).clamp(Names::LARGEST_OVERLAY / 4, Names::LARGEST_OVERLAY);
     let regions = |name: &SteeredName| {
@@ -71,11 +74,12 @@ impl Keyring {
         Self(Arc::new(Inner { identity, store, confirmed_s, ..Inner::default() }))
     }
 
-    /// The keys of the signed zones of a state; an observer was `fed` them.
+    /// Returns the keys of the signed zones in `state`. An observer passes the keys from its upstream node as
+    /// `from_upstream`.
     pub(crate) fn of(&self, state: &State, fed: Option<ZoneKeys>) -> Arc<ZoneKeys> {
         let keys = fed.unwrap_or_else(|| {
             let keys = self.own(state);
-            // Before there is a state nothing is known of signed zones: observers must not take that for none.
+            // Without a state, the signed zones are unknown. Observers must not mistake that for an empty list.
             let is_known = state.index > 0;
             let told = if is_known { feed::told(&keys) } else { Bytes::new() };
             self.0.store.set_zones(told);
@@ -96,7 +100,7 @@ impl Keyring {
         lock(&self.0.served).note(keys, clock::now());
     }
 
-    /// Returns whether a zone lacks its key, or would be signed for another period now.
+    /// Returns whether a zone lacks its key or is due to be signed for a new validity period.
     pub(crate) fn need_renewal(&self, state: &State, keys: &ZoneKeys) -> bool {
         let time = self.signing_time(state);
         keys.iter().any(|(zone, key)| {
@@ -104,22 +108,22 @@ impl Keyring {
         })
     }
 
-    /// What the node says of the signatures that it answers with; none: it signs nothing.
+    /// Returns this node's report about the signatures that it serves, or `None` if it serves no signed zone.
     pub(crate) fn report(&self) -> Option<SigningReport> {
         lock(&self.0.served).report(self.0.clock.voters_ms() / 1_000, clock::now())
     }
 
-    /// The signed zones without a key that can be opened.
+    /// Returns the signed zones whose key cannot be decrypted.
     pub(crate) fn zones_without(&self) -> Vec<DnsName> {
         lock(&self.0.served).zones_without()
     }
 
-    /// The clock that is compared with those of the other voters.
+    /// Returns the wall clock, which is compared with the clocks of the other voters.
     pub(crate) fn clock(&self) -> WallClock {
         self.0.clock.clone()
     }
 
-    /// The keys that a member opens.
+    /// Decrypts the zone keys in `state`. Only members can do this.
     pub(crate) fn own(&self, state: &State) -> ZoneKeys {
         let time = self.signing_time(state);
         let key = |(zone, signed): (&DnsName, &SignedZone)| {
@@ -139,7 +143,7 @@ impl Keyring {
             let for_records = signing
                 .and_then(|of| of.current.as_ref())
                 .map(|of| other(&of.public, &of.sealed, of.dnskey()));
-            // Without a key that signs, the zone cannot be answered.
+            // The zone cannot be served if any of its signing keys is unavailable.
             let signer = self.open(&signed.public, &signed.sealed);
             let signer = signer
                 .filter(|_| !(matches!(second, Some(None)) || matches!(for_records, Some(None))));
@@ -165,7 +169,7 @@ impl Keyring {
     }
 
     fn signing_time(&self, state: &State) -> SigningTime {
-        // A clock that is behind the agreed time is wrong.
+        // A clock that is behind the cluster time is wrong.
         let seconds = |ms: u64| ms.max(state.time_ms) / 1_000;
         if let Some(now_s) = self.0.clock.confirmed_ms().map(seconds) {
             self.0.confirmed_s.store(now_s, Ordering::Relaxed);
@@ -196,7 +200,7 @@ impl Keyring {
     }
 }
 
-/// A key that signs what was not signed yet.
+/// A decrypted key. It reuses signatures from the store, and adds the new signatures to it.
 #[derive(Debug)]
 struct OpenKey {
     key: ZoneKey,
@@ -222,7 +226,7 @@ mod tests {
     #[test]
     fn a_node_that_has_no_state_yet_does_not_say_that_no_zone_is_signed() {
         let keyring = Keyring::default();
-        // From its data folder: it may be old.
+        // A list loaded from the data directory may be outdated.
         keyring.0.store.set_zones(Bytes::from_static(b"before"));
         keyring.of(&State::default(), None);
         assert!(keyring.0.store.zones().borrow().is_empty());

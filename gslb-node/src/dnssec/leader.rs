@@ -1,5 +1,5 @@
-//! Takes the steps of signed zones that wait for caches: when the parent can have the DS record, and when a
-//! rollover goes on.
+//! The leader task for DNSSEC. It takes the steps that have to wait for caches, such as allowing the DS record at the
+//! parent and advancing a rollover.
 
 use super::Dnssec;
 use super::disable::disable_steps;
@@ -17,12 +17,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// How often the leader looks whether a step is due.
+/// Interval between checks for due steps.
 const LOOK: Duration = Duration::from_secs(5);
-/// How often it looks whether keys are to be replaced by plan.
+/// Interval between checks for scheduled key rollovers.
 const PLANNED: Duration = Duration::from_secs(60);
 
-/// The zones whose key is to be replaced by plan now.
+/// Returns the zones whose scheduled key rollover is due.
 fn planned_rollovers(state: &Agreed, now_ms: u64) -> impl Iterator<Item = &DnsName> {
     let due = state.dnssec.iter().filter(move |(zone, signed)| {
         signed.key_plan.is_some_and(|plan| plan.due_ms() <= now_ms)
@@ -34,7 +34,8 @@ fn planned_rollovers(state: &Agreed, now_ms: u64) -> impl Iterator<Item = &DnsNa
     due.map(|(zone, _)| zone)
 }
 
-/// What follows from the parents: an old key can go where the parent has the DS record of the new one alone.
+/// Returns a `ConfirmDs` command for each rollover whose parent has the DS record of the new key but not that of the
+/// old key.
 fn confirmed(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<Command> {
     let confirm = |(zone, signed): (&DnsName, &SignedZone)| {
         let old = signed.rollover.as_ref().filter(|of| of.stage == Stage::Previous)?;
@@ -42,7 +43,8 @@ fn confirmed(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<Comman
         let new = key_tag(&signed.dnskey());
         let old = key_tag(&old.dnskey());
         let has = |tag| at_parent.keys.contains(&tag);
-        // With none at all the operator may be about to add one, perhaps the old one: gslbctl dnssec roll ends that.
+        // If the parent has no DS record, the operator may be about to add one, possibly for the old key. In that case
+        // only `gslbctl dnssec roll` ends the wait.
         let is_done = at_parent.failed.is_none() && has(new) && !has(old);
         let ds_ttl_ms = u64::from(at_parent.ttl_s) * 1_000;
         let reason = "the parent has the new DS record".to_owned();
@@ -60,7 +62,8 @@ pub(crate) async fn follow<F: Future<Output = bool>>(
     passes_trial: impl Fn(Command) -> F,
 ) {
     let context = &dnssec.context;
-    // By which agreed state this leader saw first what a step waits for: the nodes must answer by that one.
+    // The state index at which this leader first saw each pending step. All nodes must serve that index before the step
+    // is taken.
     let mut seen: BTreeMap<(DnsName, u64), u64> = BTreeMap::new();
     let mut planned: Option<Instant> = None;
     loop {
@@ -109,8 +112,9 @@ pub(crate) async fn follow<F: Future<Output = bool>>(
     }
 }
 
-/// The secrets of the agreed state are for two cluster keys, until every node has the new one: by which signing key of
-/// the nodes that began, and what ends it.
+/// Returns the commands that finish a rotation of the cluster key, during which secrets are encrypted for two keys.
+/// Also returns the expiry time of the issuing key, which identifies the rotation. Returns `None` if no rotation is in
+/// progress.
 fn new_cluster_key(context: &Context, state: &Agreed) -> Option<(u64, Vec<Command>)> {
     let (issuer, identity) = (state.joining.issuer.as_ref()?, &context.identity);
     let of_zones = seal_for_one(state, identity).map(Command::SealZoneKeys);
@@ -131,7 +135,7 @@ fn planned_keys(context: &Context, state: &Agreed) -> Vec<Command> {
             }
         };
     let reason = || "planned".to_owned();
-    // One after the other: each change of the keys has the other wait anew.
+    // Skip the ZSK during a KSK rollover, because each key change restarts the other's wait for caches.
     let settled = state.dnssec.iter().filter(|(_, signed)| signed.rollover.is_none());
     let signings = settled.filter_map(|(zone, signed)| Some((zone, signed.zone_signing.as_ref()?)));
     for (zone, of) in signings.filter(|(_, of)| of.is_due(now_ms)) {
@@ -173,7 +177,7 @@ mod tests {
         assert!(!opens_keys(&node));
     }
 
-    /// A signed zone whose key is replaced by plan, once `now_ms` is 101,000.
+    /// Returns a signed zone whose scheduled rollover is due when `now_ms` is 101,000.
     fn planned(ds_allowed: bool) -> (DnsName, Agreed) {
         let (zone, mut state) = signed(ds_allowed);
         let plan = KeyPlan { every_ms: 1_000, from_ms: 100_000 };

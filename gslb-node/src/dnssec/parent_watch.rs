@@ -1,4 +1,4 @@
-//! Looks up the DS records at the parents of the zones: with a wrong one, resolvers reject every answer.
+//! Looks up the DS records at the parent zones. A wrong DS record makes validating resolvers reject every answer.
 
 use futures::stream::{self, StreamExt};
 use gslb_api::ParentLine;
@@ -16,9 +16,9 @@ use tokio::time::timeout;
 
 use crate::config::DnsServer;
 
-/// How often each parent is asked, and how often while a key is being replaced there.
+/// Interval between lookups: normally, and while a DS record is expected to change.
 const LOOK: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(10));
-/// Zones whose parents are asked at a time.
+/// Maximum number of concurrent lookups.
 const AT_ONCE: usize = 8;
 
 /// The DS records at the parents, by zone.
@@ -58,15 +58,15 @@ pub(crate) async fn follow(
     }
 }
 
-/// The zones that are served, and those that were and have a key.
+/// Returns the served zones, and the removed zones that still have a key.
 fn zones(state: &State) -> BTreeSet<DnsName> {
     state.config.zones.keys().chain(state.dnssec.keys()).cloned().collect()
 }
 
-/// What is known after a look; `last` is what was before.
+/// Merges the result of a lookup into `last`, the previous observation.
 fn told(last: ParentLine, found: Result<(BTreeSet<u16>, u32), String>) -> ParentLine {
     match found {
-        // Caches may have an earlier record with its longer TTL.
+        // Keep the longest TTL seen, because caches may still hold an earlier record with that TTL.
         Ok((keys, ttl_s)) => ParentLine {
             keys: keys.into_iter().collect(),
             ttl_s: ttl_s.max(last.ttl_s),

@@ -1,4 +1,4 @@
-//! Signed zones.
+//! The API route that lists the signed zones.
 
 use super::Dnssec;
 use crate::context::{Params, Result, now_ms};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 const DS: u16 = 43;
 const DNSKEY: u16 = 48;
 
-/// `GET /v1/dnssec`: which zones are signed, with which keys.
+/// Handles `GET /v1/dnssec`. Returns the zones with their signing keys.
 pub(crate) async fn signed_zones(
     dnssec: Arc<Dnssec>,
     Params(ask): Params<ReadParams>,

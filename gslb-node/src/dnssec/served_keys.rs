@@ -1,4 +1,4 @@
-//! For how long the node has answered with the keys that each signed zone has now.
+//! Tracks how long this node has served the current keys of each signed zone.
 
 use gslb_api::{ServedZone, SigningReport};
 use gslb_data_path::compile::{ZoneKeys, signing};
@@ -9,18 +9,20 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How many zones are told one by one; the others are as old as the last of them, at least.
+/// Maximum number of zones that are reported individually. The keys of all other zones are at least as old as those of
+/// the oldest listed zone.
 const CHANGED_MAX: usize = 1_000;
-/// No cache keeps anything for longer: zones whose keys changed earlier need not be told.
+/// Longest time for which any record is cached. Older key changes need not be reported individually.
 const CACHED: Duration = Duration::from_millis(CACHED_MS_MAX);
 
-/// The keys that are answered with, and since when.
+/// The keys that are served, and the time since when each has been served.
 #[derive(Default)]
 pub(crate) struct ServedKeys {
     keys: Arc<ZoneKeys>,
-    /// Since when, for the zones that are not in `changed`; none: nothing was answered yet.
+    /// Time since when the keys of the zones outside `changed` have been served. `None` before the first keys are
+    /// served.
     since: Option<Instant>,
-    /// The zones whose keys were changed last, newest first.
+    /// The zones whose keys changed most recently, newest first.
     changed: VecDeque<(DnsName, Instant)>,
 }
 
@@ -56,13 +58,14 @@ impl ServedKeys {
         }
     }
 
-    /// The zones that have none, and so get SERVFAIL.
+    /// Returns the zones that have no key and are therefore answered with SERVFAIL.
     pub(crate) fn zones_without(&self) -> Vec<DnsName> {
         let without = self.keys.iter().filter(|(_, key)| key.is_none());
         without.map(|(zone, _)| zone.clone()).collect()
     }
 
-    /// What the node says of them at a time, s since 1970; none: it signs nothing.
+    /// Returns the report about the served keys at `time_s`, in seconds since the Unix epoch. Returns `None` if no zone
+    /// is signed.
     pub(crate) fn report(&self, time_s: u64, now: Instant) -> Option<SigningReport> {
         let ends_s = self.keys.values().flatten().map(|key| u64::from(key.expiration)).min()?;
         let mut told = Vec::new();
@@ -126,7 +129,7 @@ mod tests {
         served.note(&Arc::new(keys.clone()), at(70));
         assert_eq!(ages(&served, at(100)), [40, 100, 100]);
         assert_eq!(served.report(100, at(100)).unwrap().ends_in_s, 400);
-        // So many that not all are told.
+        // Change more zones than are reported individually.
         (2..3_000).for_each(|of| drop(keys.insert(zone(of), key(3, 900))));
         served.note(&Arc::new(keys), at(100));
         let report = served.report(100, at(130)).unwrap();

@@ -1,4 +1,5 @@
-//! What signed zones wait for: every node has to answer in a new way for as long as caches keep older answers.
+//! The pending key steps of signed zones. Before each step, every node must have served the new keys for as long as
+//! caches may hold older answers.
 
 use super::Dnssec;
 use super::disable::disabling_warnings;
@@ -9,26 +10,27 @@ use gslb_model::limits::CACHED_MS_MAX;
 use gslb_state::dnssec::{AllowDs, Stage, StepRollover, StepZoneSigning};
 use gslb_state::{Command, State as Agreed};
 
-/// How long after its time a step that is still waited for is worth a warning, ms.
+/// How long a step may be overdue before it causes a warning, in ms.
 const LATE_MS: u64 = 300_000;
 
 /// A step of a signed zone that waits for caches.
 pub(crate) struct Step<'s> {
     pub(crate) zone: &'s DnsName,
-    /// When the new way began, ms of agreed time.
+    /// Time of the key change that started the wait, in ms of cluster time.
     pub(crate) since_ms: u64,
-    /// When the step is due at the earliest.
+    /// Earliest time at which the step is due, in ms of cluster time.
     pub(crate) at_ms: u64,
     pub(crate) command: Command,
 }
 
 impl Step<'_> {
-    /// For how long a node must have answered in the new way.
+    /// Returns how long every node must have served the new keys, in ms.
     fn lasts_ms(&self) -> u64 {
         self.at_ms.saturating_sub(self.since_ms).min(CACHED_MS_MAX)
     }
 
-    /// Why a node holds it up, if it does; the `own` one has the keys that the zone should have.
+    /// Returns the reason why `node` blocks this step, or `None` if it does not. `own` is this node's report, which
+    /// identifies the expected keys.
     pub(crate) fn held_up(&self, own: &SigningReport, node: &NodeStatus) -> Option<&'static str> {
         let Some(report) = node.report.as_ref().filter(|_| node.heard) else {
             return Some("is unreachable");
@@ -65,13 +67,13 @@ pub(crate) fn steps(state: &Agreed) -> Vec<Step<'_>> {
     steps
 }
 
-/// Which rollovers wait for too long, for the parent or for a node.
+/// Returns warnings about key steps that have waited too long for the parent zone or for a node.
 pub(crate) fn key_warnings(dnssec: &Dnssec, state: &Agreed, nodes: &[NodeStatus]) -> Vec<String> {
     let cluster = &dnssec.context.cluster;
     let now_ms = cluster.voters_ms();
     let mut warnings = replaced_warnings(state, now_ms);
     warnings.extend(disabling_warnings(state, now_ms));
-    // An observer does not know how the members are.
+    // An observer has no reports from the members.
     if !cluster.is_observer() {
         warnings.extend(late_warnings(state, dnssec.keys.report().as_ref(), nodes, now_ms));
     }
@@ -85,7 +87,7 @@ fn late_warnings(
     now_ms: u64,
 ) -> Vec<String> {
     let Some(own) = own else { return Vec::new() };
-    // If not even this node has answered with these keys for long enough, they were changed since.
+    // Skip a step if even this node has not served the keys for long enough, because the keys have changed again since.
     let late = steps(state).into_iter().filter(|step| {
         let is_old = own.served_for_s(step.zone) * 1_000 >= step.lasts_ms();
         is_old && step.at_ms.saturating_add(LATE_MS) <= now_ms

@@ -1,4 +1,4 @@
-//! DS records at the parent of a zone with which resolvers reject its answers.
+//! Warnings about DS records at a parent zone that are outdated, or that make resolvers reject a zone's answers.
 
 use gslb_api::ParentLine;
 use gslb_data_path::compile::signing::key_tag;
@@ -7,7 +7,7 @@ use gslb_state::State as Agreed;
 use gslb_state::dnssec::{SignedZone, Stage};
 use std::collections::BTreeMap;
 
-/// How long a parent may take to read CDS records, ms.
+/// How long a parent zone may take to act on CDS records, in ms.
 const PATIENCE_MS: u64 = 86_400_000;
 
 pub(crate) fn parent_warnings(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<String> {
@@ -16,7 +16,8 @@ pub(crate) fn parent_warnings(state: &Agreed, seen: &BTreeMap<DnsName, ParentLin
     served.filter_map(|(zone, of)| warning(state, zone, &of.keys)).collect()
 }
 
-/// The DS records that rollovers have waited for since yesterday: one that began by plan has nobody who thinks of it.
+/// Returns a warning for each rollover that has waited a day for the new DS record. A scheduled rollover would
+/// otherwise go unnoticed.
 pub(crate) fn replaced_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
     let due = |(zone, signed): (&DnsName, &SignedZone)| {
         let of = signed.rollover.as_ref()?;
@@ -61,7 +62,7 @@ pub(crate) mod tests {
     use gslb_state::dnssec::Rollover;
     use std::sync::Arc;
 
-    /// A zone that was signed at 1,000 ms, and that caches remember unsigned until 61,000 ms.
+    /// Returns a zone that was signed at 1,000 ms. Caches may hold its unsigned answers until 61,000 ms.
     pub(crate) fn signed(ds_allowed: bool) -> (DnsName, Agreed) {
         let zone: DnsName = "shop.example".parse().unwrap();
         let signed = SignedZone {

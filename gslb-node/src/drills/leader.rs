@@ -1,4 +1,5 @@
-//! Watches drills: starts those that are due, aborts them by their conditions, and notes when each step was served.
+//! Leader task that starts scheduled drills, aborts drills whose abort condition is met, and records when each step was
+//! served.
 
 use crate::capacity::Capacity;
 use crate::capacity::projection::exceeded;
@@ -15,9 +16,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// How often shares are looked at while nothing else is answered, seconds.
+/// Interval at which abort conditions are re-evaluated while the served revision is unchanged, in seconds.
 const ASK_ANEW_S: u64 = 5;
-/// How often it looks while nothing changes.
+/// Poll interval of the leader task while the replicated state is unchanged.
 const LOOK: Duration = Duration::from_millis(250);
 
 /// The features that the leader reads to supervise drills.
@@ -29,7 +30,7 @@ pub(crate) struct Supervisor<'a> {
 
 pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
     let mut states = supervisor.context.cluster.watch();
-    // Shares are worked out anew when something else is answered, or others may ask.
+    // Recompute the traffic shares when the served revision changes, and periodically because the demand may change.
     let mut judged = None;
     loop {
         let drills = Arc::clone(&states.borrow_and_update().drills);
@@ -57,8 +58,8 @@ pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
     }
 }
 
-/// Starts the weekly drills that are due; what is late, or has something against it, is skipped and
-/// told. Both count once, whoever leads.
+/// Starts the weekly drills that are due. A drill that is too late or is refused is recorded as skipped. Each
+/// occurrence is started or skipped only once, even if the leader changes.
 async fn start_what_is_due(supervisor: &Supervisor<'_>, drills: &Drills) {
     let now_ms = clock::unix_ms();
     for (name, schedule) in &drills.schedules {
@@ -71,7 +72,7 @@ async fn start_what_is_due(supervisor: &Supervisor<'_>, drills: &Drills) {
             }
             match supervisor.context.cluster.propose(start, Origin::new("leader")).await {
                 Ok(Reply::Done { .. }) => continue,
-                // Not due yet by agreed time, or another leader was faster.
+                // The drill is not due yet by cluster time, or another leader has already started it.
                 Ok(Reply::Refused { code: RefusalCode::Conflict, .. }) => continue,
                 Ok(Reply::Refused { message, .. }) => message,
                 Err(error) => {
@@ -95,11 +96,11 @@ async fn skip(supervisor: &Supervisor<'_>, name: &str, due_ms: u64, why: String)
         .await;
 }
 
-/// Gives a drill up if what is answered by its last step is beyond its condition.
+/// Aborts a drill if the traffic shares after its latest step meet its abort condition.
 async fn judge(supervisor: &Supervisor<'_>, drill: &Drill) {
     let Some(condition) = &drill.abort_if else { return };
     let (served, shares) = shares(supervisor).await;
-    // What is answered before its last step says nothing of it: soon another one is served.
+    // Wait until this node serves the latest step, because earlier shares do not reflect that step.
     if drill.taken.last().is_none_or(|last| served < last.revision) {
         return;
     }
@@ -112,12 +113,12 @@ async fn judge(supervisor: &Supervisor<'_>, drill: &Drill) {
     }
 }
 
-/// Notes when each node served the first step of which that is not known yet.
+/// Records when each node served the first unrecorded step of a drill, and the resulting traffic shares.
 async fn note_step(supervisor: &Supervisor<'_>, drill: &Drill) {
     let Some((position, step)) = unnoted(drill) else { return };
     let (served_ms, shares) =
         tokio::join!(served_ms(supervisor, step), shares_of(supervisor, step));
-    // What is answered now follows a later step, if there is one.
+    // If a later step exists, the current shares belong to that step and are not recorded.
     let later = drill.taken.get(position + 1).is_some();
     let note = NoteDrill {
         id: drill.id,
@@ -128,7 +129,7 @@ async fn note_step(supervisor: &Supervisor<'_>, drill: &Drill) {
     supervisor.context.propose_as_leader(Command::NoteDrill(note)).await;
 }
 
-/// How long after a step each node served it, as far as they answer.
+/// Returns how long after a step each reachable node served it, in ms by node ID.
 async fn served_ms(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<u64, u32> {
     let since = || {
         let ms = clock::unix_ms().saturating_sub(step.at_ms);
@@ -152,7 +153,7 @@ async fn served_ms(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<u6
     futures::future::join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// The shares once this node serves a step.
+/// Returns the traffic share of each region once this node serves a step. The result is empty after a timeout.
 async fn shares_of(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<RegionId, u16> {
     if !serves(supervisor, step.revision).await {
         return BTreeMap::new();
@@ -162,21 +163,21 @@ async fn shares_of(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<Re
     shares.into_iter().filter_map(known).collect()
 }
 
-/// The shares of now, and the revision by which: of what is asked for, or while too few ask of what is
-/// decided, every class of a name alike.
+/// Returns the served revision and each region's traffic share. The shares come from the measured demand if there are
+/// enough queries, and otherwise weight all client classes of a name equally.
 async fn shares(supervisor: &Supervisor<'_>) -> (Revision, BTreeMap<String, u16>) {
     let (served, decided) = supervisor.serving.shares();
     let state = supervisor.context.cluster.state();
     (served, supervisor.capacity.asked_shares(&state).await.unwrap_or(decided))
 }
 
-/// Whether this node serves a revision, at once or soon.
+/// Waits briefly for this node to serve a revision, and returns whether it does.
 async fn serves(supervisor: &Supervisor<'_>, at: Revision) -> bool {
     let mut served = supervisor.context.served.clone();
     timeout(ASK_WITHIN, served.wait_for(|served| *served >= at)).await.is_ok_and(|s| s.is_ok())
 }
 
-/// The first step that has no note; of those long gone none is made.
+/// Returns the first step of a drill whose results are not recorded yet, ignoring steps that are too old to measure.
 fn unnoted(drill: &Drill) -> Option<(usize, &TakenStep)> {
     let now_ms = clock::unix_ms();
     let is_fresh = |step: &TakenStep| now_ms.saturating_sub(step.at_ms) < FRESH_MS;
@@ -184,5 +185,5 @@ fn unnoted(drill: &Drill) -> Option<(usize, &TakenStep)> {
     steps.find(|(_, step)| step.note.is_none() && is_fresh(step))
 }
 
-/// After so long nobody can tell any more when a step was served.
+/// Age of a step after which the time when nodes began to serve it can no longer be measured, in ms.
 const FRESH_MS: u64 = 10_000;

@@ -1,4 +1,4 @@
-//! Reports on drills, and warns about running and aborted ones.
+//! Builds drill reports, and warnings about running and aborted drills.
 
 use crate::context::words::{node_name, span_words};
 use crate::context::{Context, Params, Result, now_ms};
@@ -10,7 +10,7 @@ use gslb_state::drill::plan::WHOLE;
 use gslb_state::drill::{Drill, End, Ended, Phase, Refusal, TakenStep};
 use std::sync::Arc;
 
-/// `GET /v1/drills`: the drills that run or have ended lately.
+/// `GET /v1/drills`: lists the running drills and the drills that ended recently.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -38,10 +38,10 @@ fn ended(state: &Agreed) -> Vec<DrillReport> {
     ended
 }
 
-/// How long it is told that a drill was given up, ms.
+/// How long the warning about an aborted drill is shown, in ms.
 const TOLD_MS: u64 = 3_600_000;
 
-/// What operators should have in mind: what runs, and until when; and what did not go as planned.
+/// Returns warnings for running drills, with their remaining time, and for recently aborted drills.
 pub(crate) fn drill_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
     let told = state.drills.running.values().map(|drill| {
         let left = drill.ends_ms().unwrap_or(now_ms).saturating_sub(now_ms);
@@ -52,7 +52,7 @@ pub(crate) fn drill_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
             "drill {id} is running on {scope}: {phase}, traffic at {kept:.1} %, ends in {left} (by {owner}: {reason})"
         )
     });
-    // One that went well since, or runs, is what counts.
+    // Warn about an aborted drill only if it is the latest drill of its region.
     let is_last = |drill: &Drill| {
         let ended = state.drills.ended.iter().map(|drill| &**drill);
         let mut others = ended.chain(state.drills.running.values());
@@ -115,7 +115,8 @@ fn report(state: &Agreed, drill: &Drill) -> DrillReport {
     }
 }
 
-/// The same of an anycast site: it has no steps, and gets nothing while its drill runs.
+/// Builds the report of a drill on an anycast site. Such a drill has no steps, and the site gets no traffic while it
+/// runs.
 fn site_report(drill: &SiteDrill) -> DrillReport {
     let is_over = drill.ended.is_some();
     DrillReport {

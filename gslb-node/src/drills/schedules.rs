@@ -1,4 +1,4 @@
-//! Drills that are due each week.
+//! Lists the weekly drill schedules, and warns about skipped drills.
 
 use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
@@ -8,7 +8,7 @@ use gslb_state::drill::{Came, Schedule};
 use gslb_state::safety::week::WEEK_MS;
 use std::sync::Arc;
 
-/// `GET /v1/drill-schedules`: the weekly drills.
+/// `GET /v1/drill-schedules`: lists the weekly drill schedules.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,

@@ -1,4 +1,4 @@
-//! Stores the last serving state that worked in the data directory.
+//! Stores the last working serving state in the data directory.
 //!
 //! ```text
 //! serving          1, its revision and versions, then a state with the structure only
@@ -55,7 +55,8 @@ fn split(bytes: &[u8]) -> Option<(Header, &[u8])> {
     postcard::take_from_bytes(rest).ok()
 }
 
-/// Returns an empty state that is encoded with all its fields. An observer's state has no generation of its own.
+/// Returns an empty state with the newest format generation, so that all fields are encoded. An observer's state has no
+/// generation of its own.
 fn empty() -> State {
     State { generation: Generation::NEWEST, ..State::default() }
 }
@@ -90,7 +91,7 @@ fn replace(data: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
     let written = file.write_all(bytes).and_then(|()| fs::rename(&temporary, data.join(name)));
     if written.is_err() {
-        // The log needs the space more.
+        // Free the disk space, which the Raft log needs more urgently.
         let _ = fs::remove_file(&temporary);
     }
     written

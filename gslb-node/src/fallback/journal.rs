@@ -1,7 +1,7 @@
-//! Counts the deaths of the node during builds.
+//! Counts how often the node has crashed during builds.
 //!
-//! The file `builds` has a fixed size and is overwritten in place, so a write is cheap and works on a full disk. It is
-//! not synced: it has to survive the process, not the machine.
+//! The file `builds` has a fixed size and is overwritten in place, so a write is cheap and works on a full disk. The
+//! file is not synced, because it only has to survive a crash of the process, not of the machine.
 
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
@@ -13,9 +13,10 @@ use super::parts::{Suspect, Versions};
 
 const FORMAT: u8 = 1;
 const FILE_BYTES: usize = 1_024;
-/// The entries have up to 50 bytes each.
+/// Maximum number of entries in the file. An entry takes up to 50 bytes.
 const ENTRIES_MAX: usize = 16;
-/// A single death may have another cause, such as an operator or another process.
+/// Number of crashes after which a build counts as failed. A single crash may have another cause, such as an operator
+/// or another process.
 const DEATHS_MAX: u8 = 2;
 
 pub(super) struct Journal {
@@ -33,7 +34,7 @@ struct Entry {
 }
 
 impl Journal {
-    /// Opens the journal, and counts a death for each build that the previous process did not finish.
+    /// Opens the journal, and counts a crash for each build that the previous process did not finish.
     pub(super) fn open(data: &Path) -> Self {
         let mut options = OpenOptions::new();
         let file =
@@ -70,7 +71,8 @@ impl Journal {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.suspects == suspects) {
             entry.running = entry.running.saturating_add(1);
         } else {
-            // After a restart, the same change may be built together with others.
+            // Inherit the crash count of overlapping entries, because after a restart the same change may be built
+            // together with other changes.
             let overlaps = |entry: &&Entry| entry.suspects.iter().any(|one| suspects.contains(one));
             let deaths = self.entries.iter().filter(overlaps).map(|entry| entry.deaths).max();
             let deaths = deaths.unwrap_or(0).min(DEATHS_MAX - 1);
@@ -90,13 +92,13 @@ impl Journal {
         self.save();
     }
 
-    /// Forgets single deaths of parts that are served now. The next write stores the result.
+    /// Clears the single crashes of parts that are now served successfully. The next write stores the result.
     pub(super) fn acquit(&mut self, served: &Versions) {
         let cleared = self.entries.iter_mut().filter(|entry| entry.deaths < DEATHS_MAX);
         cleared.filter(|entry| entry.is_in(served)).for_each(|entry| entry.deaths = 0);
     }
 
-    /// Empties the file for good.
+    /// Empties the file and stops writing to it.
     pub(super) fn close(&mut self) {
         if let Some(file) = self.file.take() {
             let _ = file.write_all_at(&[0; FILE_BYTES], 0);

@@ -36,31 +36,32 @@ use files::Header;
 use journal::Journal;
 use parts::{Suspect, Versions};
 
-/// After writing the state, the node rests this many times as long: each DNS update changes the state.
+/// Ratio of the pause after writing the state to the duration of the write. It limits the write load, because every DNS
+/// update changes the state.
 const REST_FACTOR: u32 = 100;
 const SHORTEST_REST: Duration = Duration::from_secs(1);
 
-/// A shared handle.
+/// A shared handle to the build journal and the last working state.
 #[derive(Clone)]
 pub(crate) struct Fallback(Arc<Shared>);
 
 struct Shared {
     data: PathBuf,
-    /// Deaths are only counted at the start, so this does not change.
+    /// Whether any build has failed. Crashes are only counted at startup, so this value never changes.
     has_failures: bool,
     journal: Mutex<Journal>,
     worked: Mutex<Worked>,
-    /// The versions in the file. The lock is held while the file is written.
+    /// The versions of the state in the file. The lock is held while the file is written.
     stored: Mutex<Versions>,
     changed: Notify,
     traffic_changed: Notify,
 }
 
-/// The last serving state that worked.
+/// The last state that was served successfully.
 #[derive(Clone)]
 struct Worked {
     header: Header,
-    /// `None` until this process has served a state, or has needed the stored one.
+    /// The state. `None` until this process has served a state or has loaded the stored state.
     state: Option<Arc<State>>,
 }
 
@@ -92,7 +93,7 @@ impl Fallback {
         }))
     }
 
-    /// Returns the state without the parts that have killed this node, whether they are active or about to be.
+    /// Returns the state without the active or pending parts that have crashed this node.
     pub(crate) fn filter(&self, committed: &Arc<State>) -> Arc<State> {
         let (active, next) = (self.failed_in(committed), self.failed_next(committed));
         if active.is_empty() && next.is_empty() {
@@ -124,7 +125,7 @@ impl Fallback {
         Arc::new(state)
     }
 
-    /// Returns the last state that worked. The first call blocks if the state has to be read from its file.
+    /// Returns the last working state. The first call blocks if the state has to be read from its file.
     fn worked_state(&self) -> Arc<State> {
         let mut worked = lock(&self.0.worked);
         let Worked { header, state } = &mut *worked;
@@ -181,7 +182,7 @@ impl Fallback {
         &self.failed_in(&next) & &waiting
     }
 
-    /// Records that the node begins to load or build `state`. It blocks.
+    /// Records that the node begins to load or build `state`. Blocks on file I/O.
     pub(crate) fn attempt(&self, state: &State) -> Attempt {
         let worked = lock(&self.0.worked).clone();
         let suspects = Versions::new(state).suspects(&worked.header.versions);
@@ -244,7 +245,7 @@ impl Fallback {
         }
     }
 
-    /// Writes the state after it has changed, for as long as the node runs.
+    /// Writes the state to its file after each change, until the node stops.
     pub(crate) async fn keep_in_file(self) {
         loop {
             self.0.changed.notified().await;
@@ -255,7 +256,8 @@ impl Fallback {
         }
     }
 
-    /// Writes the traffic state after it has changed. An observer needs this: it may die before [`Self::attempt`].
+    /// Writes the traffic state to its file after each change. An observer needs this, because it may crash before
+    /// [`Self::attempt`].
     pub(crate) async fn keep_traffic_in_file(self) {
         let mut written: Option<State> = None;
         loop {
@@ -264,7 +266,7 @@ impl Fallback {
             if written.as_ref().is_some_and(|written| has_same_traffic(written, &state)) {
                 continue;
             }
-            // A copy with the structure would keep an old configuration in memory.
+            // Remember only the traffic state. A full copy would keep an old configuration in memory.
             written = Some(with_structure_of(&state, &State::default()).state);
             let fallback = self.clone();
             let _ = aside(move || fallback.store_traffic(&state)).await;
@@ -279,7 +281,7 @@ impl Fallback {
         }
     }
 
-    /// Writes the state if `is_due` accepts the stored and the current versions. It blocks.
+    /// Writes the state if `is_due` returns true for the stored and the current versions. Blocks on file I/O.
     fn store(&self, is_due: impl Fn(&Versions, &Versions) -> bool) {
         let mut stored = lock(&self.0.stored);
         let Worked { header, state } = lock(&self.0.worked).clone();
@@ -290,7 +292,8 @@ impl Fallback {
         }
     }
 
-    /// Forgets all deaths, so that a node that is stopped in order tries again, perhaps with more memory.
+    /// Clears all crash counts at a clean shutdown, so that the next start tries the failed builds again, perhaps with
+    /// more memory.
     pub(crate) fn close(&self) {
         lock(&self.0.journal).close();
     }

@@ -1,4 +1,4 @@
-//! Identifies the parts of a structure that can kill a node, across restarts.
+//! Identifies, across restarts, the parts of the state whose build can crash a node.
 
 use gslb_api::ServingPart;
 use gslb_state::State;
@@ -13,7 +13,8 @@ const PARTS: [ServingPart; 5] = [
     ServingPart::Records,
 ];
 
-/// A hash of each part. The hash function may differ between releases, which at worst retries a failed build.
+/// A hash of each part of the state. The hash function may differ between releases, which at worst retries a failed
+/// build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Versions {
     configuration: u64,
@@ -23,11 +24,11 @@ pub(super) struct Versions {
     records: u64,
 }
 
-/// A part that was new when a build began.
+/// A part of the state that was new when a build began, and may therefore have caused a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Suspect {
     pub(super) part: ServingPart,
-    /// The part is tried again when this changes: see [`Versions::suspect`].
+    /// The part is tried again when this key changes. See [`Versions::suspect`].
     key: u64,
 }
 
@@ -43,7 +44,7 @@ impl Versions {
             configuration: hash([state.config_index]),
             keys: hash(keys),
             geoip: hash(state.places.active.files.iter().map(|file| file.sha256)),
-            // Tables of the same size cost the same.
+            // Hash only the size, because latency tables of the same size cost the same to build.
             latency: hash([(measured.networks, measured.extra.rows().len())]),
             records: hash(state.serials.iter()),
         }
@@ -63,8 +64,8 @@ impl Versions {
         self.get(part) != other.get(part)
     }
 
-    /// Latency tables and records change all the time, and retrying each version would kill the node again and again.
-    /// They are tried again with the next configuration.
+    /// Returns the suspect for `part`. Latency tables and records change constantly, and retrying each version would
+    /// crash the node repeatedly. They are therefore only tried again with the next configuration.
     fn suspect(&self, part: ServingPart) -> Suspect {
         let key = match part {
             ServingPart::Latency | ServingPart::Records => self.configuration,
@@ -77,7 +78,7 @@ impl Versions {
         self.suspect(suspect.part) == *suspect
     }
 
-    /// Lists the parts that differ from those that `worked`. Records are suspected only if nothing else differs.
+    /// Lists the parts that differ from `last_good`. Records are suspected only if nothing else differs.
     pub(super) fn suspects(&self, worked: &Self) -> Vec<Suspect> {
         let mut parts: Vec<_> =
             PARTS.into_iter().filter(|part| self.differs(worked, *part)).collect();

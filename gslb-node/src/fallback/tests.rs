@@ -38,7 +38,7 @@ fn serving(state: &Arc<State>) -> (tempfile::TempDir, Fallback) {
     (data, fallback)
 }
 
-/// Lets the process die while it builds `state`, and starts the next one.
+/// Simulates a crash during the build of `state`, and returns the fallback of the restarted process.
 fn die(fallback: &Fallback, state: &State) -> Fallback {
     std::mem::forget(fallback.attempt(state));
     Fallback::open(&fallback.0.data)

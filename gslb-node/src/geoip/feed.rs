@@ -1,5 +1,5 @@
-//! Place files between the nodes: what this node decides by is offered to those that follow it, and an
-//! observer may decide by what the node that feeds it offers.
+//! Distributes GeoIP files to observers. Each node offers the files that it uses to its downstream observers, and an
+//! observer can use the files of its upstream node.
 
 use gslb_consensus::follow::PlaceFileStore;
 use gslb_consensus::raft::Cluster;
@@ -12,16 +12,16 @@ use tokio::time::timeout;
 
 use super::files::PlaceReport;
 
-/// How long after files did not come whole they are asked for again.
+/// Initial delay before a failed download is retried.
 const AGAIN: Duration = Duration::from_secs(2);
-/// The same at most.
+/// Maximum delay before a failed download is retried.
 const SELDOM: Duration = Duration::from_secs(120);
 
-/// Offers the place data that is in use, with every change, for as long as the node lives.
+/// Offers the GeoIP files in use to observers after every change, until the node stops.
 pub(crate) async fn offer(shelf: Arc<PlaceFileStore>, mut reports: watch::Receiver<PlaceReport>) {
     loop {
         let report = reports.borrow_and_update().clone();
-        // Refused files lie where those that are in use lay: what was offered before stays.
+        // Rejected files have overwritten the files in use, so keep the previous offer.
         if report.refused.is_none() {
             let shelf = Arc::clone(&shelf);
             let offered =
@@ -40,10 +40,10 @@ pub(crate) async fn offer(shelf: Arc<PlaceFileStore>, mut reports: watch::Receiv
     }
 }
 
-/// Fetches the place files that the node offers which feeds this one, with every change.
+/// Downloads the GeoIP files that the upstream node offers, after every change.
 pub(crate) async fn fetch(cluster: Cluster, files: watch::Sender<Vec<PathBuf>>) {
     let Some(mut places) = cluster.fed_places() else { return };
-    // What was offered before this began counts, too.
+    // Also handle an offer that arrived before this task started.
     places.mark_changed();
     loop {
         if places.changed().await.is_err() {
@@ -51,11 +51,11 @@ pub(crate) async fn fetch(cluster: Cluster, files: watch::Sender<Vec<PathBuf>>) 
         }
         let mut pause = AGAIN;
         loop {
-            // What it offers comes before it is known to be one to follow.
+            // An offer can arrive before the upstream node is accepted as the replication source, so wait for that.
             cluster.is_fed().await;
             let offered = places.borrow_and_update().clone();
             if offered.edition.is_empty() {
-                // It has none yet, or none that is good.
+                // The upstream node has no valid GeoIP data yet.
                 break;
             }
             let (label, edition) = (offered.label, offered.edition);
@@ -67,7 +67,7 @@ pub(crate) async fn fetch(cluster: Cluster, files: watch::Sender<Vec<PathBuf>>) 
                 }
                 Err(why) => {
                     tracing::warn!(label, edition, why, "cannot download place data; retrying");
-                    // Unless it offers something else meanwhile.
+                    // Wait before the retry, unless a new offer arrives.
                     let _ = timeout(pause, places.changed()).await;
                     pause = (pause * 2).min(SELDOM);
                 }

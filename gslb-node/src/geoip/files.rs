@@ -1,4 +1,4 @@
-//! The place data: loaded at the start, loaded again when a file is replaced.
+//! Loads this node's own GeoIP files at startup, and reloads them when a file is replaced.
 
 use geo::PlaceTable;
 use std::path::PathBuf;
@@ -11,13 +11,13 @@ use crate::telemetry::Metrics;
 use crate::watched_files::WatchedFiles;
 use gslb_clock as clock;
 
-/// How often the files are looked at.
+/// Interval at which the files are checked for changes.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Keeps the place table in line with the files, and keeps the old one when they are no good.
+/// Keeps the GeoIP table in sync with the files. The old table stays in use if new files are invalid.
 pub(crate) struct PlaceFiles {
     files: WatchedFiles,
-    /// Where other files come from, if they do.
+    /// An optional source of paths that replace the watched files, such as an observer's downloads.
     source: Option<watch::Receiver<Vec<PathBuf>>>,
     pub(crate) tables: watch::Sender<PlaceTables>,
     pub(crate) reports: watch::Sender<PlaceReport>,
@@ -25,7 +25,7 @@ pub(crate) struct PlaceFiles {
 }
 
 impl PlaceFiles {
-    /// Knows which files there are, and no place yet: [`Self::load_first`] does the rest.
+    /// Creates the watcher with an empty table. [`Self::load_first`] loads the files.
     pub(crate) fn new(files: &[PathBuf], metrics: &Metrics) -> Self {
         let table = PlaceTable::empty();
         Self {
@@ -37,7 +37,7 @@ impl PlaceFiles {
         }
     }
 
-    /// Takes other files in the place of these whenever `source` has some.
+    /// Replaces the watched files with each new list of paths from `source`.
     pub(crate) fn with_source(mut self, source: watch::Receiver<Vec<PathBuf>>) -> Self {
         self.source = Some(source);
         self
@@ -45,8 +45,8 @@ impl PlaceFiles {
 
     /// Loads the files, or the built-in table if there are none.
     ///
-    /// Files that are missing or corrupt keep no node from starting: it answers by the default order of
-    /// each name and says so, until there is a good file.
+    /// Missing or corrupt files do not prevent the node from starting. Until there is a valid file, the node reports
+    /// the problem and answers with the default region order of each name.
     pub(crate) fn load_first(&mut self) {
         match read(&self.files.paths) {
             Ok(table) => self.use_from_now_on(table),
@@ -105,23 +105,23 @@ impl PlaceFiles {
     }
 }
 
-/// What has become of the files.
+/// The status of this node's GeoIP data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PlaceReport {
-    /// Which data is used; equal on all nodes that decide alike.
+    /// ID of the data in use. It is equal on all nodes that locate clients identically.
     pub(crate) edition: String,
     pub(crate) label: String,
-    /// When it was built, s since 1970; 0 if that is not known.
+    /// Build time of the data, in seconds since the Unix epoch. 0 if unknown.
     pub(crate) built_s: u64,
-    /// The files, in their order; none: the built-in table.
+    /// The loaded files, in order. Empty if the built-in table is used.
     pub(crate) files: Vec<PathBuf>,
-    /// Why what the files hold now was refused, while the data before is kept.
+    /// The reason why the current files were rejected, while the previous data stays in use.
     pub(crate) refused: Option<String>,
-    /// Which rollout it has loaded that is to come next.
+    /// Log index of the pending rollout, if this node has loaded its files.
     pub(crate) next: Option<u64>,
 }
 
-/// The table of the files, or the built-in one if there are none.
+/// Loads the table from `files`, or returns the built-in table if there are no files.
 fn read(files: &[PathBuf]) -> Result<PlaceTable, geo::LoadError> {
     if files.is_empty() { Ok(PlaceTable::builtin()) } else { PlaceTable::load(files) }
 }

@@ -38,7 +38,8 @@ impl Pending for Rollout {
         report.places.next == Some(self.index)
     }
 
-    /// The files are not in the log. If no member has loaded them, they may be lost.
+    /// The files are not in the Raft log and may be lost if no member has loaded them. Only a rollout without files can
+    /// be activated unbuilt.
     fn is_usable_unbuilt(&self) -> bool {
         self.files.is_empty()
     }

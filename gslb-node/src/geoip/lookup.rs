@@ -1,4 +1,4 @@
-//! Where an address is, and who would move with other place data.
+//! Looks up the location of an address, and previews which clients other GeoIP data would move.
 
 use super::Geoip;
 use super::routes::may_roll_out;
@@ -24,7 +24,7 @@ use tokio::io::AsyncWriteExt;
 
 const FAILED: &str = "cannot read the place data: see the node's log";
 
-/// `GET /v1/place-data/lookup`: the place of an address, as this node steers by it.
+/// Handles `GET /v1/place-data/lookup`. Returns the location that this node uses to steer an address.
 pub(crate) async fn lookup(
     geoip: Arc<Geoip>,
     Params(ask): Params<LookupParams>,
@@ -41,9 +41,10 @@ pub(crate) async fn lookup(
     Ok(Json(off_requests(FAILED, look).await?))
 }
 
-/// `POST /v1/place-data/diff`: which of this node's clients would move with the files in the body; keeps nothing.
+/// Handles `POST /v1/place-data/diff`. Returns which of this node's clients would move with the GeoIP files in the
+/// body. The files are not kept.
 ///
-/// The files come to the node because the addresses of its clients do not leave it.
+/// The files are sent to the node because client addresses never leave it.
 pub(crate) async fn diff(
     geoip: Arc<Geoip>,
     operator: Operator,
@@ -63,12 +64,12 @@ pub(crate) async fn diff(
     if body.size_hint().exact().is_some_and(|length| length != total) {
         return Err(wrong_length());
     }
-    // One comparison at a time takes disk space and memory.
+    // Run one comparison at a time, because each needs disk space and memory.
     let turn = geoip.context.queues.turn("place data diff".to_owned()).await;
     let folder = geoip.store.folder().map_err(disk_error)?;
     let reserved_bytes = geoip.context.cluster.status().space.wanted_bytes;
     if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(folder)) {
-        // A client that is still sending would get a closed connection instead of the refusal.
+        // Read the body first, or a client that is still sending would get a closed connection instead of the refusal.
         discard(body, total).await;
         return Err(refusal);
     }

@@ -1,4 +1,4 @@
-//! The GeoIP databases of this node: its own files, and those that are rolled out to all nodes.
+//! The GeoIP databases of this node: its own files, and the files that are rolled out to all nodes.
 //!
 //! ```text
 //! [place] in node.toml, or the feed of an observer -> files ----+
@@ -37,14 +37,14 @@ use tokio::time::Instant;
 pub(crate) struct Geoip {
     context: Arc<Context>,
     sampler: Sampler,
-    /// The files of place data for all nodes.
+    /// The GeoIP files that are rolled out to all nodes.
     pub(crate) store: PlaceStore,
     tables: watch::Receiver<PlaceTables>,
-    /// The place data with the operators' prefixes over it.
+    /// The GeoIP table in use, overlaid with the prefixes that operators have declared.
     served: watch::Receiver<Arc<PlaceTable>>,
     pub(crate) report: watch::Receiver<PlaceReport>,
     build_started: watch::Receiver<Option<Instant>>,
-    /// The log index of the active rollout, if this node lacked its files when one was uploaded; otherwise 0.
+    /// The log index of the active rollout, if this node lacked its files when a file was uploaded. Otherwise 0.
     rollout_in_repair: AtomicU64,
 }
 
@@ -87,13 +87,13 @@ impl Geoip {
         }
     }
 
-    /// Returns for how long a rollout has been building, or `None` if none is.
+    /// Returns how long the current rollout has been building, in ms. Returns `None` if no rollout is building.
     pub(crate) fn building_ms(&self) -> Option<u64> {
         let started = (*self.build_started.borrow())?;
         Some(started.elapsed().as_millis().try_into().unwrap_or(u64::MAX))
     }
 
-    /// Returns whether this node steers by other data than the GeoIP files of the active rollout.
+    /// Returns whether this node steers by data other than the GeoIP files of the active rollout.
     fn lacks_rollout(&self, state: &State) -> bool {
         let files = &state.places.active.files;
         let loaded = self.tables.borrow().rolled_out(files).map(|loaded| loaded.table.edition().id);

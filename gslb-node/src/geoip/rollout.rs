@@ -1,4 +1,5 @@
-//! Place data that is rolled out to all nodes: fetched from a member that has it, and loaded before it counts.
+//! Handles the GeoIP data that is rolled out to all nodes. The files are fetched from a member that has them, and
+//! loaded before they become active.
 
 use geo::PlaceTable;
 use gslb_consensus::follow::PlaceStore;
@@ -17,20 +18,20 @@ use super::tables::{PlaceTables, RolledOut};
 use crate::compiling::{Compiling, aside};
 use crate::fallback::Fallback;
 
-/// When it is tried again to fetch or load what could not be.
+/// Delay before a failed fetch or load is retried.
 const AGAIN: Duration = Duration::from_secs(2);
 
 pub(crate) struct PlaceRollout {
     cluster: Cluster,
     compiling: Compiling,
     fallback: Fallback,
-    /// The time since which files are being fetched, loaded or built.
+    /// Start time of the current fetch, load or build. `None` while idle.
     pub(super) build_started: watch::Sender<Option<Instant>>,
     pub(crate) store: PlaceStore,
     pub(super) tables: watch::Sender<PlaceTables>,
-    /// What became of the node's own files.
+    /// The status of the node's own GeoIP files.
     own: watch::Receiver<PlaceReport>,
-    /// The data that it answers by.
+    /// The status of the GeoIP data that the node steers by.
     pub(crate) reports: watch::Sender<PlaceReport>,
 }
 
@@ -54,7 +55,7 @@ impl PlaceRollout {
         }
     }
 
-    /// Follows the agreed state until the node ends.
+    /// Loads the rollouts in the replicated state as they change, until the node stops.
     pub(crate) async fn follow(mut self) {
         let mut states = self.cluster.watch();
         let mut told = None;
@@ -93,7 +94,7 @@ impl PlaceRollout {
         }
     }
 
-    /// Loads what is active and what comes next, and builds ahead what answers by the latter take.
+    /// Loads the files of the active and the pending rollout, and pre-builds the serving set for the pending rollout.
     async fn load(&self, state: &State) -> Result<(), String> {
         let places = &state.places;
         // Active files that no node has must not block the rollout that replaces them.
@@ -146,7 +147,8 @@ impl PlaceRollout {
         Ok(())
     }
 
-    /// Returns the files of the pending, the active and the previous rollout, and those that the node has fallen back to.
+    /// Returns the files of the pending, the active and the previous rollout, and any files that the node has fallen
+    /// back to.
     fn needed_files(&self) -> Vec<PlaceFile> {
         let committed = self.cluster.state();
         let served = self.fallback.filter(&committed);

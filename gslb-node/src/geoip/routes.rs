@@ -1,4 +1,4 @@
-//! Place data for all nodes: files that operators send, and how far a rollout is.
+//! API routes that upload GeoIP files for all nodes, and report the progress of a rollout.
 //!
 //! ```text
 //! PUT /v1/place-data/files/NAME   a file, kept by the node that is asked
@@ -35,10 +35,10 @@ use tokio::io::AsyncWriteExt;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-/// Where members fetch files from each other, by hash.
+/// Path at which members fetch GeoIP files from each other, by hash.
 pub(crate) const PEER_PATH: &str = "/v1/place-data/";
 
-/// `PUT /v1/place-data/files/{name}`: a place file, to be rolled out afterwards.
+/// Handles `PUT /v1/place-data/files/{name}`. Stores a GeoIP file for a later rollout.
 pub(crate) async fn upload(
     geoip: Arc<Geoip>,
     operator: Operator,
@@ -75,7 +75,7 @@ pub(crate) async fn upload(
         let path = written.path().to_owned();
         let no_place =
             |error: geo::LoadError| ApiError::bad_request(format!("{name} {}", error.fault));
-        // A file that is too large to check here is refused by the trial of its rollout, with its cost.
+        // A file that is too large to check here is refused later by the trial of its rollout, which reports the cost.
         let loaded = gslb_budget::run(limits, || PlaceTable::load(from_ref(&path)).map(drop));
         loaded.result.unwrap_or(Ok(())).map_err(no_place)?;
         store.take(&path, &name).map_err(ApiError::bad_request)
@@ -84,7 +84,7 @@ pub(crate) async fn upload(
     Ok(Json(line(&taken)))
 }
 
-/// Returns the reply to a rollout of the active files if their upload has supplied files that were missing.
+/// Returns the reply to a repeated rollout of the active files, if their upload has supplied files that were missing.
 ///
 /// Such a rollout changes no replicated state: the nodes keep trying to load the active files, and now succeed.
 pub(crate) fn repaired_rollout(
@@ -108,7 +108,8 @@ pub(crate) fn repaired_rollout(
     })
 }
 
-/// Files take disk or memory of a node: only who may roll them out may send them.
+/// Checks that the operator may roll out GeoIP files. Uploads need that permission, because they use a node's disk and
+/// memory.
 pub(crate) fn may_roll_out(geoip: &Geoip, operator: &Operator) -> Result<()> {
     let (files, reason) = (Vec::new(), String::new());
     let roll_out = Command::RollOutPlaces(RollOutPlaces { files, reason });
@@ -116,7 +117,7 @@ pub(crate) fn may_roll_out(geoip: &Geoip, operator: &Operator) -> Result<()> {
     Ok(geoip.context.cluster.state().may(&who.name, &who.grant, &roll_out.into())?)
 }
 
-/// `GET /v1/place-data`: the place data that all nodes use, and what is being rolled out.
+/// Handles `GET /v1/place-data`. Returns the GeoIP data that the nodes use, and the pending rollout.
 pub(crate) async fn place_data(
     reports: Arc<Reports>,
     Params(ask): Params<ReadParams>,
@@ -126,7 +127,7 @@ pub(crate) async fn place_data(
     let (state, read) = reports.context.read(ask.consistency).await?;
     let (members, observers) =
         known_nodes(&reports, &state, &reports.context.cluster.status()).await;
-    // A member counts as heard for some seconds after it stops, but its last report may predate a rollout.
+    // A member counts as reachable for a few seconds after it stops, but its last report may predate a rollout.
     let waited_ms = began.elapsed().as_millis();
     let silent = members
         .iter()
@@ -165,7 +166,7 @@ pub(crate) struct From {
     from: u64,
 }
 
-/// A piece of a file, for another member.
+/// Returns a piece of a GeoIP file to another member.
 pub(crate) async fn piece(
     geoip: Arc<Geoip>,
     Path(sha256): Path<String>,
@@ -196,7 +197,7 @@ pub(crate) fn piece_from_members(
 }
 
 impl Geoip {
-    /// Returns the paths of uploaded GeoIP files, after fetching those that were sent to another member.
+    /// Returns the paths of uploaded GeoIP files. Files that were uploaded to another member are fetched first.
     pub(crate) async fn geoip_paths(&self, files: &[PlaceFile]) -> Result<Vec<PathBuf>> {
         let ask = |hash, from| piece_from_members(&self.context.cluster, hash, from);
         let missing = |error| ApiError::not_found(format!("{error}; upload the file again"));

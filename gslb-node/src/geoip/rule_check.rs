@@ -1,4 +1,4 @@
-//! Subdivisions and cities that the rules of a configuration name, held against the place data of this node.
+//! Checks the subdivisions and cities in a configuration's geo rules against this node's GeoIP data.
 
 use crate::context::words::first_and_more;
 use geo::{Country, Place, PlaceTable, Selector};
@@ -6,7 +6,7 @@ use gslb_model::document::input::closest;
 use gslb_model::{Config, Filter, Geo};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the place data has of one country.
+/// The subdivisions and cities of one country in the GeoIP data.
 #[derive(Default)]
 struct Known<'t> {
     subdivisions: Names<'t>,
@@ -16,12 +16,12 @@ struct Known<'t> {
 /// Names by their lower-case form.
 type Names<'t> = BTreeMap<String, &'t str>;
 
-/// The number of notes that suggest a name. Each suggestion looks at all names of a country.
+/// Maximum number of notes that suggest a name. Each suggestion scans all names of a country.
 const SUGGESTIONS_MAX: usize = 50;
 
-/// A note for each rule that no client would match: its country has places of that kind, but none of that name.
+/// Returns a note for each rule that can match no client, because the GeoIP data lacks the rule's subdivision or city.
 ///
-/// Place data differs by node and edition, so that this is no reason to refuse a file.
+/// This is no reason to refuse a configuration, because GeoIP data differs between nodes and editions.
 pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String> {
     let filters = config.policies.values().flat_map(|p| p.filters.iter().map(move |f| (p, f)));
     let rules = filters.flat_map(|(policy, filter)| match filter {
@@ -106,7 +106,8 @@ fn declared_names(config: &Config) -> BTreeSet<String> {
     names.flatten().map(str::to_ascii_lowercase).collect()
 }
 
-/// Returns the name in a rule and the known names of its kind, if there are some and it is not among them.
+/// Returns the name in a rule and the known names of its kind. Returns `None` if the name is known, or if no names of
+/// that kind are known.
 fn missing<'k>(known: &'k Known<'_>, places: &'k Selector) -> Option<(&'k str, &'k Names<'k>)> {
     let (name, all) = match places {
         Selector::Subdivision(_, part) => (part.as_str(), &known.subdivisions),

@@ -10,7 +10,7 @@ use super::Geoip;
 use super::routes::PEER_PATH;
 use crate::fallback::Fallback;
 
-/// Time to download, load and compile the files. Afterwards the node answers with the data that it has.
+/// Time allowed to download, load and compile the files. After that the node answers with the data that it has.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -19,7 +19,7 @@ pub(crate) async fn wait_for_rollout(geoip: &Geoip, fallback: &Fallback) {
     let served = async {
         let mut compiled = geoip.served.clone();
         while geoip.lacks_rollout(&fallback.filter(&geoip.context.cluster.state())) {
-            // The state may also change to a rollout that is served already.
+            // Poll as well, because the state may change to a rollout that is already served.
             if let Ok(Err(_)) = timeout(POLL_INTERVAL, compiled.changed()).await {
                 return;
             }
@@ -49,14 +49,15 @@ async fn unavailable_file(geoip: &Geoip) -> String {
     }
 }
 
-/// Returns false if neither this node nor a reachable member has the file, as after the restore of a backup without it.
+/// Returns false if neither this node nor a reachable member has the file, for example after restoring a backup that
+/// lacks it.
 async fn may_be_available(geoip: &Geoip, file: &PlaceFile) -> bool {
     if geoip.store.contains(file) {
         return true;
     }
     let (cluster, state) = (&geoip.context.cluster, geoip.context.cluster.state());
     let status = cluster.status();
-    // The chunk at the end of a file is empty.
+    // Request the empty chunk at the end of the file, which only tests whether the file exists.
     let path = format!("{PEER_PATH}{}?from={}", hex(&file.sha256), file.bytes);
     let may_have = async |id: u64| match cluster.peer(id).get(&path).await {
         Ok((code, _)) => code != 404,

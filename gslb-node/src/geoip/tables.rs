@@ -1,4 +1,4 @@
-//! The place data that this node has loaded.
+//! The GeoIP tables that this node has loaded.
 
 use geo::PlaceTable;
 use gslb_state::State;
@@ -6,14 +6,14 @@ use gslb_state::feed::PlaceFile;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// That of its own files, and what is rolled out to all nodes: active, or to come next.
+/// The tables loaded from this node's own files and from the active and pending rollouts.
 #[derive(Clone, Debug)]
 pub(crate) struct PlaceTables {
     pub(crate) own: Arc<PlaceTable>,
     rolled_out: Vec<RolledOut>,
-    /// Loaded by the trial of a rollout, and not in use yet.
+    /// The table that the trial of a rollout has loaded. It is not in use yet.
     pub(crate) tried: Option<RolledOut>,
-    /// Whether rolled-out files could not be fetched or loaded at some time since the start.
+    /// Whether fetching or loading rolled-out files has failed at any time since startup.
     pub(crate) has_load_failed: bool,
 }
 
@@ -29,7 +29,8 @@ impl PlaceTables {
         Self { own: Arc::new(own), rolled_out: Vec::new(), tried: None, has_load_failed: false }
     }
 
-    /// What a state is answered by. As long as its data is not loaded, that is what was used before.
+    /// Returns the table for `state`. Until the files of its rollout are loaded, returns the table that was used
+    /// before.
     pub(crate) fn of(&self, state: &State) -> &Arc<PlaceTable> {
         let files = &state.places.active.files;
         match self.rolled_out(files).or(self.rolled_out.first()) {
@@ -42,7 +43,7 @@ impl PlaceTables {
         self.rolled_out.iter().find(|of| of.files == files)
     }
 
-    /// Whether these files are loaded; none: the node's own.
+    /// Returns whether `files` are loaded. An empty list means the node's own data, which is always loaded.
     pub(crate) fn has(&self, files: &[PlaceFile]) -> bool {
         files.is_empty() || self.rolled_out(files).is_some()
     }
@@ -52,7 +53,7 @@ impl PlaceTables {
         self.rolled_out.push(loaded);
     }
 
-    /// Forgets what is neither active nor to come next; tells whether there was such data.
+    /// Drops the rolled-out tables whose files `is_needed` rejects. Returns whether any table was dropped.
     pub(crate) fn keep(&mut self, is_needed: impl Fn(&[PlaceFile]) -> bool) -> bool {
         let before = self.rolled_out.len();
         self.rolled_out.retain(|of| is_needed(&of.files));

@@ -1,4 +1,4 @@
-//! What an operator should know of the nodes' place data.
+//! Warnings about GeoIP data that differs between nodes, was rejected, or is missing.
 
 use crate::context::reports::heard_reports;
 use gslb_api::{NodeReport, NodeStatus};
@@ -29,7 +29,7 @@ pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<String> {
         .collect()
 }
 
-/// Warns of nodes that steer by other data than the active rollout.
+/// Returns a warning for each node that steers by data other than the active rollout.
 pub(crate) fn missing_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
     let files = names(&state.places.active.files);
     let warning = |report: &NodeReport| {

@@ -69,7 +69,7 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
     out.gauges("endpoint_up", "Agreed health of an endpoint: 1 up, 0 down", endpoints)
 }
 
-/// Forgets what was counted of endpoints that are no longer probed.
+/// Removes the probe metrics of endpoints that this node no longer probes. Runs until the node stops.
 pub(crate) async fn forget_probes(
     metrics: Metrics,
     node: u64,
@@ -87,7 +87,7 @@ pub(crate) async fn forget_probes(
         let same = |state: &State| {
             Arc::ptr_eq(&state.config, &config) && ProbingNodes::of(state) == probing_nodes
         };
-        // A probe that was under way puts its endpoint back once.
+        // A probe that was in flight can recreate the metrics of its endpoint, so prune again after the probe timeout.
         let ended = Duration::from_millis(2 * TIMEOUT_MS_MAX);
         let soon = timeout(ended, states.wait_for(|state| !same(state))).await.is_ok();
         if !soon {

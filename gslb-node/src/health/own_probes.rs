@@ -1,4 +1,4 @@
-//! Which of the node's own verdicts count for its answers, while it cannot agree on them with the others.
+//! Decides which of this node's own probe verdicts affect its answers while it cannot commit them to the cluster.
 //!
 //! ```text
 //!  down by own probes --> waits --- not agreed in time ---> counts
@@ -8,8 +8,8 @@
 //!                 no new leader since: over <-+-> a new leader: counts on until the others had their time
 //! ```
 //!
-//! After an election the nodes report one after the other what they found meanwhile: an endpoint must not come back
-//! until the last of them is heard.
+//! After an election, the nodes report the failures that they found in the meantime one after another. A failed
+//! endpoint must not return to the answers before the last node has reported.
 
 use gslb_consensus::raft::{Cluster, Timers};
 use gslb_model::{EndpointId, RegionId};
@@ -26,43 +26,45 @@ use crate::config::WhenStale;
 use crate::probe::{Board, Network};
 use gslb_data_path::compile::OwnVerdicts;
 
-/// How long other nodes may need to find an endpoint down too, by the defaults of monitors.
+/// Time that the other nodes may need to detect the same endpoint failure, with the default monitor settings.
 const FIND: Duration = Duration::from_secs(20);
-/// How long they may need to report it once there is a leader.
+/// Time that the other nodes may need to report a failure once there is a leader.
 const REPORT: Duration = Duration::from_secs(5);
-/// How often it is looked whether this node still reaches anything, while its verdicts count.
+/// Interval at which this node checks its own connectivity while its own verdicts apply.
 const LOOK: Duration = Duration::from_secs(5);
-/// Endpoints of one region that are asked for that.
+/// Number of endpoints per region that the connectivity check probes.
 const ASKED: usize = 2;
 
-/// How long a report takes at most until the own state shows it: to the leader, from there to the others, and back.
+/// Returns the longest expected time until a health report appears in this node's state: to the leader, on to the other
+/// nodes, and back.
 fn patience(timers: Timers) -> Duration {
     timers.longest_round_trip() * 4 + Duration::from_millis(50)
 }
 
-/// What the parts of a node tell each other while it has no quorum.
+/// Channels that the tasks of a node share for operating without a quorum.
 #[derive(Clone, Default)]
 pub(crate) struct Alone {
-    /// Whether it has been without one for so long that all that its probes say may count.
+    /// Whether the node has had no quorum for so long that all of its own probe verdicts may apply.
     pub(crate) lost: watch::Sender<bool>,
-    /// What counts beside the agreed health.
+    /// This node's own verdicts that apply in addition to the committed health.
     pub(crate) counting: watch::Sender<OwnVerdicts>,
 }
 
-/// The node's own verdicts, and what tells whether they count.
+/// This node's own probe verdicts, and the inputs that decide whether they apply.
 pub(crate) struct OwnProbes {
     pub(crate) node: u64,
     pub(crate) board: Arc<Board>,
     pub(crate) states: watch::Receiver<Arc<State>>,
     pub(crate) term: Arc<dyn Fn() -> u64 + Send + Sync>,
     pub(crate) timers: Timers,
-    /// As in [`Alone`].
+    /// Whether the node has had no quorum for a long time. See [`QuorumLoss`].
     pub(crate) lost: watch::Receiver<bool>,
     pub(crate) network: Network,
 }
 
 impl OwnProbes {
-    /// Gives out the verdicts that count, until the board or the state is gone.
+    /// Publishes the verdicts that apply to this node's answers, until the verdict board or the state channel is
+    /// closed.
     pub(crate) async fn run(mut self, when: WhenStale, counting: watch::Sender<OwnVerdicts>) {
         let mut verdicts_changed = self.board.watch();
         let mut found = Findings::default();
@@ -92,7 +94,8 @@ impl OwnProbes {
         }
     }
 
-    /// The verdicts on the pools of which an endpoint is down and the others cannot be told, and when that may change.
+    /// Returns this node's verdicts for each pool with a failed endpoint that could not be committed, and the time of
+    /// the next evaluation.
     async fn not_agreed(&mut self, found: &mut Findings) -> (OwnVerdicts, Option<Instant>) {
         let (own, counting, next) = self.look(found);
         if counting.is_empty() {
@@ -103,13 +106,14 @@ impl OwnProbes {
         if !self.network.is_well(&state, &asked).await {
             return (OwnVerdicts::new(), Some(Instant::now() + LOOK));
         }
-        // The others may have been told meanwhile.
+        // Evaluate again, because the verdicts may have been committed during the connectivity check.
         let (own, counting, next) = self.look(found);
         let state = self.states.borrow();
         (of_pools(&state, &own, &counting), next)
     }
 
-    /// All verdicts, those of them that count against an endpoint, and when that may change.
+    /// Returns all of this node's verdicts, the endpoints whose down verdict applies, and the time of the next
+    /// evaluation.
     fn look(
         &mut self,
         found: &mut Findings,
@@ -129,18 +133,20 @@ impl OwnProbes {
     }
 }
 
-/// Gives out what the probes of the node say that an observer follows.
+/// On an observer, publishes the probe verdicts that the upstream node applies without a quorum.
 pub(crate) async fn follow(cluster: Cluster, counting: watch::Sender<OwnVerdicts>) {
     let (Some(mut fed), mut states) = (cluster.fed_probes(), cluster.watch()) else { return };
     while fed.changed().await.is_ok() {
         let (revision, verdicts) = fed.borrow_and_update().clone();
-        // What ends because it was agreed must not end before that is known here.
+        // A verdict is withdrawn once it is committed. Wait for that revision, or the failed endpoint would briefly
+        // return to the answers.
         let _ = states.wait_for(|state| state.revision() >= revision).await;
         counting.send_replace(verdicts);
     }
 }
 
-/// The verdicts on the pools that have one of these endpoints; of those that are down only these.
+/// Returns this node's verdicts for the pools that contain an endpoint in `down`. Down verdicts for other endpoints are
+/// omitted.
 fn of_pools(state: &State, own: &OwnVerdicts, down: &BTreeSet<EndpointId>) -> OwnVerdicts {
     let pools = state.config.pools.values();
     let pools = pools.filter(|pool| pool.endpoints.iter().any(|of| down.contains(&of.id)));
@@ -149,7 +155,7 @@ fn of_pools(state: &State, own: &OwnVerdicts, down: &BTreeSet<EndpointId>) -> Ow
     endpoints.filter_map(|of| Some((of.id.clone(), verdict(&of.id)?))).collect()
 }
 
-/// Some endpoints of each region that stay in the answers.
+/// Returns a few endpoints of each region that stay in the answers, as targets for the connectivity check.
 fn staying(state: &State, verdicts: &OwnVerdicts) -> BTreeSet<EndpointId> {
     let mut regions: BTreeMap<&RegionId, usize> = BTreeMap::new();
     let mut stay = BTreeSet::new();
@@ -166,26 +172,28 @@ fn staying(state: &State, verdicts: &OwnVerdicts) -> BTreeSet<EndpointId> {
     stay
 }
 
-/// Endpoints that are up by what was agreed, and down by the own probes.
+/// Endpoints that are up in the committed health, but down according to this node's probes.
 #[derive(Default)]
 struct Findings(BTreeMap<EndpointId, Finding>);
 
 struct Finding {
     since: Instant,
     term: u64,
-    /// When it was agreed that this node finds it down.
+    /// Time when this node's down vote was committed, or `None` before that.
     told: Option<Instant>,
 }
 
 impl Finding {
-    /// Until when it counts; none: for as long as it is not agreed.
+    /// Returns the time until which the down verdict applies. Returns `None` while the vote is not committed, since
+    /// there is no limit then.
     fn ends(&self) -> Option<Instant> {
         self.told.map(|told| (self.since + FIND).max(told + REPORT))
     }
 }
 
 impl Findings {
-    /// Takes in what is down now, and whether the others were told of it; gives what counts, and when that may change.
+    /// Updates the findings from `down`, which maps each failed endpoint to whether this node's vote is committed.
+    /// Returns the endpoints whose down verdict applies, and the time of the next evaluation.
     fn look(
         &mut self,
         down: &BTreeMap<EndpointId, bool>,
@@ -232,14 +240,15 @@ mod tests {
     fn what_the_others_cannot_be_told_counts_until_they_had_time_to_find_it_too() {
         let id: EndpointId = "e".parse().unwrap();
         let start = Instant::now();
-        /// At what time, ms; whether it is down, and if so whether the others know it; the term; whether it counts.
+        /// One step of a test case: the time in ms; `Some(is_committed)` if the endpoint is down; the Raft term; and
+        /// whether the verdict should apply.
         type Step = (u64, Option<bool>, u64, bool);
         let cases: [&[Step]; 5] = [
-            // Told in time, and an election later changes nothing.
+            // The vote is committed in time, and a later election changes nothing.
             &[(0, Some(false), 1, false), (149, Some(true), 1, false), (900, Some(true), 2, false)],
-            // The same leader was slow.
+            // The leader is slow to commit the vote, but there is no election.
             &[(0, Some(false), 1, false), (150, Some(false), 1, true), (151, Some(true), 1, false)],
-            // There was an election: the others need as long to find it.
+            // After an election, the verdict applies until the other nodes have had time to detect the failure.
             &[
                 (0, Some(false), 1, false),
                 (150, Some(false), 1, true),
@@ -248,14 +257,15 @@ mod tests {
                 (20_000, Some(true), 2, false),
                 (20_001, Some(true), 3, false),
             ],
-            // There was none for long: they found it, and are about to report it.
+            // After a long time without a leader, the other nodes have detected the failure and only need time to
+            // report it.
             &[
                 (0, Some(false), 1, false),
                 (60_000, Some(false), 1, true),
                 (60_001, Some(true), 2, true),
                 (65_001, Some(true), 2, false),
             ],
-            // It came back.
+            // The endpoint recovers.
             &[(0, Some(false), 1, false), (150, Some(false), 1, true), (151, None, 1, false)],
         ];
         for (number, steps) in cases.into_iter().enumerate() {
@@ -270,7 +280,8 @@ mod tests {
         }
     }
 
-    /// Pool `web` with `f` and `i`, in regions of their own, and pool `other` with `o`.
+    /// Traffic file with the pool `web`, whose endpoints `f` and `i` are in different regions, and the pool `other`
+    /// with the endpoint `o`.
     const DOCUMENT: &str = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[monitors]]\nid = \"m\"\n\
         kind = \"push\"\n[[pools]]\nid = \"web\"\nmonitor = \"m\"\nendpoints = [\n\
         { id = \"f\", region = \"fra\", address = \"192.0.2.1\" },\n\
@@ -278,7 +289,7 @@ mod tests {
         [[pools]]\nid = \"other\"\nmonitor = \"m\"\nendpoints = [\n\
         { id = \"o\", region = \"iad\", address = \"192.0.2.3\" },\n]\n";
 
-    /// A node whose probes find `f` down and all others up.
+    /// Test node whose probes find the endpoint `f` down and all other endpoints up.
     struct Node {
         states: watch::Sender<Arc<State>>,
         lost: watch::Sender<bool>,
@@ -318,7 +329,7 @@ mod tests {
             self.board.set(&id.parse().unwrap(), &monitor, up, "x");
         }
 
-        /// What counts once nothing moves any more for a second.
+        /// Waits one second, and returns the verdicts that apply, formatted like `f- i+`.
         async fn counts(&mut self) -> String {
             let _ = timeout(Duration::from_secs(1), pending::<()>()).await;
             let counting = self.counting.borrow_and_update();
@@ -327,7 +338,7 @@ mod tests {
             counting.iter().map(text).collect::<Vec<_>>().join(" ")
         }
 
-        /// The nodes agree on what this one says of `f`.
+        /// Commits this node's down vote for the endpoint `f`.
         fn agree(&self) {
             self.states.send_modify(|state| {
                 let health = &mut Arc::make_mut(&mut Arc::make_mut(state).health);
@@ -344,7 +355,7 @@ mod tests {
         assert_eq!(node.counts().await, "f- i+");
         node.agree();
         assert_eq!(node.counts().await, "");
-        // Nobody is there to say what the others find.
+        // Without a quorum the other nodes cannot vote, so the node's own verdict applies again.
         node.lost.send_replace(true);
         assert_eq!(node.counts().await, "f- i+");
         node.find("f", true);

@@ -9,10 +9,12 @@ use tokio::time::timeout;
 use crate::probe::{Hears, Sink};
 use crate::telemetry::Metrics;
 
-/// A report, or a question, that is not answered within is given up; the next one says what then differs.
+/// Timeout for a health report or a reachability check. A report that times out is dropped, because the next report
+/// carries all remaining differences.
 const WITHIN: Duration = Duration::from_secs(2);
 
-/// Proposes what the probes say under one origin: its numbers make each apply once.
+/// Returns a sink that proposes this node's health reports. The reports share one client ID, and their sequence numbers
+/// make each report apply only once.
 pub fn sink(cluster: &Cluster, metrics: &Metrics) -> Sink {
     let node = cluster.status().node_id;
     let client = Origin::new(format!("node {node}")).client;

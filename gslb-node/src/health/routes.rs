@@ -1,4 +1,4 @@
-//! Probe measurements, health transitions, frozen verdicts and heartbeats.
+//! API handlers for probe measurements, health transitions, frozen verdicts and the heartbeats of push monitors.
 
 use super::Probes;
 use crate::context::peers::ASK_WITHIN;
@@ -13,7 +13,7 @@ use gslb_state::{HealthTransition, Role, State as Agreed};
 use std::sync::Arc;
 use tokio::time::timeout;
 
-/// `GET /v1/turns`: health transitions with their reasons, newest first.
+/// `GET /v1/turns`: lists the health transitions with their reasons, newest first.
 pub(crate) async fn transitions(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -36,7 +36,7 @@ pub(crate) async fn transitions(
     }))
 }
 
-/// `POST /v1/pulses/{endpoint}`: the heartbeat of an endpoint (`push`), to any node.
+/// `POST /v1/pulses/{endpoint}`: records a heartbeat of an endpoint that has a `push` monitor. Any node accepts it.
 pub(crate) async fn heartbeat(
     probes: Arc<Probes>,
     operator: Operator,
@@ -65,7 +65,7 @@ pub(crate) async fn heartbeat(
     Ok(Json(PulseReply { heard_by }))
 }
 
-/// Tells another node of a heartbeat; its number if it took it down.
+/// Forwards an endpoint's heartbeat to another node. Returns the ID of that node if it recorded the heartbeat.
 async fn tell(context: &Context, node: u64, endpoint: &EndpointId) -> Option<u64> {
     if context.heartbeats.is_silent(node) {
         return None;
@@ -75,7 +75,7 @@ async fn tell(context: &Context, node: u64, endpoint: &EndpointId) -> Option<u64
     matches!(told, Ok(Ok((200, _)))).then_some(node)
 }
 
-/// What the probes of every node measured, of those that answer.
+/// Returns the probe measurements of all reachable nodes.
 pub(crate) async fn measured(probes: &Probes) -> Vec<ProbeLine> {
     let mut all = probes.lines();
     let others = probes

@@ -1,4 +1,5 @@
-//! Endpoints whose probes lack the secret headers of their monitor, which may be why a check fails.
+//! Warnings and notes about endpoints that are probed without their monitor's secret headers, which can make their
+//! health checks fail.
 
 use crate::context::words::first_and_more;
 use gslb_model::{EndpointId, MonitorId};
@@ -17,7 +18,7 @@ pub(crate) fn withheld_warnings(state: &State) -> Vec<String> {
     withheld(state, None).into_iter().map(told).collect()
 }
 
-/// What a new configuration changes about it, if somebody with these rights applies it.
+/// Returns notes on the endpoints that lose or gain secret headers if a caller with `grant` applies a configuration.
 pub(crate) fn withheld_notes(now: &State, put: &PutConfig, grant: &Grant) -> Vec<String> {
     let next = now.put_by(put, grant);
     let lost = withheld(&next, Some(now)).into_iter().map(|(monitor, endpoints)| {
@@ -37,7 +38,8 @@ pub(crate) fn withheld_notes(now: &State, put: &PutConfig, grant: &Grant) -> Vec
     lost.chain(sent).collect()
 }
 
-/// The endpoints without secrets by monitor; without those that lack them in `other`, too.
+/// Groups the endpoints whose secret headers are withheld by monitor. Omits an endpoint if its headers are also
+/// withheld in `other`.
 fn withheld<'s>(
     state: &'s State,
     other: Option<&State>,

@@ -7,18 +7,20 @@ use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::{ProbePause, State, State as Agreed};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A probing node that differs for less is told by `gslbctl health` only.
+/// Time for which a probing node must disagree before a warning appears, in ms. Shorter disagreements appear only in
+/// `gslbctl health`.
 const LONG_MS: u64 = 600_000;
 
 #[derive(Default)]
 struct Dissent<'s> {
     endpoints: Vec<&'s EndpointId>,
     pools: BTreeSet<&'s PoolId>,
-    /// Since when the first of them, agreed ms since 1970, and what its last probe said.
+    /// Start of the oldest disagreement, in ms of cluster time since the Unix epoch, and the reason given in that vote.
     first: Option<(u64, &'s str)>,
 }
 
-/// One line for each probing node that has differed for more than ten minutes, and by that keeps TTLs short.
+/// Returns a warning for each probing node that has disagreed with the committed health for more than ten minutes,
+/// which keeps TTLs short.
 pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let mut by_node: BTreeMap<(u64, bool), Dissent<'_>> = BTreeMap::new();
     let pools = state.config.pools.values();
@@ -55,7 +57,7 @@ pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
     told.collect()
 }
 
-/// Nodes that run and whose verdicts do not count all the same.
+/// Returns warnings for nodes that are reachable but whose probe verdicts are ignored.
 pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
     if state.config.pools.values().all(|pool| pool.monitor.is_none()) {
         return Vec::new();
@@ -113,7 +115,8 @@ mod tests {
 
     const MINUTE: u64 = 60_000;
 
-    /// Nodes 1 and 2 call both endpoints of a pool up, and node 3 down: one since minute 5, the other 6.
+    /// Builds a state in which nodes 1 and 2 vote both endpoints of a pool up, and node 3 votes them down since minutes
+    /// 5 and 6.
     fn disputed() -> State {
         let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
         let probed = format!("{probed}[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n");

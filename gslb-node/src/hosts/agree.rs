@@ -1,16 +1,18 @@
-//! Which addresses of a host name all nodes use, by what each of them found.
+//! Merges the lookup results of all nodes into the addresses that the whole cluster uses for a host name.
 
 use super::found::Found;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// Most addresses of a name: content networks have thousands, and no answer holds so many.
+/// Maximum number of addresses per host name. CDNs have thousands, far more than fit into an answer.
 const MOST: usize = 32;
 
-/// The addresses that count from now on, where `found` is what nodes told, of so many `members`; none: nothing is known yet.
+/// Returns the addresses to use for a host name, or `None` if none are known yet. `found` holds the lookup results that
+/// nodes reported, and `members` is the cluster size.
 ///
-/// An address joins once two nodes have it, and leaves once none has had it for minutes. If most members say that there is no
-/// such name, it has none: the old addresses may be somebody else's.
+/// An address is added once two nodes resolve it, and removed once no node has seen it for several minutes. If a
+/// majority of the members gets NXDOMAIN, the list becomes empty, because the old addresses may now belong to someone
+/// else.
 pub(crate) fn agreed(
     before: Option<&Vec<IpAddr>>,
     found: &[&Found],
@@ -32,7 +34,7 @@ pub(crate) fn agreed(
     stay.extend(join);
     stay.truncate(MOST);
     stay.sort_unstable();
-    // Who finds nothing at all has no working resolver.
+    // An empty result means that no node has a working resolver, so keep the previous addresses.
     if stay.is_empty() { before.cloned() } else { Some(stay) }
 }
 
@@ -59,12 +61,12 @@ mod tests {
             (None, &[("::1", "")][..], 1, Some("::1")),
             (None, &[("::1", "")], 3, None),
             (None, &[("::1", ""), ("::1 ::2", "")], 3, Some("::1")),
-            // One resolver is broken, or answers something else.
+            // One resolver is broken, and another returns a different address.
             (Some("::1"), &[("::1", ""), ("", ""), ("::9", "")], 3, Some("::1")),
-            // All changed at once: the old ones stay for a while.
+            // All addresses changed at once. The old addresses stay for a while.
             (Some("::1"), &[("::2", "::1"), ("::2", "::1"), ("::2", "")], 3, Some("::1 ::2")),
             (Some("::1 ::2"), &[("::2", ""), ("::2", ""), ("::2", "")], 3, Some("::2")),
-            // Nobody gets an answer.
+            // No node gets an answer.
             (Some("::1"), &[("", ""), ("", "")], 3, Some("::1")),
             (Some("::1"), &[("-", "::1"), ("-", "::1"), ("::1", "")], 3, Some("")),
             (Some("::1"), &[("-", "::1"), ("::1", "")], 3, Some("::1")),

@@ -1,4 +1,4 @@
-//! What this node finds behind host names.
+//! This node's lookup results for the host names of endpoints.
 
 use gslb_model::DnsName;
 use gslb_state::Hosts;
@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long an address counts after answers stopped naming it: many names rotate through theirs.
+/// How long an address is kept after it disappears from answers. Many host names rotate through their addresses.
 const KEPT: Duration = Duration::from_secs(300);
 
 #[derive(Default)]
@@ -18,21 +18,22 @@ pub struct HostNames(Mutex<BTreeMap<DnsName, Seen>>);
 
 #[derive(Default)]
 struct Seen {
-    /// Since when answers lack each address; none: the newest has it.
+    /// Each known address, with the time since which it has been missing from answers. `None` if the latest answer
+    /// contained it.
     addresses: BTreeMap<IpAddr, Option<Instant>>,
     is_gone: bool,
-    /// Since when there is no answer, and what went wrong last.
+    /// The time since which lookups have been failing, and the latest error.
     failing: Option<(Instant, String)>,
 }
 
-/// What a node found behind a name.
+/// One node's lookup result for a host name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
-    /// The newest answer was that there is no such name.
+    /// Whether the latest answer was NXDOMAIN.
     pub is_gone: bool,
-    /// What the newest answer with addresses held.
+    /// The addresses in the latest answer that contained any.
     pub now: BTreeSet<IpAddr>,
-    /// What else answers of the last minutes held.
+    /// Other addresses that answers contained in the last few minutes.
     pub lately: BTreeSet<IpAddr>,
 }
 
@@ -41,7 +42,8 @@ impl HostNames {
         self.0.lock().ignore_poison()
     }
 
-    /// Begins with what is agreed, so that a node which has just started takes no address away, and forgets other names.
+    /// Sets the names to track and drops all others. A new name starts with its committed addresses, so that a freshly
+    /// started node does not cause their removal.
     pub(super) fn begin(&self, names: &BTreeSet<DnsName>, agreed: &Hosts) {
         let mut all = self.lock();
         all.retain(|name, _| names.contains(name));
@@ -54,7 +56,7 @@ impl HostNames {
         }
     }
 
-    /// Notes an answer; none: there is no such name.
+    /// Records the answer to a lookup. `None` means NXDOMAIN.
     pub(super) fn note(&self, name: &DnsName, answer: Option<BTreeSet<IpAddr>>) {
         let mut all = self.lock();
         let Some(seen) = all.get_mut(name) else { return };
@@ -67,7 +69,7 @@ impl HostNames {
         seen.addresses.extend(answer.into_iter().map(|address| (address, None)));
     }
 
-    /// Notes that there was no answer: what was found before stays.
+    /// Records a failed lookup. The previously resolved addresses are kept.
     pub(super) fn fail(&self, name: &DnsName, why: String) {
         if let Some(seen) = self.lock().get_mut(name) {
             let since = seen.failing.as_ref().map_or_else(Instant::now, |(since, _)| *since);
@@ -75,7 +77,7 @@ impl HostNames {
         }
     }
 
-    /// The names without an answer: for how long, and why.
+    /// Returns the names whose lookups are failing, each with the duration of the failure and the latest error.
     pub(crate) fn failing(&self) -> Vec<(DnsName, Duration, String)> {
         let of = |(name, seen): (&DnsName, &Seen)| {
             let (since, why) = seen.failing.clone()?;

@@ -1,4 +1,4 @@
-//! Agrees on the addresses behind host names, by what the nodes find.
+//! The leader task that collects the nodes' lookup results and commits the addresses of host names.
 
 use super::peers::found_hosts;
 use super::{Found, HostNames, agreed, foreign_names};

@@ -1,4 +1,4 @@
-//! Looks host names up again and again, each by its TTL.
+//! Resolves host names repeatedly, each when its TTL expires.
 
 use super::found::HostNames;
 use crate::config::DnsServer;
@@ -20,15 +20,15 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
-/// However short or long a TTL is, a name is looked up again between these.
+/// Lower and upper bound on the time between two lookups of a name, regardless of its TTL.
 const SOONEST: Duration = Duration::from_secs(5);
 const LATEST: Duration = Duration::from_secs(300);
-/// Most lookups at a time.
+/// Maximum number of concurrent lookups.
 const AT_ONCE: usize = 64;
-/// How often the system is asked anew which resolvers it has.
+/// Interval at which the system's resolver configuration is reloaded.
 const SETTINGS: Duration = Duration::from_secs(60);
 
-/// The names of others whose addresses a configuration needs.
+/// Returns the external host names that must be resolved for a configuration.
 pub(crate) fn foreign_names(config: &Config) -> BTreeSet<DnsName> {
     let foreign = |host: &DnsName| match config.host_name(host) {
         HostName::Foreign(name) => Some(name),
@@ -37,7 +37,7 @@ pub(crate) fn foreign_names(config: &Config) -> BTreeSet<DnsName> {
     config.looked_up().into_iter().filter_map(|(_, _, host)| foreign(&host)).collect()
 }
 
-/// Looks up what the configuration needs, for as long as the node lives.
+/// Keeps resolving the host names that the current configuration needs, until the node stops.
 pub async fn follow(
     found: Arc<HostNames>,
     mut states: watch::Receiver<Arc<State>>,
@@ -95,7 +95,7 @@ async fn look_up(
                 host_names.note(&name, None);
                 SOONEST
             }
-            // What was found before stays.
+            // The previously resolved addresses are kept.
             Err(error) => {
                 host_names.fail(&name, in_words(&error));
                 SOONEST
@@ -121,7 +121,7 @@ fn in_words(error: &NetError) -> String {
 
 struct Resolver {
     servers: Vec<DnsServer>,
-    /// With the moment at which it was made.
+    /// The cached resolver and the time at which it was created.
     current: Mutex<Option<(Instant, TokioResolver)>>,
 }
 
@@ -160,7 +160,7 @@ impl Resolver {
         };
         let options = builder.options_mut();
         options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        // Each name is looked up once by TTL anyway.
+        // No cache is needed, because each name is only looked up when its TTL expires.
         options.cache_size = 0;
         builder.build()
     }

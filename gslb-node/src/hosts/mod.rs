@@ -1,10 +1,11 @@
-//! The addresses behind host names of endpoints.
+//! Resolves the host names of endpoints to addresses.
 //!
 //! ```text
 //! resolver --(by its TTL)--> Found, on each node --(asked by the leader)--> agreed addresses --> answers, probes
 //! ```
 //!
-//! No query ever waits for a lookup. What one resolver says, or fails to say, changes nothing alone.
+//! A DNS query never waits for a lookup. A wrong or missing answer from one node's resolver does not change the
+//! addresses.
 
 mod agree;
 mod found;

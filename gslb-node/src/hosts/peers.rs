@@ -1,4 +1,4 @@
-//! What the nodes find behind host names; the leader asks every node for it.
+//! The exchange of lookup results between nodes. The leader requests the results from every node.
 
 use super::{Found, HostNames};
 use crate::context::Context;
@@ -12,7 +12,7 @@ pub(crate) fn told_hosts(own: &HostNames) -> Vec<u8> {
     postcard::to_stdvec(&own.found()).unwrap_or_default()
 }
 
-/// What each node that answers has found, this one included.
+/// Returns the lookup results of this node and of every other node that responds.
 pub(crate) async fn found_hosts(
     context: &Context,
     own: &HostNames,

@@ -1,4 +1,4 @@
-//! Host names of endpoints that cannot be looked up.
+//! Warnings about endpoint host names that cannot be resolved.
 
 use super::HostNames;
 use gslb_model::DnsName;
@@ -6,7 +6,7 @@ use gslb_model::looked_up::HostName;
 use gslb_state::State;
 use std::time::Duration;
 
-/// How long the last addresses of a name are used without a word.
+/// How long the last known addresses of a failing name are used before a warning is shown.
 const SOON: Duration = Duration::from_secs(300);
 
 pub(crate) fn lookup_warnings(host_names: &HostNames, state: &State) -> Vec<String> {

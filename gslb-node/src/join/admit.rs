@@ -1,4 +1,4 @@
-//! From a token to an identity folder.
+//! Exchanges a join token for a node identity, and writes the identity directory.
 
 use super::error::JoinError;
 use super::request_join::request_join;
@@ -13,11 +13,11 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
-/// Where a node's files are to be.
+/// The destination of a joining node's files.
 pub enum Place {
-    /// As a `node.toml` says that is there.
+    /// An existing `node.toml`, which names the identity directory.
     File(PathBuf),
-    /// All in one folder, which gets a `node.toml` if it has none.
+    /// One directory for all files. A `node.toml` is created in it if there is none.
     Folder(PathBuf),
 }
 
@@ -38,14 +38,16 @@ impl Place {
     }
 }
 
-/// Has the cluster of a token take this node in, unless it is in already; gives its `node.toml`.
+/// Joins the cluster that issued the token, unless the node has already joined. Returns the path of its `node.toml`.
 ///
 /// # Errors
-/// What keeps it out, and what to do; what was written until then serves the next time.
+/// Returns the reason why the node cannot join, with a remedy. Files written before the error are reused by the next
+/// attempt.
 pub async fn join(address: &str, token: &Path, place: &Place) -> Result<PathBuf, JoinError> {
     let folder = place.identity()?;
     if folder.join("identity.toml").exists() {
-        // In already; the token may be gone. That it is of this cluster is looked at if it is there.
+        // The node has already joined, so the token file may be gone. If it still exists, check that it matches this
+        // node and cluster.
         let identity = Identity::load(&folder)?;
         if let Ok(token) = TokenFile::load(token) {
             check_same(&token, &identity.cluster_uuid, &identity.name)?;
@@ -64,7 +66,8 @@ pub async fn join(address: &str, token: &Path, place: &Place) -> Result<PathBuf,
             raft: &reply.raft,
             api: &reply.api,
             dns_port: DNS_PORT,
-            // As in most clouds, where the network translates the address that others know.
+            // Listen on all addresses if the advertised address is not local, as in most clouds, where it is translated
+            // by NAT.
             listen: config::is_elsewhere(&reply.api).then_some(Ipv4Addr::UNSPECIFIED.into()),
         });
         write_new(&place.file(), &text)
@@ -74,7 +77,7 @@ pub async fn join(address: &str, token: &Path, place: &Place) -> Result<PathBuf,
     Ok(place.file())
 }
 
-/// Writes the identity; the file that completes it comes last.
+/// Writes the identity files. `identity.toml`, which marks the identity as complete, is written last.
 fn settle(folder: &Path, reply: JoinReply) -> Result<(), JoinError> {
     let key = ClusterKey::from_hex(&reply.cluster_key);
     let key =

@@ -1,4 +1,4 @@
-//! Why a node could not join.
+//! Errors that prevent a node from joining a cluster.
 
 use gslb_identity::IdentityError;
 use gslb_model::Faults;
@@ -7,7 +7,7 @@ use std::fmt;
 #[derive(Debug)]
 pub enum JoinError {
     Config(Faults),
-    /// The token file is wrong, or is of another cluster or node.
+    /// The token file is invalid, or was issued for another cluster or node.
     Token(String),
     Identity(IdentityError),
     File(String),
@@ -16,7 +16,7 @@ pub enum JoinError {
 }
 
 impl JoinError {
-    /// 1: try again later; 2: what was given is wrong.
+    /// Returns the exit code: 1 if a later retry may succeed, 2 if the input is wrong.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Config(_) | Self::Token(_) | Self::Identity(_) => 2,

@@ -1,4 +1,4 @@
-//! `gslb-node --join`: a node comes into a cluster by a token.
+//! `gslb-node --join`: joins a node to a cluster with a token.
 //!
 //! ```text
 //!  token file (cluster, authority, secret) --+
@@ -7,9 +7,9 @@
 //!  identity folder: cluster.key, node.toml, ca.pem, node.pem, identity.toml (last) <--+
 //! ```
 //!
-//! [`TokenFile`](gslb_identity::TokenFile) is what `gslbctl node invite` writes; [`join`] does the rest. The token is sent to
-//! nobody but a server that the cluster's authority signed. Cut off at any moment it is run again: the
-//! same key gets the same number, and a folder that is complete is left as it is.
+//! `gslbctl node invite` writes a [`TokenFile`](gslb_identity::TokenFile), and [`join`] does the rest. The token is
+//! only sent to a server whose certificate the cluster's CA signed. An interrupted join can safely be repeated: the
+//! same key gets the same node ID, and a complete identity directory is left unchanged.
 
 mod admit;
 mod error;

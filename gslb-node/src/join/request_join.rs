@@ -1,4 +1,4 @@
-//! The request of a node that has only its token.
+//! Sends the join request of a node that has only a token and no certificate yet.
 
 use super::error::JoinError;
 use gslb_api::{ErrorBody, JoinReply, JoinRequest, released_text};
@@ -10,19 +10,19 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use std::time::Duration;
 
-/// A node that does not take a connection within this is passed over.
+/// The connection timeout. A node that does not accept a connection within this time is skipped.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
-/// The cluster itself tries for ten seconds.
+/// The timeout for the whole request. It must exceed the 10 s for which the cluster retries internally.
 const WITHIN: Duration = Duration::from_secs(30);
 
 enum Said {
     In(Box<JoinReply>),
-    /// It cannot now, or was not reached: another one may.
+    /// This node is unreachable or cannot admit nodes right now. Another node may succeed.
     NotHere(String),
     No(String),
 }
 
-/// Asks the nodes at these addresses, one after the other, until one lets this one in.
+/// Sends the join request to each of `addresses` in turn, until a node admits or refuses this node.
 pub(super) async fn request_join(
     token: &TokenFile,
     addresses: &[String],
@@ -41,7 +41,7 @@ pub(super) async fn request_join(
     Err(JoinError::Unreachable(why.join("; ")))
 }
 
-/// A client that speaks with servers only that the cluster's authority signed.
+/// Builds an HTTP client that only trusts servers with a certificate from the cluster's CA.
 fn client(token: &TokenFile) -> Result<Client, JoinError> {
     let broken = |what: &dyn std::fmt::Display| JoinError::Token(format!("authority: {what}"));
     let mut roots = RootCertStore::empty();
@@ -90,7 +90,7 @@ async fn ask_one(client: &Client, address: &str, ask: &JoinRequest) -> Said {
     if status == StatusCode::OK {
         return match serde_json::from_slice(&body) {
             Ok(reply) => Said::In(Box::new(reply)),
-            // The text of what it said would show the cluster key.
+            // Do not include the response body in the error, because it may contain the cluster key.
             Err(_) => Said::NotHere("cannot read its answer: does it run a newer version?".into()),
         };
     }
@@ -98,7 +98,7 @@ async fn ask_one(client: &Client, address: &str, ask: &JoinRequest) -> Said {
     let lacks_route = error.as_ref().is_some_and(released_text::is_unknown_path);
     let what = error.map_or_else(|| format!("it answered {status}"), |error| error.message);
     match status {
-        // A node that is behind, cannot sign, or is of a version without this door.
+        // Try another node if this one lags behind, cannot sign certificates, or runs a version without the join route.
         StatusCode::NOT_FOUND if lacks_route => Said::NotHere(what),
         StatusCode::SERVICE_UNAVAILABLE
         | StatusCode::GATEWAY_TIMEOUT

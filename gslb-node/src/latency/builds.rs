@@ -11,7 +11,7 @@ use crate::compiling::{Compiling, aside};
 use crate::fallback::Fallback;
 use crate::geoip::tables::PlaceTables;
 
-/// The progress of this node with pending latency tables. Clones share it.
+/// This node's progress in building pending latency tables. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct BuildProgress(Arc<Mutex<Progress>>);
 
@@ -23,17 +23,18 @@ struct Progress {
 }
 
 impl BuildProgress {
-    /// Returns for how long the pending table of `state` has been building, or `None` if it is built.
+    /// Returns how long the pending table of `state` has been building, in ms. Returns `None` if no table needs
+    /// building.
     pub(crate) fn building_ms(&self, state: &State) -> Option<u64> {
         let progress = self.lock();
         let elapsed_ms =
             |since: Instant| since.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
-        // The task may not have seen the table yet.
+        // The build task may not have seen the pending table yet.
         let is_due = progress.unbuilt_table(state).is_some();
         progress.latency_since.map(elapsed_ms).or(is_due.then_some(0))
     }
 
-    /// Builds the serving set for each pending latency table, until the node ends.
+    /// Builds the serving set for each pending latency table, until the node stops.
     pub(crate) async fn build_latency_tables(
         self,
         compiling: Compiling,
@@ -50,14 +51,15 @@ impl BuildProgress {
             let Some(table) = state.latency.next.clone() else { continue };
             let mut next = State::clone(&fallback.filter(&state));
             if next.latency.next.is_none() {
-                // Such a table has killed this node. The others need not wait for it.
+                // A latency table has crashed this node before. Report this table as built, so that the other nodes do
+                // not wait.
                 self.lock().latency_built = Arc::downgrade(&table);
                 continue;
             }
             Arc::make_mut(&mut next.latency).measured = Arc::clone(&table);
             let (compiling, places) = (compiling.clone(), Arc::clone(tables.borrow().of(&next)));
             self.lock().latency_since = Some(Instant::now());
-            // A failed build counts as finished: waiting would not change the result.
+            // A failed build counts as finished, because waiting would not change the result.
             let fallback = fallback.clone();
             let build = move || fallback.attempting(&next, || compiling.try_next(&next, &places));
             if let Err(error) = aside(build).await.flatten() {
@@ -95,7 +97,7 @@ mod tests {
         assert_eq!(progress.building_ms(&State::default()), None);
         assert_eq!(progress.building_ms(&first), Some(0));
 
-        // Without senders the task ends once it has nothing left to build.
+        // With the senders dropped, the task returns once it has nothing left to build.
         let (_, states) = watch::channel(Arc::clone(&first));
         let (_, tables) = watch::channel(PlaceTables::new(geo::PlaceTable::empty()));
         let compiling = Compiling::new(0);

@@ -1,4 +1,4 @@
-//! Makes the table of measured round trips that all nodes answer by, of what load balancers reported to any of them.
+//! The leader task that builds the cluster's latency table from the RTTs that load balancers have reported to any node.
 
 use super::LatencyTables;
 use super::rtt::hour;
@@ -18,20 +18,20 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
-/// How often a table may replace another one, ms.
+/// Minimum interval between latency tables, in ms.
 const EVERY_MS: u64 = 600_000;
-/// How often it looks whether there is a first one.
+/// Interval between checks of whether a table is due.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// The rows that a member of an older release is assumed to build in a second.
+/// Number of rows per second that a member of an older release is assumed to build.
 const UNREPORTED_ROWS_PER_S: u64 = 10_000;
 
 /// A table that is replicated but not active yet.
 pub(crate) struct PendingTable {
     pub(crate) table: Arc<Measured>,
-    /// A revision that has this table. Reports from earlier revisions may be about another table.
+    /// A revision that contains this table. Reports from earlier revisions may refer to another table.
     pub(crate) seen_at: Revision,
-    /// The time allowed to members of older releases, which build the table but do not report that.
+    /// The build time allowed to members of older releases, which build the table but do not report their progress.
     pub(crate) unreported_build_time: Duration,
 }
 
@@ -60,7 +60,7 @@ struct NewestTable(Arc<Measured>);
 impl NewestTable {
     /// Records the newest table, and returns whether a rollback has replaced the previous one.
     ///
-    /// `held` does not show a rollback that was resumed between two polls.
+    /// Checking `held` is not enough, because a rollback can be made and resumed between two polls.
     fn was_rolled_back(&mut self, latency: &Latency) -> bool {
         let newest = latency.next.as_ref().unwrap_or(&latency.measured);
         let previous = std::mem::replace(&mut self.0, Arc::clone(newest));
@@ -77,7 +77,7 @@ pub(crate) async fn follow(tables: &LatencyTables, reports: &Reports, admission:
         let latency = &state.latency;
         is_due |= newest.was_rolled_back(latency);
         if state.generation < Generation::FOURTEENTH || latency.held.is_some() {
-            // Once an operator lets new tables come, one is due.
+            // Build a new table as soon as updates are allowed again.
             is_due = true;
             continue;
         }

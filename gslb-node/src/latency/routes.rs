@@ -1,4 +1,4 @@
-//! Accepts and shows the round trips that load balancers measured.
+//! API routes that accept and show the RTTs that load balancers have measured.
 
 use super::LatencyTables;
 use super::rtt::hour;
@@ -12,10 +12,10 @@ use gslb_model::latency::{Detour, Measured, Sample, least_tenths};
 use gslb_state::Role;
 use std::sync::Arc;
 
-/// Most networks of one report.
+/// Maximum number of networks in one report.
 const NETWORKS_MAX: usize = 1_000;
 
-/// `POST /v1/latency/reports`: round trips that a load balancer measured, to any node.
+/// Handles `POST /v1/latency/reports`. Stores the RTTs that a load balancer has measured. Any node accepts reports.
 pub(crate) async fn report(
     tables: Arc<LatencyTables>,
     operator: Operator,
@@ -47,7 +47,7 @@ pub(crate) async fn report(
             return Err(ApiError::bad_request(format!("{ms} is not within 0 to 6000 ms")));
         }
         let tenths = (ms * 10.0).round() as u16;
-        // It counts, too: a region of which much is impossible is not believed in the rest either.
+        // Store impossibly low RTTs too: if a region reports many of them, its other samples are distrusted as well.
         let (place, _) = places.place_of(clients.address());
         if u32::from(tenths) >= least_tenths(place, region) {
             taken.taken += 1;
@@ -61,7 +61,8 @@ pub(crate) async fn report(
     Ok(Json(taken))
 }
 
-/// `GET /v1/latency`: what load balancers measured, and where another region than the nearest is faster.
+/// Handles `GET /v1/latency`. Returns a summary of the measurements, including where the fastest region is not the
+/// nearest.
 pub(crate) async fn latency(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -94,7 +95,7 @@ pub(crate) fn told(measured: &Measured) -> MeasuredLatency {
         reporting: measured.reporting.iter().map(ToString::to_string).collect(),
         doubted: measured.doubted.iter().map(ToString::to_string).collect(),
         networks: measured.networks,
-        // No part at all is summed up to a negative 0.
+        // The sum of an empty list of floats is -0.0, so clamp it.
         detour_percent: all.max(0.0) / 10.0,
         gain_ms: if all > 0.0 { (gain / all).round() / 10.0 } else { 0.0 },
         detours: measured.detours.iter().map(line).collect(),

@@ -1,6 +1,7 @@
-//! The round trips that load balancers reported to this node; the leader asks every node for them.
+//! Stores the RTTs that load balancers have reported to this node. The leader fetches them from every node.
 //!
-//! They are in memory only: who reports sends what goes on, and the agreed table outlives a restart.
+//! The samples are only kept in memory, because reporters keep sending fresh samples and the replicated table survives
+//! a restart.
 
 use super::LatencyTables;
 use futures::future::join_all;
@@ -11,21 +12,21 @@ use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
 use std::sync::Mutex;
 
-/// Where members tell each other what was reported to them.
+/// Path at which a member serves its RTT samples to other members.
 pub(crate) const PEER_PATH: &str = "/v1/round-trips";
-/// Most networks of all reporters that a node keeps: some 100 bytes each.
+/// Maximum number of samples that a node keeps for all reporters. A sample takes about 100 bytes.
 const MOST: usize = 200_000;
-/// How long a measurement counts, hours.
+/// How long a sample is used, in hours.
 const COUNTS_H: u32 = 24;
 
-/// Who measured what: the name of the load balancer, the network and the region.
+/// Identifies a sample by the name of the load balancer, the client network and the region.
 type Key = (String, Prefix, RegionId);
 
 #[derive(Default)]
 pub(crate) struct RoundTrips(Mutex<HashMap<Key, Sample>>);
 
 impl RoundTrips {
-    /// Takes in what a load balancer measured; beyond the most only of networks that are known.
+    /// Stores the samples of a load balancer. Once the store is full, only existing samples are updated.
     pub(crate) fn add(&self, reporter: &str, samples: Vec<Sample>) {
         let mut known = self.0.lock().ignore_poison();
         for sample in samples {
@@ -36,7 +37,7 @@ impl RoundTrips {
         }
     }
 
-    /// What was reported within the last day.
+    /// Drops samples that are older than a day, and returns the remaining samples with their reporters.
     fn told(&self, hour: u32) -> Vec<(String, Sample)> {
         let mut known = self.0.lock().ignore_poison();
         known.retain(|_, sample| sample.hour + COUNTS_H > hour);
@@ -44,7 +45,8 @@ impl RoundTrips {
     }
 }
 
-/// What all nodes were told, where a reporter's newest word counts: it may have gone from one node to another.
+/// Keeps the newest sample for each reporter, network and region. Duplicates occur when a reporter switches to another
+/// node.
 fn newest(told: impl Iterator<Item = (String, Sample)>) -> Vec<Sample> {
     let mut all: HashMap<Key, Sample> = HashMap::new();
     for (reporter, sample) in told {
@@ -62,7 +64,7 @@ impl LatencyTables {
         postcard::to_stdvec(&self.samples.told(hour())).unwrap_or_default()
     }
 
-    /// What load balancers reported to the nodes that answer.
+    /// Collects the RTT samples of all reachable members.
     pub(crate) async fn all_round_trips(&self) -> Vec<Sample> {
         let theirs = self.context.others().into_iter().map(|id| {
             let peer = self.context.cluster.peer(id);
@@ -76,7 +78,7 @@ impl LatencyTables {
     }
 }
 
-/// Hours since 1970.
+/// Returns the number of hours since the Unix epoch.
 pub(crate) fn hour() -> u32 {
     u32::try_from(gslb_clock::unix_ms() / 3_600_000).unwrap_or(u32::MAX)
 }

@@ -14,10 +14,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How often a node looks whether it leads.
+/// Interval at which a node checks whether it is the leader.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Does the leader's duties while this node leads, for as long as it lives. What they remember goes with the office.
+/// Runs the leader's tasks whenever this node is the leader. The tasks and their local state are dropped when
+/// leadership ends.
 pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>) {
     let Features {
         context, admission, capacity, dnssec, host_names, latency, serving, zones, ..

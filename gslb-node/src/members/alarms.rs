@@ -1,4 +1,4 @@
-//! What an operator should know of the members of the cluster, and what to do.
+//! Alarms about the members of the cluster, each with advice for the operator.
 
 use super::Members;
 use super::upgrade::generations;
@@ -8,8 +8,8 @@ use gslb_state::{Generation, Revision};
 use std::collections::BTreeSet;
 
 impl Members<'_> {
-    /// What is wrong with the members, or on its way, the most pressing first. The agreed state is at `at`, and
-    /// written in the format of `generation`.
+    /// Returns the alarms about current and imminent problems of the members, the most urgent first. `revision` and
+    /// `generation` are the revision and the format generation of the replicated state.
     pub(crate) fn alarms(&self, at: Revision, generation: Generation) -> Vec<String> {
         let mut alarms: Vec<String> = self.quorum().into_iter().collect();
         alarms.extend(self.silence());
@@ -46,7 +46,7 @@ impl Members<'_> {
         })
     }
 
-    /// What operators asked of nodes, until it is over.
+    /// Returns an alarm for each node that is drained or is waiting to be replaced.
     fn node_roles(&self) -> Vec<String> {
         let mut told = Vec::new();
         for status in self.nodes {
@@ -82,7 +82,7 @@ pub(crate) mod tests {
 
     const AT: Revision = Revision { history: 1, index: 40 };
 
-    /// A cluster of voters as node 1 sees it, all well.
+    /// Test fixture: a cluster of voters as node 1 sees it, initially healthy.
     struct Seen {
         nodes: Vec<NodeStatus>,
         raft: RaftStatus,
@@ -118,7 +118,7 @@ pub(crate) mod tests {
             self.nodes[id - 1].report.as_mut().unwrap()
         }
 
-        /// Node `by` gets no answer from node `id`.
+        /// Makes the requests from node `from` to node `id` fail.
         fn misses(mut self, by: usize, id: usize, missed: Miss) -> Self {
             let way = Way { missed: Some(missed), ..Way::default() };
             self.report(by).ways.insert(id as u64, way);
@@ -129,7 +129,7 @@ pub(crate) mod tests {
             self
         }
 
-        /// Nobody gets an answer from node `id`.
+        /// Makes node `id` unreachable from all other nodes.
         fn lost(mut self, id: usize, missed: Miss) -> Self {
             for by in (1..=self.nodes.len()).filter(|by| *by != id) {
                 self = self.misses(by, id, missed);
@@ -170,7 +170,7 @@ pub(crate) mod tests {
         NodeStatus { node, heard: true, heard_ms_ago: Some(0), report: Some(report) }
     }
 
-    /// One line for each text, of which `...` stands for what is left out.
+    /// Asserts that there is one alarm for each expected text. In an expected text, `...` matches any omitted part.
     #[track_caller]
     fn assert_told(seen: &Seen, wanted: &[&str]) {
         let told = seen.told();
@@ -263,7 +263,7 @@ pub(crate) mod tests {
 
     #[test]
     fn a_way_that_is_cut_is_told_as_such_and_not_as_a_dead_node() {
-        // Node 1, which is asked, does not hear node 2; node 3 does.
+        // Node 1, which handles the request, cannot reach node 2, but node 3 can.
         let seen = Seen::new(3).misses(1, 2, Miss::Silence);
         assert_told(
             &seen,
@@ -272,7 +272,7 @@ pub(crate) mod tests {
                 "node n1 cannot reach n2 (192.0.2.2:8054), although other nodes can ... firewalls",
             ],
         );
-        // Between two others, one way only.
+        // The link between two other nodes is broken in one direction only.
         let seen = Seen::new(3).misses(2, 3, Miss::Silence);
         assert_told(&seen, &["node n2 cannot reach n3 ... between the two"]);
     }

@@ -1,4 +1,4 @@
-//! The metrics of Raft, the feed and the format generation.
+//! Metrics of Raft, replication to observers, and the format generation.
 
 use crate::telemetry::{Exposition, by};
 use gslb_consensus::raft::{Cluster, Role};

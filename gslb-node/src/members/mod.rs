@@ -43,7 +43,7 @@ impl Members<'_> {
         heard_reports(self.nodes)
     }
 
-    /// The voters that are not heard or do not vote, and the number of all.
+    /// Returns the voters that are unreachable or unable to vote, and the total number of voters.
     pub(crate) fn lost_voters(&self) -> (Vec<u64>, usize) {
         let voters: Vec<u64> = self.raft.members.iter().filter(|m| m.voter).map(|m| m.id).collect();
         let stopped = |report: &NodeReport| report.is_stranger || report.role == NodeRole::Stopped;

@@ -4,10 +4,10 @@ use crate::serving::warnings::has_failed_build;
 use gslb_api::{NodeStatus, SpaceLevel};
 use gslb_state::{Generation, Revision};
 
-/// For how long it is worth a look that an observer asked for the whole state anew, ms.
+/// How long the warning is shown after an observer had to fetch the whole state again, in ms.
 const RESYNC_RECENT_MS: u64 = 10 * 60 * 1_000;
 
-/// What an operator should look at; the agreed state is at `at`.
+/// Returns the warnings about observers. `revision` is the revision of the replicated state.
 pub(crate) fn warnings(observers: &[NodeStatus], at: Revision) -> Vec<String> {
     let mut warnings = Vec::new();
     for status in observers {

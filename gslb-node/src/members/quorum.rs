@@ -1,16 +1,17 @@
-//! Whether changes are accepted, and how many voters more may be lost.
+//! Alarms about the quorum: whether changes are accepted, and how many more voters may fail.
 
 use super::Members;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use gslb_state::Revision;
 
-/// What a node says first that was removed: it hears nothing any more, and all else that it says is old.
+/// First alarm of a node that was removed from the cluster. The node receives no more updates, so the rest of its
+/// status is outdated.
 pub(crate) const REMOVED: &str = "this node was removed from the cluster, so this status \
                                               is outdated: use another node (`servers` in ctl.toml), \
                                               and stop this one. To join again it needs empty folders";
 
 impl Members<'_> {
-    /// Why no change is accepted, or how near to that the cluster is.
+    /// Returns an alarm if the cluster has no quorum, or if some voters are lost and the quorum is at risk.
     pub(crate) fn quorum(&self) -> Option<String> {
         let meanwhile = if self.has_state() {
             format!("changes are refused; {}", self.when_stale.in_words())
@@ -33,7 +34,7 @@ impl Members<'_> {
         }
     }
 
-    /// Whether the asked node has anything to answer by: one that never joined has not.
+    /// Returns whether this node has any data from which to answer DNS queries. A node that never joined has no data.
     fn has_state(&self) -> bool {
         let asked = self.reports().find(|report| report.id == self.raft.node_id);
         self.raft.applied_index > 0
@@ -64,7 +65,8 @@ impl Members<'_> {
 
     fn margin(&self, lost: &[u64], of: usize) -> String {
         if of - lost.len() < of / 2 + 1 {
-            // Raft has not given up yet, or hears more than this node's own calls do.
+            // Raft has not detected the loss of the quorum yet, or it reaches more voters than this node's heartbeats
+            // do.
             return format!("changes may be refused. {}", self.way_out(lost, of));
         }
         let spare = (of.saturating_sub(1) / 2).saturating_sub(lost.len());

@@ -1,4 +1,4 @@
-//! What a node says is wrong with itself, and what to do.
+//! Alarms for problems that nodes report about themselves, each with advice for the operator.
 
 use super::Members;
 use crate::context::words::span_words;
@@ -8,7 +8,8 @@ use gslb_state::Revision;
 use std::collections::BTreeMap;
 
 impl Members<'_> {
-    /// What the nodes say is wrong with themselves; the agreed state is at `at`.
+    /// Returns alarms for the problems that the nodes report about themselves. `revision` is the revision of the
+    /// replicated state.
     pub(crate) fn ailments(&self, at: Revision) -> Vec<String> {
         let of_each = self.reports().flat_map(|report| ailments(report, at));
         of_each.chain(self.versions()).collect()
@@ -50,7 +51,7 @@ fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
         ));
     }
     match &report.halted {
-        // Of a full disk the line above says all.
+        // The disk space alarm above already covers a full disk.
         Some(_) if report.space.level == SpaceLevel::Full => {}
         Some(why) if report.role == NodeRole::Stopped => told.push(format!(
             "node {name} gets no updates, but still answers DNS queries: {why}. It retries at least \
@@ -97,7 +98,7 @@ fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
     told
 }
 
-/// Reports a node that does not serve the revision `at`, unless another warning gives the reason.
+/// Returns an alarm for a node that does not serve `revision`, unless another warning gives the reason.
 fn behind(report: &NodeReport, at: Revision) -> Option<String> {
     let is_explained = report.halted.is_some() || report.is_stranger || has_failed_build(report);
     let NodeReport { name, served, .. } = report;

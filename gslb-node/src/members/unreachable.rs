@@ -1,4 +1,4 @@
-//! Nodes that cannot reach each other or have slow links, and what to do.
+//! Alarms for nodes that cannot reach each other or have slow links, each with advice for the operator.
 //!
 //! ```text
 //!  not heard by the asked node:  added, never joined --> start it
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 impl Members<'_> {
-    /// Which nodes do not hear each other, and why as far as that can be told.
+    /// Returns alarms for nodes that cannot reach each other, with the likely cause.
     pub(crate) fn silence(&self) -> Vec<String> {
         let mut told: Vec<String> = self.nodes.iter().filter_map(|n| self.missing(n)).collect();
         told.extend(self.cut_ways());
@@ -58,7 +58,7 @@ impl Members<'_> {
         Some(format!("node {name} {since}: {why}"))
     }
 
-    /// Ways that carry nothing although both ends are alive.
+    /// Returns an alarm for each link that is down although the nodes at both ends are running.
     fn cut_ways(&self) -> Vec<String> {
         let mut told = Vec::new();
         for report in self.reports() {
@@ -109,7 +109,7 @@ impl Members<'_> {
         ))
     }
 
-    /// Whether a node that is heard hears this one, if the asked one does not.
+    /// Returns whether any reachable node reports that it reaches node `id`.
     fn is_heard_by_another(&self, id: u64) -> bool {
         self.reports().any(|report| report.ways.get(&id).is_some_and(|way| way.heard))
     }

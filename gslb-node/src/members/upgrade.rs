@@ -1,9 +1,10 @@
-//! What an upgrade still lacks.
+//! Alarms about an unfinished upgrade.
 
 use gslb_api::{MemberKind, NodeStatus};
 use gslb_state::Generation;
 
-/// Who keeps what is new from being written, and who cannot follow what is written.
+/// Returns an alarm that names the members that block an upgrade of the format generation. Otherwise returns an alarm
+/// for each member that is too old to read the current generation.
 pub(crate) fn generations(nodes: &[NodeStatus], at: Generation) -> Vec<String> {
     let members = || nodes.iter().filter(|status| status.node.member != MemberKind::Added);
     let reads = |status: &NodeStatus| {

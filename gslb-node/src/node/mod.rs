@@ -1,4 +1,4 @@
-//! One running node: which parts it has, in which order they start, and how they end.
+//! Starts and stops the components of a node in the right order.
 //!
 //! ```text
 //! identity -> sockets -> place data -> cluster -> serving -> DNS (once there is state)

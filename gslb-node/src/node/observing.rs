@@ -1,4 +1,4 @@
-//! What an observer reports to its upstream node.
+//! Sends an observer's status reports to its upstream node.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use tokio::time::sleep;
 use crate::anycast::OwnHealth;
 use crate::context::reports::{EVERY, Reports};
 
-/// How long what comes together is gathered.
+/// Pause after each report, so that closely spaced changes are sent together.
 const GATHER: Duration = Duration::from_millis(20);
 
-/// Reports what this node serves, and what those behind it said, as soon as that changes.
+/// Sends the status of this observer and of its downstream observers, periodically and after every change.
 pub(super) async fn report(reports: Arc<Reports>, mut anycast: Option<watch::Receiver<OwnHealth>>) {
     let cluster = &reports.context.cluster;
     let (mut served, mut behind) =
@@ -38,7 +38,7 @@ pub(super) async fn report(reports: Arc<Reports>, mut anycast: Option<watch::Rec
     }
 }
 
-/// Waits until the node answers at the anycast addresses, or no longer does.
+/// Waits until the node starts or stops answering at the anycast addresses.
 async fn changed(anycast: &mut Option<watch::Receiver<OwnHealth>>) {
     let is_over = match anycast {
         Some(own) => own.changed().await.is_err(),

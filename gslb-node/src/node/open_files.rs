@@ -1,11 +1,12 @@
-//! How many files and sockets the node may have open: probes that get none would call endpoints down.
+//! Raises the limit on open files. A probe that cannot open a socket would report its endpoint as down.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// What probes, TCP clients and the cluster can need at once.
+/// Number of file descriptors that probes, TCP clients and the cluster may need at the same time.
 const ENOUGH: u64 = 16_384;
 
-/// Raises the limit of this process as far as it may, for a shell gives 1,024 only; warns if that is little.
+/// Raises the soft limit of this process to the hard limit, because shells usually allow only 1,024 files. Warns if the
+/// limit is still low.
 pub(super) fn allow() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum

@@ -1,4 +1,4 @@
-//! What a node opens before its parts start: its identity, the data folder, the place data.
+//! Opens the identity, the data directory and the GeoIP data before the node's components start.
 
 use super::open_files;
 use super::sockets::Sockets;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
-/// Starts the log, reads the identity, sees that the data folder can be written, and opens the sockets.
+/// Starts logging, loads the identity, checks that the data directory is writable, and opens the sockets.
 pub(super) fn prepare(
     config: NodeConfig,
 ) -> Result<(Arc<NodeConfig>, Arc<Identity>, Sockets), StartError> {
@@ -30,7 +30,7 @@ pub(super) fn prepare(
     Ok((Arc::new(config), Arc::new(identity), sockets))
 }
 
-/// Reads the identity and holds the file's name against it.
+/// Loads the identity, and checks that the configured name and role match it.
 fn identity(config: &NodeConfig) -> Result<Identity, StartError> {
     let identity = Identity::load(&config.identity).map_err(StartError::Identity)?;
     match &config.name {
@@ -52,14 +52,15 @@ fn identity(config: &NodeConfig) -> Result<Identity, StartError> {
     }
 }
 
-/// A number that nobody outside knows.
+/// Returns a random seed that clients cannot predict.
 pub(super) fn seed() -> Result<u64, StartError> {
     let mut bytes = [0; 8];
     random(&mut bytes).map_err(|error| StartError::System(error.to_string()))?;
     Ok(u64::from_le_bytes(bytes))
 }
 
-/// The place files: the file's own, or those that come by the feed, which the sender given here tells.
+/// Returns the watcher of the node's GeoIP files, which are configured or downloaded from the feed. Also returns the
+/// sender for the paths of new downloads.
 pub(super) fn place_files(
     config: &NodeConfig,
     metrics: &Metrics,
@@ -78,7 +79,7 @@ pub(super) fn place_files(
     }
 }
 
-/// What the cluster's part of the node is told.
+/// Builds the configuration of the node's Raft and replication layer.
 pub(super) fn cluster_config(
     config: &NodeConfig,
     identity: &Arc<Identity>,
@@ -108,9 +109,8 @@ pub(super) fn cluster_config(
     }
 }
 
-/// Opens the data folder and the audit trail in it and starts Raft, and reads the place data
-/// meanwhile: each is read whole, off the threads of this runtime, and a node that is not up answers
-/// nobody.
+/// Opens the data directory and its audit trail, starts Raft, and loads the GeoIP data. Raft and the GeoIP data load
+/// concurrently on the blocking pool, because both read whole files and the node cannot answer until they finish.
 pub(super) async fn open_all(
     config: ClusterConfig,
     listener: std::net::TcpListener,
@@ -124,7 +124,7 @@ pub(super) async fn open_all(
     });
     let started = spawn_blocking(move || Cluster::start(config, listener)).await.map_err(broken)?;
     let cluster = started.map_err(StartError::Cluster)?;
-    // Once the data folder is this process's own.
+    // Open the audit trail only after Raft has locked the data directory.
     let trail = Trail::open(&audit).map_err(|error| StartError::Folder(audit, error))?;
     Ok((cluster, loading.await.map_err(broken)?, trail))
 }

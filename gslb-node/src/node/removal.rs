@@ -1,7 +1,9 @@
-//! A node that was removed from the cluster and is started again: what it has is old, so it answers no DNS queries.
+//! Stops a node that was removed from the cluster and then restarted from answering DNS queries, because its state is
+//! outdated.
 //!
-//! One that runs while it is removed goes on with what it has until it is stopped, for the zone may still name it.
-//! One that reaches no other node may not know yet: it is like any that is cut off.
+//! A node that is removed while it runs keeps answering from its last state until it is stopped, because zones may
+//! still list it as a name server. A node that reaches no other node may not detect its removal, and behaves like any
+//! node that is cut off.
 
 use std::mem::replace;
 use std::sync::Arc;
@@ -13,11 +15,11 @@ use crate::context::Context;
 
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Tells whether this node was removed before it was started, as soon as that is known.
+/// Sets `removed` as soon as it is known that this node was removed before it started.
 pub(super) async fn follow(context: Arc<Context>, removed: watch::Sender<bool>) {
     let (mut was_member, mut is_told) = (false, false);
     loop {
-        // Whoever has heard of a quorum since the start has what was agreed then.
+        // Contact with a quorum since startup means that this node was still a member, with current state.
         was_member |= context.cluster.status().quorum_age_ms.is_some();
         let is_removed = context.was_removed();
         let is_out = is_removed && !was_member;

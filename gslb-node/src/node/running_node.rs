@@ -1,4 +1,4 @@
-//! All parts of a running node.
+//! Starts, runs and stops the tasks of a node.
 
 use bytes::Bytes;
 use gslb_consensus::follow::PlaceFileStore;
@@ -45,7 +45,7 @@ use gslb_data_path::answer::Staleness;
 use gslb_listener::Queues;
 use tokio::time::Instant;
 
-/// A quorum that was heard of so long ago, ms, is there.
+/// Maximum age of the last contact with a quorum for the state to count as fresh, in ms.
 const SHORT_MS: u64 = 1_000;
 
 pub struct RunningNode {
@@ -53,21 +53,21 @@ pub struct RunningNode {
     features: Arc<Features>,
     control: Control,
     stop: watch::Sender<bool>,
-    /// Place data, rebuilding, probes, reports: they may be cut off at any time.
+    /// Background tasks that may be aborted at any time, such as GeoIP loading, builds, probes and reports.
     tasks: JoinSet<()>,
-    /// The API's listeners: they end by themselves, once what they have begun is answered.
+    /// The API listeners. At shutdown they exit by themselves after answering the requests in progress.
     listeners: JoinSet<()>,
-    /// Ends once there is something to answer by.
+    /// A task that finishes once the node has a state to serve.
     ready: JoinSet<()>,
     /// Whether the node was removed from the cluster before it was started.
     removed: watch::Sender<bool>,
 }
 
 impl RunningNode {
-    /// Starts the log, and every part but DNS, which opens once there is something to answer by.
+    /// Starts logging and every component except the DNS listeners, which open once there is a state to serve.
     ///
     /// # Errors
-    /// What keeps the node from starting, in one sentence.
+    /// Returns the reason why the node cannot start.
     pub async fn start(config: NodeConfig) -> Result<Self, StartError> {
         let (config, identity, sockets) = prepare(config)?;
         let of_dns = config.dns.tls.as_ref().map(DnsCertificate::load).transpose();
@@ -124,7 +124,7 @@ impl RunningNode {
         Ok(node)
     }
 
-    /// The parts, before anything runs.
+    /// Creates the node without starting any task.
     fn idle(config: Arc<NodeConfig>, features: Arc<Features>) -> Self {
         Self {
             config,
@@ -146,10 +146,10 @@ impl RunningNode {
         &self.features.context.identity
     }
 
-    /// Runs until SIGINT, SIGTERM or, if asked for, the end of standard input; then ends every part.
+    /// Runs until SIGINT, SIGTERM or, if `with_stdin` is set, the end of standard input. Then stops every component.
     ///
     /// # Errors
-    /// DNS cannot be opened once there is something to answer.
+    /// Fails if the signal handlers cannot be installed, or the DNS listeners cannot be opened.
     pub async fn run(mut self, with_stdin: bool) -> Result<(), StartError> {
         let signals = Signals::new().and_then(|signals| {
             if with_stdin {
@@ -187,7 +187,7 @@ impl RunningNode {
     fn start_anycast(&mut self) {
         let (cluster, node) = (self.cluster(), self.identity().node_id);
         let Some(config) = self.config.anycast.clone() else {
-            // The leader sees it in an observer's report.
+            // An observer has nothing to withdraw: the leader reads its anycast state from its report.
             if !self.identity().observer {
                 self.tasks.spawn(forget_routes(cluster, node));
             }
@@ -232,12 +232,14 @@ impl RunningNode {
         }
     }
 
-    /// Answers DNS once there is something to answer by, unless it turns out to be what a removed node has.
+    /// Opens the DNS listeners once there is a state to serve. Keeps them closed while the node is known to have been
+    /// removed before it started.
     async fn answer(&mut self) -> Result<(), StartError> {
         self.ready.join_next().await;
         let mut removed = self.removed.subscribe();
         while removed.wait_for(|removed| !removed).await.is_ok() {
-            // The first answers must not be those of a node that waited for word: it came just now.
+            // If a quorum has just been reached, clear the stale flag now, so that the first answers are not treated as
+            // stale.
             if self.cluster().status().quorum_age_ms.is_some_and(|age| age < SHORT_MS) {
                 self.features.serving.publication.set_stale(Staleness::Fresh);
             }
@@ -250,8 +252,8 @@ impl RunningNode {
         Ok(())
     }
 
-    /// Has clients go elsewhere, then ends DNS, so that no query is taken that will not be answered, and the cluster
-    /// last.
+    /// Shuts the node down. Withdraws anycast routes first, then closes DNS so that no accepted query goes unanswered,
+    /// and stops the cluster last.
     async fn end(mut self) {
         self.features.serving.fallback.close();
         if let Some(anycast) = self.features.anycast.announcer.get() {
@@ -315,7 +317,7 @@ impl RunningNode {
         }
     }
 
-    /// An observer probes nothing: it is told what the node finds that it follows.
+    /// Starts the health probes. An observer does not probe, and receives the results of its upstream node instead.
     fn start_probes(&mut self, Alone { lost, counting }: Alone) {
         let when = self.config.dns.when_stale;
         let (cluster, node) = (self.cluster(), self.identity().node_id);
@@ -369,8 +371,8 @@ impl RunningNode {
         }
     }
 
-    /// Offers the place data to those who follow; an observer also tells the node that feeds it how
-    /// it is, and may fetch that node's place data.
+    /// Starts offering GeoIP files to downstream observers. On an observer, also starts reporting to the upstream node
+    /// and, if configured, downloading its GeoIP files.
     fn start_feeding(&mut self, shelf: Arc<PlaceFileStore>, fetched: watch::Sender<Vec<PathBuf>>) {
         self.tasks.spawn(geoip::feed::offer(shelf, self.features.geoip.report.clone()));
         if !self.identity().observer {
@@ -402,7 +404,8 @@ impl RunningNode {
             let routes = control::probe_routes(self.control.clone());
             self.listeners.spawn(control::serve_plain(plain, routes, self.stop.subscribe()));
         }
-        // The nodes sign certificates of nodes only: an observer's is renewed by an operator.
+        // These tasks run only on members. In particular, an observer's certificate is renewed by an operator, because
+        // the cluster only signs certificates of members.
         if !self.identity().observer {
             self.tasks.spawn(audit.keep_trail());
             self.tasks.spawn(Arc::clone(audit).mend_trail());

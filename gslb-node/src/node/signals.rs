@@ -1,18 +1,18 @@
-//! Waits for the request to end.
+//! Waits for a request to shut down.
 
 use std::io::{self, Read, stdin};
 use std::thread;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-/// What ends this process: the first that comes gives its name.
+/// The events that shut down this process. The first event that occurs is reported by name.
 pub(crate) struct Signals {
     sender: mpsc::Sender<&'static str>,
     first: mpsc::Receiver<&'static str>,
 }
 
 impl Signals {
-    /// SIGINT (Ctrl-C) and SIGTERM.
+    /// Listens for SIGINT (Ctrl-C) and SIGTERM.
     pub(crate) fn new() -> io::Result<Self> {
         let (sender, first) = mpsc::channel(1);
         let signals = Self { sender, first };
@@ -30,7 +30,7 @@ impl Signals {
         Ok(())
     }
 
-    /// Ends, too, once `is_over` gives true; that waits on a thread of its own.
+    /// Adds an event that occurs when `is_over` returns true. `is_over` runs on a separate thread and may block.
     pub(crate) fn watch(
         &self,
         name: &'static str,
@@ -50,7 +50,7 @@ impl Signals {
     }
 }
 
-/// Reads standard input until it ends.
+/// Reads standard input until end of file, then returns true.
 pub(super) fn input_ends() -> bool {
     let mut buffer = [0; 64];
     while matches!(stdin().lock().read(&mut buffer), Ok(read) if read > 0) {}

@@ -1,11 +1,11 @@
-//! The sockets of a node, taken before anything else starts.
+//! Binds the listening sockets of a node before anything else starts.
 
 use std::net::{SocketAddr, TcpListener};
 
 use super::start_error::StartError;
 use crate::config::{NodeConfig, in_words, try_bind};
 
-/// The sockets that are open from the start; those for DNS open once there is something to answer.
+/// The sockets that are open from startup. The DNS sockets open later, once there is a state to serve.
 pub(super) struct Sockets {
     pub(super) api: TcpListener,
     pub(super) plain: Option<TcpListener>,
@@ -13,7 +13,7 @@ pub(super) struct Sockets {
 }
 
 impl Sockets {
-    /// Takes the sockets, and makes sure that those for DNS can be had.
+    /// Binds the sockets, and checks that the DNS addresses can be bound too.
     pub(super) fn open(config: &NodeConfig) -> Result<Self, StartError> {
         for address in &config.dns.listen {
             try_bind(*address).map_err(|error| {

@@ -1,4 +1,4 @@
-//! Why a node did not start, and the exit code that says so.
+//! The errors that prevent a node from starting, and their exit codes.
 
 use gslb_consensus::raft;
 use gslb_identity::IdentityError;
@@ -13,12 +13,12 @@ use gslb_serve::ServeError;
 pub enum StartError {
     Log(String),
     Identity(IdentityError),
-    /// The identity is of another node than the file says.
+    /// The node name in the configuration file differs from the name in the identity.
     Name {
         file: String,
         identity: String,
     },
-    /// The file asks for what a node of this identity does not do.
+    /// The configuration file has settings that do not fit the node's role as a member or an observer.
     Role(&'static str),
     Folder(PathBuf, io::Error),
     Listen {
@@ -33,7 +33,7 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// 1: the machine does not let it; 2: the file is wrong; 3: the storage is.
+    /// Returns the exit code: 1 for a system error, 2 for an invalid configuration, 3 for a storage error.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Log(_)

@@ -43,7 +43,7 @@ pub(crate) struct Wiring<'a> {
 impl Wiring<'_> {
     /// Creates the features without starting their tasks.
     ///
-    /// `new_dns` creates the DNS listeners, given the handler of updates, transfers and NOTIFY messages.
+    /// `new_dns` creates the DNS listeners. Its argument is the handler of updates, transfers and NOTIFY messages.
     pub(crate) fn into_features(
         self,
         new_dns: impl FnOnce(Arc<DnsRequests>) -> io::Result<Dns>,

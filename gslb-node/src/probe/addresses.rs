@@ -1,4 +1,4 @@
-//! Probes one target at all addresses that its host name has, as clients try them.
+//! Probes one target at the addresses of its host name, falling back from one address to the next as clients do.
 
 use futures::future::join_all;
 use std::net::{IpAddr, SocketAddr};
@@ -7,13 +7,14 @@ use super::check::Prober;
 use super::observation::Observation;
 use super::target::Target;
 
-/// Most others that are tried at once when an address fails.
+/// Maximum number of other addresses that are probed concurrently after one address fails.
 const OTHERS: usize = 3;
 
-/// The target is up where any address answers.
+/// One prober for each address of a target. The target is up if any address passes.
 pub(super) struct Addresses {
     probers: Vec<Prober>,
-    /// The one that passed last: as long as it does, the others are left alone.
+    /// Index of the address to probe first, normally the last one that passed. While it passes, no other address is
+    /// probed.
     passed: usize,
 }
 
@@ -46,7 +47,7 @@ impl Addresses {
             return first;
         }
         let others = join_all(in_order.take(OTHERS).map(Prober::probe)).await;
-        // What says most of it counts: this node may have no way to some of them.
+        // Report the failure with the strongest evidence, because this node may have no route to some of the addresses.
         let most = others.iter().max_by_key(|observation| observation.evidence);
         let failed = most.filter(|of| of.evidence > first.evidence).cloned().unwrap_or(first);
         match others.into_iter().zip(1..).find(|(observation, _)| observation.ok) {
@@ -55,7 +56,7 @@ impl Addresses {
                 observation
             }
             None => {
-                // Where there are more, others take their turn.
+                // Rotate the starting address, so that addresses beyond the fallback limit are probed too.
                 self.passed = (self.passed + 1) % self.probers.len();
                 failed
             }
@@ -103,7 +104,7 @@ mod tests {
             Addresses::new(&target, |target| Prober::simulated(target, &checker))
         };
         let mut addresses = probes_at((1..=6).map(|last| [192, 0, 2, last].into()).collect());
-        // The first four fail, then those from the second on hold the sixth.
+        // The first probe only tries addresses 1 to 4, which fail. Later probes rotate until they include address 6.
         let first = addresses.probe().await;
         assert!(!first.ok);
         while !addresses.probe().await.ok {}

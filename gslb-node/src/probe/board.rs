@@ -1,4 +1,4 @@
-//! The own verdicts of this probing node.
+//! The board: this node's own health verdicts, derived from its probes.
 
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId};
@@ -9,23 +9,23 @@ use tokio::sync::watch;
 
 use super::failure::Evidence;
 
-/// What this probing node holds of an endpoint.
+/// This node's own verdict on an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Held {
     pub up: bool,
-    /// What the probe that changed it reported.
+    /// The reason reported by the probe that last changed the verdict.
     pub reason: String,
-    /// While it is down: the most that the failures since then say of the endpoint.
+    /// The strongest evidence among the failures since the endpoint went down. Only meaningful while it is down.
     pub evidence: Evidence,
 }
 
-/// How the verdict on an endpoint follows from those of its probes.
+/// The rule that combines the verdicts of an endpoint's probes into one verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
     need: Need,
     invert: bool,
     total: usize,
-    /// Whether the probe is the verdict: then its own words are told.
+    /// Whether the monitor has a single probe, whose verdict and reason are used unchanged.
     plain: bool,
 }
 
@@ -38,12 +38,12 @@ impl Rule {
                 total: calculated.of.len(),
                 plain: false,
             },
-            // What is inverted there is the probe itself.
+            // For other monitors, the prober has already applied `invert` to the probe result.
             _ => Self { need: Need::All, invert: false, total: 1, plain: true },
         }
     }
 
-    /// The verdict that follows; none while what is missing could still change it.
+    /// Combines the probes' verdicts. Returns `None` while the missing results could still change the outcome.
     fn verdict(&self, probes: &BTreeMap<MonitorId, Held>) -> Option<Held> {
         if self.plain {
             return probes.values().next().cloned();
@@ -51,7 +51,7 @@ impl Rule {
         let ups = probes.values().filter(|held| held.up).count();
         let decides = |ups: usize| self.need.decides(ups, probes.len() - ups, self.total);
         let up = decides(ups)? != self.invert;
-        // It says as much as those of the failures that it would be down by alone.
+        // Use the strongest evidence level at which the failures of at least that level alone make the endpoint down.
         let is_down_by = |least: &Evidence| {
             let others = probes.values().filter(|held| held.up || held.evidence < *least);
             !up && !self.invert && decides(others.count()) == Some(false)
@@ -70,7 +70,7 @@ impl Rule {
     }
 }
 
-/// The own verdicts, and a signal that one changed.
+/// This node's own verdicts on all endpoints, with a notification for changes.
 #[derive(Debug, Default)]
 pub struct Board {
     endpoints: Mutex<BTreeMap<EndpointId, Entry>>,
@@ -78,11 +78,11 @@ pub struct Board {
     renewals: watch::Sender<Renewals>,
 }
 
-/// How often all verdicts were to be formed anew, and how often that was done.
+/// Counters of requested and completed resets of all verdicts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Renewals {
     pub wanted: u64,
-    /// Up to which of these all probes have begun anew.
+    /// Number of the last reset request for which all probes have been restarted.
     pub done: u64,
 }
 
@@ -93,7 +93,7 @@ struct Entry {
 }
 
 impl Board {
-    /// Records how the verdicts of all endpoints follow; what is not among them is forgotten.
+    /// Sets the rule of every probed endpoint. Endpoints without a rule are removed from the board.
     pub fn follow(&self, rules: BTreeMap<EndpointId, Rule>) {
         self.with(|endpoints| {
             endpoints.retain(|id, _| rules.contains_key(id));
@@ -104,7 +104,7 @@ impl Board {
                     .or_insert_with(|| Entry { rule, probes: BTreeMap::new() });
             }
         });
-        // A rule that changed may change a verdict.
+        // Notify the watchers, because a changed rule may change a verdict.
         self.changes.send_modify(|count| *count += 1);
     }
 
@@ -117,7 +117,8 @@ impl Board {
         self.changes.send_modify(|count| *count += 1);
     }
 
-    /// Notes what another failure says of an endpoint that is down by that probe.
+    /// Records the evidence of another failure of a probe that is already down, if it is stronger than the recorded
+    /// evidence.
     pub fn confirm_failure(&self, endpoint: &EndpointId, monitor: &MonitorId, evidence: Evidence) {
         let says_more = self.with(|endpoints| {
             let probe = endpoints.get_mut(endpoint)?.probes.get_mut(monitor)?;
@@ -128,7 +129,7 @@ impl Board {
         }
     }
 
-    /// Forgets a probe of an endpoint: it is no longer made, or in another way.
+    /// Removes the verdict of a probe that was stopped or reconfigured.
     pub fn forget(&self, endpoint: &EndpointId, monitor: &MonitorId) {
         self.with(|endpoints| {
             if let Some(entry) = endpoints.get_mut(endpoint) {
@@ -150,26 +151,26 @@ impl Board {
         self.all().into_iter().map(|(id, held)| (id, held.up)).collect()
     }
 
-    /// Has every verdict formed anew, and waits until nothing of the old ones is left.
+    /// Requests a reset of all verdicts, and waits until the scheduler has discarded the old ones.
     pub async fn renew(&self) {
         let mut renewals = self.renewals.subscribe();
         self.renewals.send_modify(|renewals| renewals.wanted += 1);
         let wanted = renewals.borrow_and_update().wanted;
-        // The sender is this board's own.
+        // This cannot fail, because the board itself owns the sender.
         let _ = renewals.wait_for(|renewals| renewals.done >= wanted).await;
     }
 
-    /// Tells whoever probes of what [`Board::renew`] asks.
+    /// Subscribes to the reset requests made by [`Board::renew`]. Used by the scheduler.
     pub fn renewals(&self) -> watch::Receiver<Renewals> {
         self.renewals.subscribe()
     }
 
-    /// Tells that all probes have begun anew, up to a number that was asked for.
+    /// Records that all probes have been restarted for the reset requests up to number `done`.
     pub fn renewed(&self, done: u64) {
         self.renewals.send_modify(|renewals| renewals.done = done);
     }
 
-    /// Wakes whenever a verdict may have changed.
+    /// Returns a receiver that is notified whenever a verdict may have changed.
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
     }
@@ -184,7 +185,7 @@ mod tests {
     use super::*;
 
     impl Board {
-        /// Notes that the verdict of a probe changed, by what says nothing for sure.
+        /// Sets the verdict of a probe, with inconclusive evidence.
         pub fn set(&self, endpoint: &EndpointId, monitor: &MonitorId, up: bool, reason: &str) {
             let held = Held { up, reason: reason.to_owned(), evidence: Evidence::Doubtful };
             self.set_verdict(endpoint, monitor, held);

@@ -1,25 +1,28 @@
-//! Why a check failed, and whether that may be the fault of this node's own network.
+//! The reason for a failed check, and how strongly the failure points to the endpoint rather than to this node's
+//! network.
 
 use rustix::io::Errno;
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::iter::successors;
 
-/// What a failed check says of the endpoint; the later, the more.
+/// How strongly a failed check indicates that the endpoint is down. The variants are ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Evidence {
-    /// Nothing: this node lacks what the check takes, such as the right to send ICMP or a free file handle.
+    /// No evidence: this node lacks a resource for the check, such as permission to send ICMP or a free file
+    /// descriptor.
     NotTried,
-    /// Nothing, unless it has passed from here before: this node has no way there, or nothing in common with it.
+    /// No evidence, unless the check has passed from this node before: the node has no route to the endpoint, or no
+    /// compatible TLS setup.
     Unable,
-    /// It wants to be asked less often (HTTP 429).
+    /// The endpoint is rate limiting the probes (HTTP 429).
     TooSoon,
-    /// It may serve its clients: it turned this node away, or something between them is at fault.
+    /// The endpoint may still serve its clients: it rejected only this node, or the path between them is broken.
     #[default]
     Doubtful,
-    /// Nothing came back in time: it is down if this node's own network is well.
+    /// The check timed out. The endpoint is down if this node's own network works.
     Silence,
-    /// It is down: it refused or reset the connection, or answered with an HTTP status from 500 on.
+    /// The endpoint is down: it refused or reset the connection, or responded with an HTTP 5xx status.
     Refusal,
 }
 
@@ -30,7 +33,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// An answer with an HTTP status that is none of those wanted, or broken off behind one.
+    /// Builds the failure for an HTTP response whose status is not accepted.
     pub(super) fn status(status: u16, reason: String) -> Self {
         let evidence = match status {
             429 => Evidence::TooSoon,
@@ -40,7 +43,8 @@ impl Failure {
         Self { reason, evidence }
     }
 
-    /// An error, in the words of what lies at its bottom: the system's or the TLS library's own.
+    /// Builds a failure from an error. The reason is the message of its root cause, usually from the operating system
+    /// or the TLS library.
     pub(super) fn of(error: &(dyn Error + 'static)) -> Self {
         let chain = || successors(Some(error), |error| (*error).source());
         let reason = chain().last().map(ToString::to_string).unwrap_or_default();
@@ -62,7 +66,7 @@ impl Evidence {
         match kind {
             ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset => Self::Refusal,
             ErrorKind::TimedOut => Self::Silence,
-            // As on a machine without IPv6.
+            // This happens, for example, on a machine without IPv6.
             ErrorKind::NetworkUnreachable | ErrorKind::AddrNotAvailable => Self::Unable,
             _ => Self::Doubtful,
         }
@@ -99,7 +103,7 @@ mod tests {
             (ErrorKind::TimedOut, Evidence::Silence),
             (ErrorKind::HostUnreachable, Evidence::Doubtful),
             (ErrorKind::NetworkUnreachable, Evidence::Unable),
-            // A certificate that is refused comes as such.
+            // A rejected certificate is reported with this error kind.
             (ErrorKind::InvalidData, Evidence::Doubtful),
         ] {
             let error = || io::Error::new(kind, "why");

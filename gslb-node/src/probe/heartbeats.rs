@@ -1,4 +1,4 @@
-//! Heartbeats of endpoints that report in.
+//! Heartbeats from endpoints that have a push monitor.
 
 use gslb_model::EndpointId;
 use gslb_sync::IgnorePoison;
@@ -12,7 +12,7 @@ pub struct Heartbeats {
 }
 
 impl Heartbeats {
-    /// Notes a heartbeat; false if no push monitor waits for this endpoint.
+    /// Records a heartbeat. Returns `false` if no push monitor is waiting for this endpoint.
     pub fn beat(&self, endpoint: &EndpointId) -> bool {
         self.with(|known| match known.get(endpoint) {
             Some(heartbeat) => {
@@ -23,14 +23,14 @@ impl Heartbeats {
         })
     }
 
-    /// Counts the heartbeats of an endpoint from now on.
+    /// Subscribes to the heartbeat counter of an endpoint.
     pub(super) fn watch(&self, endpoint: &EndpointId) -> watch::Receiver<u64> {
         self.with(|known| {
             known.entry(endpoint.clone()).or_insert_with(|| watch::Sender::new(0)).subscribe()
         })
     }
 
-    /// Forgets the endpoints that nobody waits for any more.
+    /// Removes the endpoints that no probe task is waiting for any more.
     pub(super) fn sweep(&self) {
         self.with(|known| known.retain(|_, heartbeat| heartbeat.receiver_count() > 0));
     }

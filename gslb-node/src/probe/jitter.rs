@@ -1,12 +1,12 @@
-//! Jitter for probes: each pause is shortened by a share that differs by target and round.
+//! Jitter for probes: each interval is shortened by a pseudo-random fraction that differs by target and round.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::time::Duration;
 
-/// The largest share by which a pause is shortened, of 1024ths: an eighth.
+/// The largest fraction by which an interval is shortened, in units of 1/1024. The value is one eighth.
 const SHARE_MAX: u64 = 128;
 
-/// A stream of shortenings, the same for the same seed.
+/// A deterministic source of jitter. The same seed and target yield the same sequence.
 #[derive(Clone, Debug)]
 pub(super) struct Jitter(u64);
 
@@ -15,17 +15,17 @@ impl Jitter {
         Self(mixed((seed, target)))
     }
 
-    /// A pause of `full`, shortened by up to an eighth; never longer than `full`.
+    /// Returns `full` shortened by up to one eighth. The result is never longer than `full`.
     pub(super) fn shorten(&mut self, full: Duration) -> Duration {
         full - self.part(full, SHARE_MAX)
     }
 
-    /// A point within `span`, to start at.
+    /// Returns a pseudo-random start offset within `span`.
     pub(super) fn within(&mut self, span: Duration) -> Duration {
         self.part(span, 1024)
     }
 
-    /// A part of `span`, less than `of_1024`/1024 of it.
+    /// Returns a pseudo-random duration that is less than `of_1024`/1024 of `span`.
     fn part(&mut self, span: Duration, of_1024: u64) -> Duration {
         self.0 = mixed(self.0);
         let share = (self.0 >> 32) * of_1024;

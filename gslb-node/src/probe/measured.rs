@@ -1,4 +1,4 @@
-//! What the probes of a target measured.
+//! Statistics about the probes of each target: response times, error rate and reported load.
 
 use gslb_api::BalancerLoad;
 use gslb_clock as clock;
@@ -11,44 +11,44 @@ use super::observation::Observation;
 use super::target::TargetId;
 use super::verdict::Phase;
 
-/// Results that percentiles and the error rate are taken from: the last so many.
+/// Number of recent results from which the percentiles and the error rate are computed.
 const KEPT: usize = 64;
 
-/// How long what a load balancer said of its load counts.
+/// How long the load that a load balancer reported remains valid.
 const FRESH: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Measured {
-    /// Response time of successes, a moving average that takes an eighth of each; µs.
+    /// Moving average (EWMA, weight 1/8) of the response time of successful probes, in µs.
     pub rtt_us_ewma: u32,
-    /// Median response time of the last successes, µs.
+    /// Median response time of the recent successful probes, in µs.
     pub rtt_us_p50: u32,
-    /// 99th percentile of the same, µs.
+    /// 99th percentile of the response time of the recent successful probes, in µs.
     pub rtt_us_p99: u32,
-    /// Failures among the last results, in thousandths.
+    /// Share of failures among the recent results, in thousandths.
     pub errors_permille: u16,
     pub probes: u64,
     pub phase: Phase,
-    /// How often it went down without a stable period in between.
+    /// Number of times that the target went down without a stable period in between.
     pub flaps: u32,
     pub reason: String,
-    /// What is to be said although it passed.
+    /// A warning that does not affect the verdict, such as a certificate that expires soon.
     pub warning: Option<String>,
-    /// Which part of the servers behind it is up, percent, if it says so.
+    /// Share of the target's backend servers that are up, in percent, if the target reports it.
     pub level: Option<u8>,
-    /// What the last probe heard of the work of a load balancer.
+    /// The load that a load balancer reported in the last probe.
     pub load: Option<BalancerLoad>,
 }
 
-/// The last results of one target.
+/// The recent probe results of one target.
 #[derive(Clone, Debug, Default)]
 struct Window {
-    /// Response times in µs; `u32::MAX`: a failure.
+    /// A ring buffer of response times, in µs. `u32::MAX` marks a failure.
     results: Vec<u32>,
     next: usize,
-    /// When the load was told.
+    /// Time at which the load was last reported.
     loaded: Option<Instant>,
-    /// Without what is worked out from the results.
+    /// The latest values, except for those that are computed from `results` on demand.
     known: Measured,
 }
 
@@ -92,7 +92,7 @@ impl Window {
             rtt_us_p50: at(50),
             rtt_us_p99: at(99),
             errors_permille: u16::try_from(permille).unwrap_or(1_000),
-            // While probes rest the last one says nothing of now.
+            // Drop an outdated load value, which occurs while probes are paused.
             load: self.known.load.filter(|_| {
                 self.loaded.is_some_and(|at| clock::now().saturating_duration_since(at) < FRESH)
             }),
@@ -111,7 +111,7 @@ impl Measures {
         self.with(|targets| targets.entry(target).or_default().note(seen, phase, flaps));
     }
 
-    /// Notes why a probe says nothing of its target.
+    /// Records, as a warning, why a probe result was inconclusive and did not count.
     pub(super) fn doubt(&self, target: TargetId, why: &str) {
         self.with(|targets| {
             targets.entry(target).or_default().known.warning = Some(why.to_owned())
@@ -150,7 +150,7 @@ mod tests {
             measures.note(target(), &passed(us), Phase::Up, 0);
         }
         let now = &measures.all()[&target()];
-        // The last 64 took 37 to 100 µs.
+        // The last 64 probes took 37 to 100 µs.
         assert_eq!((now.rtt_us_p50, now.rtt_us_p99, now.errors_permille), (68, 100, 0));
         assert!((80..=100).contains(&now.rtt_us_ewma), "{now:?}");
         for _ in 0..16 {

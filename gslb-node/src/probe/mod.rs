@@ -1,4 +1,4 @@
-//! Probes: every node checks every endpoint and reports what it finds when that changes.
+//! Health probes: every node checks every endpoint, and reports to the cluster when its verdict changes.
 //!
 //! ```text
 //! state watch --> targets --> scheduler --(one task a target)--> check --> observation
@@ -6,12 +6,14 @@
 //!   ReportHealth <-- reporter <-- board (own verdicts) <-- edge <-- verdict <--+
 //! ```
 //!
-//! A **target** is an endpoint and how it is probed. The **verdict** is what this probing node holds of it
-//! after rise and fall. The **board** has the own verdicts; the **reporter** brings the agreed votes
-//! in line with it, whatever happens in between: errors, expiry, a change of the configuration.
-//! What it calls down counts only while its **references** are reached, if it has any: else its own network is
-//! at fault, and it abstains.
-//! Nothing here waits for a leader: probes go on, and only the reports queue up as one difference.
+//! A **target** is an endpoint together with a monitor that probes it. A **verdict** is this node's view of a target
+//! after the rise and fall thresholds. The **board** holds this node's verdicts. The **reporter** keeps the node's
+//! committed votes in line with the board, despite errors, expiry or configuration changes.
+//!
+//! If a node has **references** (hosts that it should always reach), its down verdicts only count while it reaches one
+//! of them. Otherwise its own network is assumed to be broken, and it abstains.
+//!
+//! Probing never waits for a leader. Without one, the unreported changes accumulate into a single report.
 
 mod addresses;
 mod board;

@@ -1,4 +1,4 @@
-//! Whether this node reaches anything, while no other node can confirm its probes.
+//! Checks whether this node's network works, for use while no other node can confirm its probe results.
 
 use futures::stream::{FuturesUnordered, StreamExt};
 use gslb_model::{EndpointId, Monitor};
@@ -14,10 +14,10 @@ use super::references::Hosts;
 use super::target::{Target, targets};
 use super::tls::TlsSettings;
 
-/// Endpoints that have answered nothing within this time are not reached.
+/// Time after which an endpoint that has not responded counts as unreachable.
 const WITHIN: Duration = Duration::from_secs(3);
 
-/// What shows that this node's own network is well.
+/// Tests this node's own network, using reference hosts or endpoints.
 pub struct Network {
     references: Hosts,
     tls: Arc<TlsSettings>,
@@ -28,14 +28,16 @@ impl Network {
         Self { references, tls }
     }
 
-    /// Whether a reference is reached or, without any, one of these endpoints passes its probe now.
+    /// Returns whether a reference host is reachable. Without usable references, returns whether any of `endpoints`
+    /// passes a probe now.
     pub async fn is_well(&self, state: &State, endpoints: &BTreeSet<EndpointId>) -> bool {
         if let Some(is_reached) = self.references.reach().await {
             return is_reached;
         }
         let mine = |endpoint: &EndpointId, _: &Monitor| endpoints.contains(endpoint);
         let targets = targets(state, &mine);
-        // Of those that send heartbeats one came lately, and those of inverted monitors answer nothing.
+        // Some endpoints cannot be tested here, so assume that the network works: a push endpoint has recently sent a
+        // heartbeat, and an endpoint with an inverted monitor is not expected to respond.
         let is_asked = |of: &Target| of.monitor.check.is_sent() && !of.monitor.invert;
         if targets.values().any(|target| !is_asked(target)) {
             return true;
@@ -68,7 +70,7 @@ mod tests {
              {{ id = \"beats\", region = \"eu\", address = \"192.0.2.3\" }},\n]\n"
         );
         let state = State { config: declared(&text), ..State::default() };
-        // Nobody listens at port 1 of loopback, which is an answer of a reference.
+        // Port 1 on loopback is closed, and a refused connection counts as a response from a reference.
         let reached = Hosts::new(vec!["127.0.0.1:1".to_owned()]);
         reached.clone().learn().await;
         let (with, without) = (

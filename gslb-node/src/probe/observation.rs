@@ -4,17 +4,17 @@ use super::failure::{Evidence, Failure};
 use gslb_api::BalancerLoad;
 use std::time::Duration;
 
-/// Longest reason, bytes: it is agreed on and kept for each vote.
+/// Maximum length of a reason, in bytes. The reason is replicated and stored with each vote.
 const REASON_LEN_MAX: usize = 120;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Passed {
     pub reason: String,
-    /// What is to be said although it passed, as a certificate that ends soon.
+    /// A warning despite the successful check, such as a certificate that expires soon.
     pub warning: Option<String>,
-    /// Which part of the servers behind it is up, percent, if it says so.
+    /// Share of the target's backend servers that are up, in percent, if the target reports it.
     pub level: Option<u8>,
-    /// How much a load balancer has to do, if it says so.
+    /// The load of a load balancer, if it reports one.
     pub load: Option<BalancerLoad>,
 }
 
@@ -30,7 +30,7 @@ pub struct Observation {
     pub reason: String,
     pub took: Duration,
     pub warning: Option<String>,
-    /// If it failed, what that says of the endpoint.
+    /// For a failed probe, how strongly the failure indicates that the endpoint is down.
     pub evidence: Evidence,
     pub level: Option<u8>,
     pub load: Option<BalancerLoad>,
@@ -49,14 +49,14 @@ impl Observation {
         Self { ok: false, reason, took, warning, evidence, level, load }
     }
 
-    /// The same with success and failure changed about, as an inverted monitor asks for.
+    /// Swaps success and failure, for a monitor with `invert`.
     pub fn inverted(self) -> Self {
         let (reason, evidence) = (short(format!("inverted: {}", self.reason)), Evidence::Doubtful);
         Self { ok: !self.ok, reason, evidence, ..self }
     }
 }
 
-/// One line of at most [`REASON_LEN_MAX`] bytes.
+/// Reduces a reason to a single line of at most [`REASON_LEN_MAX`] bytes.
 fn short(reason: String) -> String {
     let reason = without_numbers(&reason);
     let mut line: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
@@ -67,7 +67,7 @@ fn short(reason: String) -> String {
     line
 }
 
-/// Errors of the system in words alone: their numbers say the same again.
+/// Removes the "(os error N)" suffixes from a reason, because the number only repeats the message.
 fn without_numbers(reason: &str) -> String {
     let mut words = String::with_capacity(reason.len());
     let mut rest = reason;

@@ -1,26 +1,26 @@
-//! Caps on how many probes start in a second.
+//! Limits the number of probes that start per second.
 
 use gslb_sync::IgnorePoison;
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-/// A cap on starts: each takes a turn, and turns are at least so far apart.
+/// A rate limiter for probe starts. Each start takes a time slot, and the slots have a minimum spacing.
 ///
-/// A short burst goes through at once, so that what was late for a moment does not stay late.
+/// A short burst passes without delay, so that probes can catch up after a brief stall.
 #[derive(Debug)]
 pub(super) struct Pace {
     apart: Duration,
     burst: Duration,
-    /// When the next turn would be if none had been missed.
+    /// Time of the next free slot. It is in the past if slots went unused.
     next: Mutex<Option<Instant>>,
 }
 
-/// How much of a second's starts may come at once: a tenth.
+/// Size of a burst, as the time whose slots may be used at once: a tenth of a second.
 const BURST: Duration = Duration::from_millis(100);
 
 impl Pace {
-    /// At most `per_second` starts, at least one.
+    /// Creates a limiter that allows `per_second` starts per second, but at least one.
     pub(super) fn new(per_second: u32) -> Self {
         let apart = Duration::from_secs(1) / per_second.max(1);
         Self { apart, burst: BURST.max(apart), next: Mutex::new(None) }
@@ -31,10 +31,10 @@ impl Pace {
         sleep_until(at).await;
     }
 
-    /// Takes the next turn and gives when it is.
+    /// Reserves the next slot and returns its time.
     fn take(&self, now: Instant) -> Instant {
         let mut next = self.next.lock().ignore_poison();
-        // What was not used adds up to one burst.
+        // Unused slots accumulate up to one burst.
         let earliest = now.checked_sub(self.burst).unwrap_or(now);
         let at = next.unwrap_or(earliest).max(earliest);
         *next = Some(at + self.apart);

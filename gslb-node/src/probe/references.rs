@@ -1,4 +1,5 @@
-//! Whether this node's own network works: otherwise its failed probes mean nothing.
+//! Reference hosts, which show whether this node's own network works. If it does not, the node's failed probes are
+//! meaningless.
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -11,28 +12,31 @@ use std::time::Duration;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
 
-/// A reference that has answered nothing within this time has failed: one lost packet is not enough for that.
+/// Time after which a reference that has not responded counts as unreachable. It is long enough to survive one lost
+/// packet.
 const WITHIN: Duration = Duration::from_secs(3);
 
-/// Pause between looks at a reference that was never reached, at first.
+/// Initial delay between attempts to reach a reference that has never been reached.
 const AGAIN: Duration = Duration::from_secs(5);
 
-/// The same at most.
+/// Maximum delay between attempts to reach a reference that has never been reached.
 const SELDOM: Duration = Duration::from_secs(300);
 
-/// Tells whether one of a node's references is reached; none: they say nothing.
+/// A callback that returns whether any of the node's references is reachable, or `None` if the node has no usable
+/// reference.
 pub type References = Arc<dyn Fn() -> BoxFuture<'static, Option<bool>> + Send + Sync>;
 
-/// A host that a node reaches if its own network is well.
+/// A host that the node can reach whenever its own network works.
 struct Reference {
-    /// `host:port`.
+    /// The reference's address, as `host:port`.
     name: String,
     seen: Mutex<Seen>,
 }
 
 #[derive(Default)]
 struct Seen {
-    /// Where it was last found, for a resolver that fails with the network.
+    /// The addresses from the last successful lookup. They are kept because the resolver may fail together with the
+    /// network.
     addresses: Vec<SocketAddr>,
     was_reached: bool,
 }
@@ -41,13 +45,14 @@ struct Seen {
 pub struct Hosts(Arc<Vec<Reference>>);
 
 impl Hosts {
-    /// These hosts, `host:port`.
+    /// Creates the set of references from `host:port` strings.
     pub fn new(names: Vec<String>) -> Self {
         let reference = |name| Reference { name, seen: Mutex::default() };
         Self(Arc::new(names.into_iter().map(reference).collect()))
     }
 
-    /// Looks until each was reached once; one that never was is a wrong entry, and says nothing.
+    /// Retries until every reference has been reached once. A reference that has never been reached may be
+    /// misconfigured, so it is ignored.
     pub async fn learn(self) {
         let mut pause = AGAIN;
         loop {
@@ -80,7 +85,7 @@ impl Hosts {
         })
     }
 
-    /// Whether one is reached; none: none ever was, so that they say nothing.
+    /// Returns whether any reference is reachable now, or `None` if no reference has ever been reached.
     pub(super) async fn reach(&self) -> Option<bool> {
         let known = self.0.iter().filter(|host| host.was_reached());
         let looks: FuturesUnordered<_> = known.map(Reference::is_reached).collect();
@@ -97,7 +102,7 @@ impl Reference {
         self.with(|seen| seen.was_reached)
     }
 
-    /// Whether it answers, at the address of before or at that of now.
+    /// Returns whether the reference responds at its cached addresses or at freshly resolved ones.
     async fn is_reached(&self) -> bool {
         let before = self.with(|seen| seen.addresses.clone());
         let anew = async {
@@ -124,7 +129,7 @@ impl Reference {
     }
 }
 
-/// Whether something answers at one of these addresses, if only to say that nobody listens there.
+/// Returns whether a host responds at any of `addresses`. A refused connection counts as a response.
 async fn answers(addresses: Vec<SocketAddr>) -> bool {
     let tries = addresses.into_iter().map(|address| async move {
         match TcpStream::connect(address).await {
@@ -139,11 +144,11 @@ async fn answers(addresses: Vec<SocketAddr>) -> bool {
 mod tests {
     use super::*;
 
-    /// No host has such a name.
+    /// A host name that cannot be resolved.
     const NOWHERE: &str = "no such host:1";
 
     impl Hosts {
-        /// One that was reached before and is not any more.
+        /// Returns a set with one reference that was reached before and is now unreachable.
         pub(crate) fn lost() -> Self {
             Self(Arc::new(vec![host(NOWHERE, true)]))
         }
@@ -156,13 +161,13 @@ mod tests {
 
     #[tokio::test]
     async fn one_that_answers_is_enough_and_refusing_is_an_answer() {
-        // Nobody listens at port 1 of loopback.
+        // Port 1 on loopback is closed, so connections to it are refused.
         let here = "127.0.0.1:1";
         for (hosts, reached) in [
             (vec![], None),
             (vec![host(NOWHERE, true), host(here, true)], Some(true)),
             (vec![host(NOWHERE, true)], Some(false)),
-            // One that was never reached says nothing, neither good nor bad.
+            // A reference that has never been reached is ignored, whether or not it responds now.
             (vec![host(NOWHERE, false)], None),
             (vec![host(NOWHERE, true), host(here, false)], Some(false)),
         ] {

@@ -1,4 +1,4 @@
-//! Brings the agreed votes of this probing node in line with its own verdicts.
+//! Keeps this node's committed health votes in line with its own verdicts.
 
 use futures::future::BoxFuture;
 use gslb_model::EndpointId;
@@ -14,33 +14,36 @@ use super::board::{Board, Held};
 use super::failure::Evidence;
 use super::references::References;
 
-/// The first edge goes out at once; those within this time after it go together.
+/// The batching window. The first change is reported immediately, and changes within this time after it go into one
+/// report.
 pub(super) const BATCH: Duration = Duration::from_millis(20);
-/// Pause after a report that was not accepted, at first.
+/// Initial delay before a report that was not accepted is retried.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
-/// Pause after reports that were not accepted, at most.
+/// Maximum delay before a report that was not accepted is retried.
 const RETRY_LAST: Duration = Duration::from_secs(1);
-/// How long the own state may need to show a report that was accepted, before it is sent again.
+/// Maximum time to wait for an accepted report to appear in the local state, before it is sent again.
 const SETTLE: Duration = Duration::from_secs(5);
 
-/// Pause between looks at the references while none of them is reached.
+/// Interval for checking the references while none of them is reachable.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Proposes what a probing node has to say, under a number of its own; gives the revision at which it was accepted, or why not.
+/// A callback that proposes a probing node's command under the given sequence number. Returns the revision at which the
+/// command was accepted, or an error message.
 pub type Sink =
     Arc<dyn Fn(u64, Command) -> BoxFuture<'static, Result<Revision, String>> + Send + Sync>;
 
-/// Whether another node answers this one.
+/// A callback that returns whether the node with the given ID responds to this node.
 pub type Hears = Arc<dyn Fn(u64) -> BoxFuture<'static, bool> + Send + Sync>;
 
-/// Compares own verdicts with agreed votes and reports the difference.
+/// Compares this node's verdicts with its committed votes, and reports the difference.
 ///
-/// It is driven by levels, not by edges: whatever was lost - a report, a leader, the votes themselves
-/// when this probing node was taken for silent - is found as a difference and sent again.
+/// The reporter is level-triggered, not edge-triggered. If a report is lost, the leader changes, or the votes expire
+/// because this node seemed silent, the difference is detected and sent again.
 ///
-/// Before it calls anything down it looks whether its references can be reached. If none can any more, the fault
-/// is its own: it abstains, which takes its votes back, and begins anew once one is reached. With what it calls down it
-/// says which failures are confirmed, for that decides whether the brake holds a pool.
+/// Before it reports an endpoint as down, the reporter checks the references. If none is reachable any more, the node's
+/// own network is at fault. The node then abstains, which withdraws its votes, and restarts its probes once a reference
+/// is reachable. Reports also mark which failures are confirmed, because that decides whether the mass-failure brake
+/// freezes a pool.
 pub struct Reporter {
     node: u64,
     incarnation: u64,
@@ -53,7 +56,7 @@ pub struct Reporter {
 }
 
 impl Reporter {
-    /// A reporter of `node`; `incarnation` rises from start to start.
+    /// Creates the reporter of `node`. `incarnation` must increase with every start of the node.
     pub fn new(
         node: u64,
         incarnation: u64,
@@ -66,7 +69,7 @@ impl Reporter {
         Self { node, incarnation, seq: 0, board, states, sink, references, hears }
     }
 
-    /// Reports until the agreed state's sender is gone.
+    /// Runs until the sender of the committed state is dropped.
     pub async fn run(mut self) {
         let mut verdicts_changed = self.board.watch();
         let mut pause = RETRY_FIRST;
@@ -79,7 +82,8 @@ impl Reporter {
             let doubted = doubted(&state, self.node, &own, changes.as_deref());
             let calls_down = changes.iter().flatten().any(|(_, up, _)| !up);
             let is_silent = |(_, held): &(&EndpointId, &Held)| held.evidence == Evidence::Silence;
-            // No new verdict waits for references that only matter once the brake holds a pool.
+            // With new verdicts to send, check the references only if the node might abstain. Confirming timeouts can
+            // wait, because it only matters once the brake has frozen a pool.
             let asks = match &changes {
                 Some(_) => calls_down && self.may_abstain(),
                 None => doubted.iter().any(is_silent),
@@ -122,7 +126,7 @@ impl Reporter {
         }
     }
 
-    /// The next report, with what is confirmed of the endpoints that it calls down.
+    /// Builds the next report from the changed verdicts and the confirmed failures.
     fn report(&self, mut changes: Vec<Verdict>, confirmed: &[(&EndpointId, &Held)]) -> Command {
         let known: BTreeSet<EndpointId> = changes.iter().map(|(id, _, _)| id.clone()).collect();
         let again = confirmed.iter().filter(|(id, _)| !known.contains(*id));
@@ -136,7 +140,8 @@ impl Reporter {
         Command::ReportFailures(ReportFailures { report, confirmed })
     }
 
-    /// Takes back the votes of this probing node until a reference is reached; what it saw meanwhile is void.
+    /// Withdraws this node's votes until a reference is reachable again. Then discards the verdicts formed in the
+    /// meantime.
     async fn abstain(&mut self) {
         tracing::warn!("no reference is reachable: the probe results of this node are ignored");
         loop {
@@ -144,7 +149,7 @@ impl Reporter {
             if let Some(ProbingNode { incarnation, seq, live: true }) = known {
                 self.seq += 1;
                 let expire = ExpireProbingNode { node: self.node, incarnation, seq };
-                // One that cannot be heard either is dropped by the leader.
+                // Ignore errors: if this node cannot reach the leader either, the leader expires its votes anyway.
                 let _ = (self.sink)(self.seq, Command::ExpireProbingNode(expire)).await;
             }
             sleep_until(Instant::now() + LOOK).await;
@@ -161,14 +166,14 @@ impl Reporter {
         );
     }
 
-    /// Whether this node may abstain, if it reaches no reference.
+    /// Returns whether this node would be allowed to abstain if no reference were reachable.
     fn may_abstain(&self) -> bool {
         self.must_be_silent().is_some()
     }
 
-    /// Whether it is this node's own network that is at fault if no reference is reached.
+    /// Returns whether unreachable references should be blamed on this node's own network.
     async fn is_alone(&self) -> bool {
-        // Others may have begun to abstain meanwhile.
+        // Recompute the list for each node, because other nodes may have started to abstain in the meantime.
         let mut asked = BTreeSet::new();
         while let Some(silent) = self.must_be_silent() {
             let Some(node) = silent.into_iter().find(|node| !asked.contains(node)) else {
@@ -182,12 +187,12 @@ impl Reporter {
         false
     }
 
-    /// Which nodes must be silent for this one to abstain; none: it must not.
+    /// Returns the nodes that must be unreachable for this node to abstain, or `None` if it must not abstain.
     ///
-    /// Nobody, if there is evidence without it: as many others, of as many sites, as the monitors need. If there
-    /// is not, it is more likely that the references are gone, and somebody has to say what dies. But if this
-    /// site has most of the nodes, and all others are silent indeed and do not only abstain as well, then it is
-    /// this site that is cut off.
+    /// The list is empty if the other probing nodes, and their sites, are enough for the quorum of every monitor.
+    /// Otherwise it is more likely that the references have failed, and some node has to keep reporting failed
+    /// endpoints. The exception is a site that has most of the nodes: if all nodes at other sites are really
+    /// unreachable, and not just abstaining too, then this site is the one that is cut off.
     fn must_be_silent(&self) -> Option<Vec<u64>> {
         let state = self.states.borrow();
         let site = |node: &u64| state.sites.get(node).map_or("", String::as_str);
@@ -208,10 +213,10 @@ impl Reporter {
         (has_most && !elsewhere.is_empty() && !elsewhere.iter().any(is_live)).then_some(elsewhere)
     }
 
-    /// Takes a higher number, if an earlier start of this node had one that is not below its own.
+    /// Raises this node's incarnation above that of any earlier start recorded in the state.
     ///
-    /// The numbers come from the node's clock, which may have been ahead then, or be behind now: the
-    /// reports would be refused as those of a start that is over.
+    /// Incarnations come from the node's clock, which may have been ahead earlier or be behind now. Reports with an
+    /// older incarnation would be rejected as coming from a previous start.
     fn outdo_earlier_starts(&mut self, state: &State) {
         let known = state
             .health
@@ -224,18 +229,19 @@ impl Reporter {
         }
     }
 
-    /// Waits until the own state has reached `revision`; false if its sender is gone.
+    /// Waits until the local state reaches `revision` or the deadline passes. Returns `false` if the state's sender was
+    /// dropped.
     async fn shows(&mut self, revision: Revision, deadline: Instant) -> bool {
         let reached = self.states.wait_for(|state| state.revision() >= revision);
         !matches!(timeout_at(deadline, reached).await, Ok(Err(_)))
     }
 }
 
-/// A verdict as it is reported: up or down, and why.
+/// A verdict as it is reported: the endpoint, whether it is up, and the reason.
 type Verdict = (EndpointId, bool, String);
 
-/// The endpoints that are down here and of which the votes do not say that their failure is confirmed: those that are to
-/// be reported anyway, and those of pools that the brake holds.
+/// Returns the endpoints that this node finds down with strong evidence, but whose committed votes are not confirmed
+/// yet. Only includes endpoints that are reported anyway, or whose pool is frozen by the brake.
 fn doubted<'o>(
     state: &State,
     node: u64,
@@ -256,7 +262,7 @@ fn doubted<'o>(
     down.filter(|(id, _)| changes.contains(id) || is_held(id)).collect()
 }
 
-/// The verdicts that the agreed votes of this probing node do not show; `None` if nothing is to be said.
+/// Returns the verdicts that differ from this node's committed votes, or `None` if no report is needed.
 fn difference(
     state: &State,
     node: u64,
@@ -279,9 +285,10 @@ fn difference(
         let probed: BTreeSet<&EndpointId> = monitored.map(|(_, e)| &e.id).collect();
         changes.retain(|(id, _, _)| probed.contains(id));
     }
-    // Where some nodes probe only, one is asked to once it has said that it is there.
+    // If a monitor limits its `vantages`, a node is only assigned probes after its first report, so send one even if it
+    // is empty.
     let is_chosen = || state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
     let says = !changes.is_empty() || (probing_node.is_none() && is_chosen());
-    // A node that was removed, or is not yet added, has no vote.
+    // A node that was removed, or has not been added yet, has no vote.
     (says && state.nodes.contains_key(&node)).then_some(changes)
 }

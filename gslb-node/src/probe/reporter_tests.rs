@@ -1,4 +1,4 @@
-//! The reporter against a state that applies what it sends, in paused time.
+//! Tests of the reporter against a mock cluster that applies its reports, with paused time.
 
 use super::board::Board;
 use super::failure::Evidence;
@@ -31,7 +31,7 @@ endpoints = [
 ]
 "#;
 
-/// A state that applies each report, or refuses them while it is told to, and keeps all of them.
+/// A mock cluster that records every report and applies it, except for the next `refuse` reports, which it rejects.
 struct Agreed {
     state: watch::Sender<Arc<State>>,
     reports: Mutex<Vec<(Instant, Report)>>,
@@ -103,7 +103,7 @@ fn apply(state: &mut State, index: u64, command: Command) -> Reply {
     state.apply(index, &envelope)
 }
 
-/// References that are reached while this says so.
+/// Returns a reference check whose result follows the `are_reached` flag.
 fn references(are_reached: &Arc<AtomicBool>) -> References {
     let asked = Arc::clone(are_reached);
     Arc::new(move || {
@@ -124,7 +124,7 @@ fn start_with(agreed: &Arc<Agreed>, references: References) -> Arc<Board> {
     start_hearing(agreed, references, false)
 }
 
-/// A reporter that hears all other nodes, or none.
+/// Starts a reporter. `hears` sets whether all other nodes respond to it, or none.
 fn start_hearing(agreed: &Arc<Agreed>, references: References, hears: bool) -> Arc<Board> {
     let hears: Hears = Arc::new(move |_| Box::pin(async move { hears }));
     let board = Arc::new(Board::default());
@@ -195,7 +195,7 @@ async fn a_probing_node_that_reaches_no_reference_takes_its_votes_back_and_begin
     let report = Report { node: 2, incarnation: 1, seq: 1, changes: Vec::new() };
     agreed.change(Command::ReportHealth(report));
     let board = start_with(&agreed, references(&is_well));
-    // Whoever probes has to begin anew.
+    // Play the scheduler's part: discard the verdicts when the board requests a reset.
     let (probes, mut renewals) = (Arc::clone(&board), board.renewals());
     tokio::spawn(async move {
         let wanted = renewals.wait_for(|renewals| renewals.wanted == 1).await.unwrap().wanted;
@@ -219,9 +219,9 @@ async fn a_probing_node_that_reaches_no_reference_takes_its_votes_back_and_begin
 async fn the_last_probing_node_abstains_only_if_its_site_is_cut_off() {
     for (sites, hears, votes) in [
         (&[][..], false, true),
-        // The references lie where it burns: each node of another site abstains, and somebody has to say so.
+        // The references themselves have failed. The nodes at other sites abstain, so this node must keep reporting.
         (&["waw", "sin"], false, true),
-        // With most of the nodes at its site it could be that which is cut off, unless it hears the others.
+        // If this node's site has most of the nodes, the site counts as cut off unless the other nodes respond.
         (&["", "sin"], true, true),
         (&["", "sin"], false, false),
     ] {
@@ -284,7 +284,7 @@ async fn where_the_brake_holds_later_failures_confirm_what_is_down() {
     let mut states = agreed.state.subscribe();
     board.confirm_failure(&id("a"), &m(), Evidence::Refusal);
     states.wait_for(|state| confirmed(state) == ["a"]).await.unwrap();
-    // Silence says something only if the node's own network is well.
+    // A timeout only confirms a failure if the node's own network works.
     board.confirm_failure(&id("b"), &m(), Evidence::Silence);
     let hour = Duration::from_secs(3_600);
     assert!(timeout(hour, states.wait_for(|state| confirmed(state).len() > 1)).await.is_err());

@@ -1,4 +1,4 @@
-//! Runs the probes of every target, each at its own pace, and follows the configuration.
+//! Runs the probes of every target at its own interval, and adapts them to configuration changes.
 
 use gslb_model::{Check, Config, EndpointId, Monitor, RegionId};
 use gslb_state::{Hosts, ProbePause, ProbingNodes, State};
@@ -19,18 +19,18 @@ use super::target::{Target, TargetId, rules, targets};
 use super::task::{Shared, listen_for_ever, probe_for_ever};
 use super::tls::TlsSettings;
 
-/// Most probes that run at a time; one that waits for its turn is late, and no other with it.
+/// Maximum number of concurrent probes. A probe that waits for a permit starts late, but delays no other probe.
 const CONCURRENT_MAX: usize = 2_048;
 
-/// The same of targets that let the last probe run out of time: when a large region hangs, its probes
-/// wait for each other and not the rest for them.
+/// Maximum number of concurrent probes of targets whose last probe timed out. With this separate limit, the probes of a
+/// large hanging region only wait for each other and do not delay the other probes.
 const HUNG_MAX: usize = 4_096;
 
-/// How many probes a node starts in a second at most.
+/// Limits on the number of probes that a node starts per second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProbeRates {
     pub node: u32,
-    /// Of the targets that share one address.
+    /// The limit for all targets that share one IP address.
     pub address: u32,
 }
 
@@ -40,10 +40,10 @@ impl Default for ProbeRates {
     }
 }
 
-/// Called with each result: the endpoint, what was seen, and the verdict after it.
+/// A callback for every probe result. It receives the endpoint, the observation and the resulting verdict.
 pub type Watcher = Arc<dyn Fn(&EndpointId, &Observation, Option<bool>) + Send + Sync>;
 
-/// Where the results of probes go, and where heartbeats come from.
+/// The destinations of probe results, and the source of heartbeats.
 #[derive(Clone)]
 pub struct Outlets {
     pub board: Arc<Board>,
@@ -52,23 +52,23 @@ pub struct Outlets {
     pub watcher: Watcher,
 }
 
-/// Runs the probes of every target. Dropping it ends them.
+/// Runs the probes of every target. Dropping the scheduler stops them.
 pub struct Scheduler {
     shared: Arc<Shared>,
     running: BTreeMap<TargetId, Running>,
-    /// The caps of the addresses that are probed.
+    /// The rate limiter of each probed IP address.
     paces: BTreeMap<IpAddr, Arc<Pace>>,
     rates: ProbeRates,
     node: u64,
     followed: Option<Followed>,
 }
 
-/// What the targets follow from.
+/// The parts of the state that determine the targets.
 type Followed = (Arc<Config>, Arc<BTreeSet<EndpointId>>, ProbingNodes, Arc<Pauses>, Arc<Hosts>);
 
 type Pauses = BTreeMap<RegionId, ProbePause>;
 
-/// A target and its task; the task reads changed thresholds from the channel.
+/// A target and its probe task. The task receives updates, such as changed thresholds, through the channel.
 struct Running {
     target: watch::Sender<Target>,
     task: JoinHandle<()>,
@@ -85,7 +85,7 @@ impl Scheduler {
         Self::checked_by(None, node, rates, outlets, tls)
     }
 
-    /// The same, with checks that reach no network.
+    /// Like `new`, but probes call `checker` instead of using the network.
     pub fn simulated(node: u64, outlets: Outlets, checker: Checker) -> Self {
         Self::checked_by(Some(checker), node, ProbeRates::default(), outlets, Arc::default())
     }
@@ -104,7 +104,7 @@ impl Scheduler {
         Self { shared, running, paces, rates, node, followed: None }
     }
 
-    /// Follows the agreed state until its sender is gone.
+    /// Keeps the probes in line with the committed state, until the state's sender is dropped.
     pub async fn run(mut self, mut states: watch::Receiver<Arc<State>>) {
         let board = Arc::clone(&self.shared.outlets.board);
         let mut renewals = board.renewals();
@@ -118,17 +118,17 @@ impl Scheduler {
             self.follow(&state);
             tokio::select! {
                 changed = states.changed() => if changed.is_err() { return },
-                // The board lives as long as this does.
+                // This cannot fail, because the board outlives the loop.
                 _ = renewals.changed() => {}
             }
         }
     }
 
-    /// Ends every probe and what it came to, so that all begin anew.
+    /// Stops every probe and discards its verdict and measurements, so that all probes start from scratch.
     fn forget_all(&mut self) {
         let Outlets { board, measures, .. } = &self.shared.outlets;
         for (id, running) in take(&mut self.running) {
-            // The task ends first, or it could still write a verdict.
+            // Stop the task first, or it could still write a verdict.
             drop(running);
             board.forget(&id.0, &id.1);
             measures.forget(&id);
@@ -136,7 +136,7 @@ impl Scheduler {
         self.followed = None;
     }
 
-    /// Starts, changes and ends probes so that they are those that a state asks of this node.
+    /// Starts, updates and stops probes to match the targets that `state` assigns to this node.
     pub fn follow(&mut self, state: &State) {
         let (config, probing_nodes) = (&state.config, ProbingNodes::of(state));
         let is_followed = |(known, withheld, among, pauses, hosts): &Followed| {
@@ -166,7 +166,7 @@ impl Scheduler {
                 .get(id)
                 .is_some_and(|target| running.target.borrow().checks_the_same(target));
             if !stays {
-                // The task ends first, or it could still write a verdict of the old target.
+                // Stop the task first, or it could still write a verdict for the old target.
                 running.task.abort();
                 board.forget(&id.0, &id.1);
                 measures.forget(id);
@@ -191,7 +191,8 @@ impl Scheduler {
         self.shared.outlets.heartbeats.sweep();
     }
 
-    /// Starts to probe a target, of whose endpoint the nodes know something already or not.
+    /// Starts the task for a target. `is_known` is whether the cluster already has a committed health state for its
+    /// endpoint.
     fn start(&mut self, target: Target, is_known: bool) -> Running {
         let pace = self.paces.entry(target.address.ip());
         let pace = Arc::clone(pace.or_insert_with(|| Arc::new(Pace::new(self.rates.address))));
@@ -219,7 +220,7 @@ mod tests {
     use std::time::Duration;
     use tokio::time::Instant;
 
-    /// A pool of endpoints on loopback ports; `slow` is accepted by the system but never answers.
+    /// Builds a configuration with one pool of HTTP endpoints on the given loopback ports.
     fn config(ports: &[(&str, u16)], interval: &str) -> Arc<Config> {
         let mut file = TrafficFile::default();
         file.region("eu");
@@ -237,7 +238,7 @@ mod tests {
         Scheduler::new(1, ProbeRates::default(), outlets, Arc::default())
     }
 
-    /// How many probes were made, and what counts them.
+    /// Returns a probe counter, and a watcher that increments it.
     fn counted() -> (Arc<AtomicUsize>, Watcher) {
         let count = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&count);
@@ -251,7 +252,7 @@ mod tests {
         State { config, ..State::default() }
     }
 
-    /// Ports of loopback at which nobody listens, nor comes to.
+    /// Loopback ports that are closed and that no other test will bind.
     const GONE: [u16; 2] = [1, 2];
 
     async fn holds(board: &Board, want: &[(&str, bool)]) {
@@ -277,18 +278,18 @@ mod tests {
         scheduler.follow(&state(config(&[("a", gone), ("b", gone), ("slow", slow_port)], "100ms")));
         holds(&board, &[("a", false), ("b", false)]).await;
         assert!(seen.load(Ordering::Relaxed) >= 2);
-        // Another interval keeps the verdict of `a`; `b` is no longer declared.
+        // A changed interval keeps the verdict of `a`. Endpoint `b` is removed.
         scheduler.follow(&state(config(&[("a", gone), ("slow", slow_port)], "200ms")));
         assert_eq!(board.all().len(), 1);
         let before = *board.watch().borrow();
-        // Another port is another target: its first verdict comes anew.
+        // A changed port makes a new target, which starts without a verdict.
         scheduler.follow(&state(config(&[("a", GONE[1])], "100ms")));
         assert!(board.all().is_empty());
         holds(&board, &[("a", false)]).await;
         assert_eq!(*board.watch().borrow(), before + 2, "another rule and one verdict");
     }
 
-    /// A pool of one endpoint with the monitors of `text`, the first of which is the pool's.
+    /// Builds a configuration with the monitors in `text`, and a pool of one endpoint that uses monitor `m`.
     fn monitored(text: &str) -> Arc<Config> {
         let text = format!(
             "{text}\n[[regions]]\nid = \"eu\"\n[[pools]]\nid = \"web\"\nmonitor = \"m\"\n\
@@ -316,7 +317,8 @@ mod tests {
         assert!(board.all()["a"].reason.starts_with("1 of 2 up; b: "), "{:?}", board.all());
     }
 
-    /// Answers one request with 500, and then turns away whoever asks again within 300 ms.
+    /// Responds to the first request with 500. Later requests get 429 if they follow the previous one within 300 ms,
+    /// and 200 otherwise.
     fn with_rate_limit(listener: &TcpListener) {
         let (mut asked, mut last) = (0, std::time::Instant::now());
         for stream in listener.incoming().map_while(Result::ok) {
@@ -358,7 +360,7 @@ mod tests {
         let pause = ProbePause { owner: String::new(), reason: String::new(), ends_ms: 1 };
         state.probe_pauses = Arc::new([("eu".parse().unwrap(), pause)].into());
         scheduler.follow(&state);
-        // One may be under way.
+        // Wait for a probe that may still be in flight.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let so_far = probes.load(Ordering::Relaxed);
         tokio::time::sleep(Duration::from_secs(3_600)).await;
@@ -380,7 +382,7 @@ mod tests {
         let heartbeats = Arc::clone(&scheduler.shared.outlets.heartbeats);
         let endpoint: EndpointId = "a".parse().unwrap();
         let mut changes = board.watch();
-        // Nobody who never reported in is down, however long it takes.
+        // An endpoint that has never sent a heartbeat gets no verdict, however much time passes.
         let silent = tokio::time::timeout(
             Duration::from_secs(3_600),
             changes.wait_for(|_| board.all().contains_key(&endpoint)),
@@ -394,7 +396,7 @@ mod tests {
         holds(&board, &[("a", false)]).await;
         assert_eq!(start.elapsed(), Duration::from_secs(30));
         assert_eq!(board.all()["a"].reason, "no heartbeat within 10s");
-        // As many as `rise` asks for.
+        // The endpoint needs `rise` heartbeats to come back up.
         heartbeats.beat(&endpoint);
         tokio::time::advance(Duration::from_secs(1)).await;
         assert!(!board.all()["a"].up);

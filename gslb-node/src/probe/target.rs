@@ -1,4 +1,4 @@
-//! What is probed: an endpoint, and how.
+//! Probe targets: an endpoint together with the monitor that probes it.
 
 use gslb_model::document::{has_secrets, without_secrets};
 use gslb_model::monitor::HttpCheck;
@@ -11,25 +11,26 @@ use std::time::Duration;
 
 use super::board::Rule;
 
-/// An endpoint and how it is probed; two equal ones share their verdict.
+/// An endpoint and the monitor that probes it. Two equal targets share their verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     pub endpoint: EndpointId,
-    /// Where probes go; port 0 where the check has none.
+    /// The address that probes are sent to. The port is 0 if the check has no port.
     pub address: SocketAddr,
-    /// The host name that this address is behind, and all that are. Without any there is no such name.
+    /// The endpoint's host name, if it has one, with all of the name's addresses. An empty list means that the name
+    /// does not exist.
     pub host: Option<(DnsName, Vec<IpAddr>)>,
-    /// How, how often, and when the verdict changes.
+    /// The monitor, which defines the check, its interval and the verdict thresholds.
     pub monitor: Arc<Monitor>,
-    /// Whether it is not probed for now, and its last verdict stays.
+    /// Whether probing is paused. The last verdict is kept during a pause.
     pub rests: bool,
 }
 
-/// Names a target: an endpoint and one of the monitors that it is probed by.
+/// Identifies a target by its endpoint and one of the monitors that probe it.
 pub type TargetId = (EndpointId, MonitorId);
 
 impl Target {
-    /// None: the addresses behind its host name are not known yet.
+    /// Builds the target for an endpoint. Returns `None` if the addresses of its host name are not known yet.
     fn of(state: &State, endpoint: &Endpoint, monitor: &Arc<Monitor>) -> Option<Self> {
         let nowhere = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         let mut monitor = Arc::clone(monitor);
@@ -38,7 +39,7 @@ impl Target {
             gslb_model::Target::Alias(_) if !monitor.check.is_sent() => (nowhere, None),
             gslb_model::Target::Alias(name) => {
                 let addresses = state.addresses_of(&name)?;
-                // Who serves a site by its name answers for that.
+                // Default the Host header to the endpoint's host name, which name-based virtual hosting needs.
                 if let Check::Http(HttpCheck { host: host @ None, .. }) =
                     &mut Arc::make_mut(&mut monitor).check
                 {
@@ -57,10 +58,10 @@ impl Target {
         (self.endpoint.clone(), self.monitor.id.clone())
     }
 
-    /// Whether a verdict on `other` still says something of this: same address and same check.
+    /// Returns whether a verdict on `other` also applies to this target, because both have the same address and check.
     pub fn checks_the_same(&self, other: &Self) -> bool {
         let is_same = match (&self.host, &other.host) {
-            // The name stands for its addresses.
+            // Compare the host names, because their addresses may change.
             (Some((one, _)), Some((other_name, _))) => {
                 one == other_name && self.address.port() == other.address.port()
             }
@@ -71,21 +72,22 @@ impl Target {
             && self.monitor.invert == other.monitor.invert
     }
 
-    /// A probe that takes longer has failed.
+    /// Returns the time after which a probe counts as failed.
     pub fn timeout(&self) -> Duration {
         Duration::from_millis(self.monitor.timeout_ms)
     }
 
-    /// How often it is probed, or to send heartbeats.
+    /// Returns the interval between probes, or between the expected heartbeats of a push monitor.
     pub fn interval(&self) -> Duration {
         Duration::from_millis(self.monitor.interval_ms)
     }
 }
 
-/// Whether a node is to probe an endpoint by a monitor.
+/// A predicate for whether this node is assigned to probe an endpoint with a monitor.
 pub(super) type Mine<'m> = &'m dyn Fn(&EndpointId, &Monitor) -> bool;
 
-/// Every probe that a state asks of a node; where secrets are withheld from endpoints it sends none.
+/// Returns every target that `state` assigns to this node. Secret headers are removed for endpoints from which secrets
+/// are withheld.
 pub fn targets(
     state: &State,
     mine: &dyn Fn(&EndpointId, &Monitor) -> bool,
@@ -103,13 +105,13 @@ pub fn targets(
     targets
 }
 
-/// How the verdict on each endpoint follows from its probes.
+/// Returns, for each assigned endpoint, the rule that combines its probes into one verdict.
 pub(super) fn rules(config: &Config, mine: Mine<'_>) -> BTreeMap<EndpointId, Rule> {
     let monitored = monitored(config, mine);
     monitored.map(|(endpoint, monitor)| (endpoint.id.clone(), Rule::of(monitor))).collect()
 }
 
-/// The endpoints that have a monitor and are this node's to probe.
+/// Returns the endpoints that have a monitor and are assigned to this node.
 fn monitored<'c>(
     config: &'c Config,
     mine: Mine<'c>,
@@ -120,7 +122,7 @@ fn monitored<'c>(
     monitored.filter(move |(endpoint, monitor)| mine(&endpoint.id, monitor))
 }
 
-/// The configuration of a test.
+/// Parses a traffic file for a test. Panics if the file is invalid.
 #[cfg(test)]
 pub(crate) fn declared(text: &str) -> Arc<Config> {
     let config = gslb_model::document::read(text, None, &|_| Err(String::new()));

@@ -1,4 +1,4 @@
-//! The task of one target: it probes again and again, or waits for heartbeats, and tells of each result.
+//! The task of one target. It probes repeatedly or waits for heartbeats, and publishes each result.
 
 use gslb_model::document::units::format_ms;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use super::tls::{TlsSettings, system_bundle};
 use super::verdict::Verdict;
 use gslb_clock as clock;
 
-/// A probe that took so much longer than its timeout tells of this node, which stood still, and not of the
-/// target.
+/// If a probe exceeds its timeout by more than this, this node was stalled. The result then is no evidence about the
+/// target, and is discarded.
 const STOOD_STILL: Duration = Duration::from_millis(500);
 
-/// The longest that a new target waits for its first probe, ms.
+/// Maximum delay before the first probe of a new target, in ms.
 const FIRST_WITHIN_MS: u64 = 1_000;
 
 pub(super) struct Shared {
@@ -44,7 +44,7 @@ impl Shared {
         })
     }
 
-    /// Tells everybody of the result of a probe.
+    /// Updates the verdict with a probe result, and passes the result to the board, the measurements and the watcher.
     fn note(&self, target: &Target, verdict: &mut Verdict, observation: &Observation) {
         let changed = verdict.observe(observation.ok, &target.monitor, clock::now());
         let Outlets { board, measures, watcher, .. } = &self.outlets;
@@ -115,7 +115,7 @@ pub(super) async fn probe_for_ever(
             due = started + jitter.shorten(target.interval());
             continue;
         }
-        // A site that lets each address ask only now and then turns away the quick second probe, however well it is.
+        // A site with a per-address rate limit rejects the quick recheck even if it is healthy, so ignore that result.
         let is_early = since.is_some_and(|since| since < target.interval() / 2);
         if is_early && observation.evidence == Evidence::TooSoon {
             due = started + jitter.shorten(target.interval());
@@ -123,7 +123,8 @@ pub(super) async fn probe_for_ever(
         }
         shared.note(&target, &mut verdict, &observation);
         due = started + jitter.shorten(verdict.pause(&target.monitor));
-        // It may have failed for a certificate of an authority that the system trusts only since then.
+        // The probe may have failed on a CA that the system has only trusted since, so reload the CA bundle if it has
+        // changed.
         if !observation.ok && bundle != system_bundle() {
             bundle = system_bundle();
             addresses = shared.addresses(&target);
@@ -131,10 +132,10 @@ pub(super) async fn probe_for_ever(
     }
 }
 
-/// Waits for the heartbeats of one target again and again.
+/// Waits for the heartbeats of one target in a loop, and records a failure for each interval without one.
 ///
-/// An endpoint that never reported in has no verdict here; silence says something only of one that did, be it
-/// to other nodes or before this one started.
+/// An endpoint that has never sent a heartbeat gets no verdict. Missing heartbeats only count once the endpoint has
+/// sent one, which may have been to another node or before this node started.
 pub(super) async fn listen_for_ever(
     shared: Arc<Shared>,
     mut targets: watch::Receiver<Target>,
@@ -178,7 +179,7 @@ pub(super) async fn listen_for_ever(
                     if changed.is_err() {
                         return;
                     }
-                    // Silence counts from the end of a pause.
+                    // After a pause, the heartbeat interval starts again from the end of the pause.
                     if target.rests {
                         since = Instant::now();
                     }

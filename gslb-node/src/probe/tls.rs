@@ -1,4 +1,5 @@
-//! The TLS settings that HTTPS checks share: one for the system's authorities, one for each own PEM.
+//! TLS client configurations that the checks share: one for the system's CAs, and one for each custom `ca` of a
+//! monitor.
 
 use gslb_identity::CertificateFiles;
 use gslb_model::monitor::TlsOptions;
@@ -17,7 +18,7 @@ use std::time::SystemTime;
 use super::check::Speaks;
 use super::trust::Trust;
 
-/// Where systems keep the bundle of the authorities they trust; the first that can be read is used.
+/// Common paths of the system's CA bundle. The first readable file is used.
 const BUNDLES: &[&str] = &[
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -25,34 +26,34 @@ const BUNDLES: &[&str] = &[
     "/etc/ssl/ca-bundle.pem",
 ];
 
-/// TLS settings by what is trusted and spoken; made once, shared by all checks that agree in these.
+/// A cache of TLS client configurations. Checks with the same trust settings and ALPN protocol share one configuration.
 #[derive(Default)]
 pub struct TlsSettings {
     known: Mutex<HashMap<Key, Result<Arc<ClientConfig>, String>>>,
     own: Option<Arc<CertificateFiles>>,
 }
 
-/// What settings differ by.
+/// The cache key: the options in which TLS configurations differ.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Key {
     verify: bool,
     ca: Option<String>,
     speaks: Speaks,
-    /// The system's bundle, if that is what is trusted: it may be replaced.
+    /// The version of the system's CA bundle, if that bundle is used. The file may be replaced at run time.
     bundle: Bundle,
 }
 
-/// What tells one bundle of authorities from another without reading it: its size and when it was written.
+/// Identifies a version of the CA bundle without reading it: the file's size and modification time.
 pub(super) type Bundle = Option<(u64, Option<SystemTime>)>;
 
-/// The system's bundle as it is now; none: it has none.
+/// Returns the current version of the system's CA bundle, or `None` if the system has no bundle.
 pub(in crate::probe) fn system_bundle() -> Bundle {
     let mark = |of: fs::Metadata| (of.len(), of.modified().ok());
     bundles().find_map(|path| fs::metadata(path).ok()).map(mark)
 }
 
 impl TlsSettings {
-    /// With what servers get that ask for a certificate.
+    /// Creates an empty cache. `client_certificate` is presented to servers that request one.
     pub fn new(own: Option<CertificateFiles>) -> Self {
         Self { own: own.map(Arc::new), ..Self::default() }
     }
@@ -61,7 +62,8 @@ impl TlsSettings {
         self.of(options, Speaks::Dns)
     }
 
-    /// The settings for a check with its own PEM, with the system's authorities, or without trust.
+    /// Returns the TLS configuration for a check, which trusts the monitor's own `ca`, the system's CAs, or any
+    /// certificate.
     pub(super) fn of(
         &self,
         options: &TlsOptions,
@@ -107,7 +109,7 @@ fn settings(key: &Key) -> Result<ClientConfig, String> {
         builder.dangerous().with_custom_certificate_verifier(Arc::new(trust))
     };
     let mut config = builder.with_no_client_auth();
-    // A probe is a new client each time; tickets would only be kept and never used.
+    // Disable session resumption. Each probe acts as a new client, so tickets would be stored but never used.
     config.resumption = Resumption::disabled();
     config.alpn_protocols = match key.speaks {
         Speaks::Anything => Vec::new(),
@@ -118,7 +120,7 @@ fn settings(key: &Key) -> Result<ClientConfig, String> {
     Ok(config)
 }
 
-/// The certificates of a PEM, as authorities and as such.
+/// Parses a PEM file. Returns its certificates both as trust anchors and as a list for exact matching.
 fn own_roots(pem: &str) -> Result<(RootCertStore, Vec<CertificateDer<'static>>), String> {
     let broken = |why: &dyn Display| format!("cannot use the monitor's `ca`: {why}");
     let (mut roots, mut known) = (RootCertStore::empty(), Vec::new());
@@ -133,17 +135,17 @@ fn own_roots(pem: &str) -> Result<(RootCertStore, Vec<CertificateDer<'static>>),
     Ok((roots, known))
 }
 
-/// Where the bundle may lie, the likeliest first.
+/// Returns the candidate paths of the CA bundle, in order of priority.
 fn bundles() -> impl Iterator<Item = PathBuf> {
     let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from);
     named.into_iter().chain(BUNDLES.iter().map(PathBuf::from))
 }
 
-/// The system's authorities; none if it has no bundle, and then no public certificate verifies.
+/// Loads the system's CAs. Without a bundle the store is empty, and no public certificate can be verified.
 fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
     if let Some(pem) = bundles().find_map(|path| fs::read(path).ok()) {
-        // A bundle may hold a certificate that is too odd to be used; the others still count.
+        // Skip certificates in the bundle that cannot be parsed, and use the rest.
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&pem).flatten());
     }
     roots

@@ -1,4 +1,4 @@
-//! The authorities that a probe trusts.
+//! Verifies the server certificates that probes receive.
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -9,13 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use x509_parser::prelude::{ASN1Time, FromDer, X509Certificate};
 
-/// Trusts what authorities signed, and a server that shows one of these certificates itself.
+/// Trusts certificates signed by the configured CAs, and also a server that presents one of the configured certificates
+/// itself.
 ///
-/// `openssl req -x509` makes a certificate that is an authority, which no chain may end in, and that names its host
-/// where nobody looks any more. Whoever hands it over as `ca` means that server.
+/// `openssl req -x509` creates a CA certificate, which is not valid as an end-entity certificate, and puts the host
+/// name only in the Common Name, which verifiers ignore. An operator who sets such a certificate as `ca` intends to
+/// trust that server.
 #[derive(Debug)]
 pub(super) struct Trust {
-    /// None: everybody is trusted, for monitors that say `verify = false`.
+    /// The verifier for the configured CAs. `None` accepts any certificate, for monitors with `verify = false`.
     pub(super) authorities: Option<Arc<WebPkiServerVerifier>>,
     pub(super) known: Vec<CertificateDer<'static>>,
     pub(super) provider: Arc<CryptoProvider>,

@@ -1,10 +1,10 @@
-//! The verdict of one probing node on one endpoint, after thresholds.
+//! One node's verdict on one endpoint, after applying the rise and fall thresholds and the cooldown.
 
 use gslb_api::ProbePhase;
 use gslb_model::Monitor;
 use std::time::{Duration, Instant};
 
-/// Where a verdict stands.
+/// The state of a verdict.
 ///
 /// ```text
 ///            ok                          fail * fall
@@ -18,20 +18,20 @@ use std::time::{Duration, Instant};
 ///                                    +---- fail ---- Held ---------------------+
 /// ```
 ///
-/// With `fall` or `rise` 1 the state in between is skipped. The counts are the results in a row. A
-/// verdict that went down is held there for the cooldown, and for twice as long each time that it
-/// goes down again soon: only the way up is ever delayed.
+/// If `fall` or `rise` is 1, the intermediate state is skipped. The counts are consecutive results. A verdict that goes
+/// down is held down for the cooldown, which doubles each time that it goes down again soon afterwards. The cooldown
+/// only delays recovery, never a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// No verdict yet, after so many failures; the endpoint counts as what was agreed before.
+    /// No verdict yet, with the number of consecutive failures. The endpoint keeps its previously committed state.
     Unknown(u8),
     Up,
-    /// Up, and so many failures towards down.
+    /// Still up, with the number of consecutive failures so far.
     Falling(u8),
     Down,
-    /// Down, and so many successes towards up.
+    /// Still down, with the number of consecutive successes so far.
     Rising(u8),
-    /// Down, though it answers: it went down too recently.
+    /// The endpoint passes its checks, but stays down until its cooldown ends.
     Held,
 }
 
@@ -39,9 +39,9 @@ pub enum Phase {
 pub struct Verdict {
     phase: Phase,
     since: Instant,
-    /// How often it went down since it was last stable.
+    /// Number of times that the verdict went down since it was last stable.
     flaps: u32,
-    /// Until when it is held down; none: it has not been down.
+    /// End of the cooldown. `None` if the verdict has never been down.
     held_until: Option<Instant>,
 }
 
@@ -50,7 +50,7 @@ impl Verdict {
         Self { phase: Phase::default(), since: now, flaps: 0, held_until: None }
     }
 
-    /// Takes the result of a probe; `Some(up)` if the verdict changed by it, or is the first.
+    /// Records a probe result. Returns `Some(up)` if this changed the verdict or produced the first verdict.
     pub fn observe(&mut self, ok: bool, monitor: &Monitor, now: Instant) -> Option<bool> {
         self.calm_down(monitor, now);
         let held = self.held_until.is_some_and(|until| now < until);
@@ -68,13 +68,13 @@ impl Verdict {
         is
     }
 
-    /// How long the verdict that has just gone down is held there.
+    /// Returns the cooldown for a verdict that has just gone down.
     fn hold(&self, monitor: &Monitor) -> Duration {
         let doubled = 1_u64.checked_shl(self.flaps.saturating_sub(1)).unwrap_or(u64::MAX);
         Duration::from_millis(monitor.cooldown_ms.saturating_mul(doubled).min(monitor.hold_ms))
     }
 
-    /// Forgets the flaps of an endpoint that has been up for as long as a flapper is held at most.
+    /// Resets the flap count once the endpoint has been up for the maximum cooldown.
     fn calm_down(&mut self, monitor: &Monitor, now: Instant) {
         let is_up = self.phase.up() == Some(true);
         if is_up
@@ -84,7 +84,7 @@ impl Verdict {
         }
     }
 
-    /// How long after the start of the last probe the next is due, before jitter.
+    /// Returns the delay from the start of the last probe to the next probe, before jitter.
     pub fn pause(&self, monitor: &Monitor) -> Duration {
         Duration::from_millis(match self.phase {
             Phase::Unknown(0) | Phase::Up | Phase::Down | Phase::Held => monitor.interval_ms,
@@ -108,7 +108,7 @@ impl Default for Phase {
 }
 
 impl Phase {
-    /// Up or down; `None` before the first verdict.
+    /// Returns whether the verdict is up, or `None` before the first verdict.
     pub fn up(self) -> Option<bool> {
         match self {
             Self::Unknown(_) => None,
@@ -163,10 +163,11 @@ mod tests {
     const COOLDOWN: Duration = Duration::from_secs(30);
     const HOLD: Duration = Duration::from_secs(300);
 
-    /// Phase before, result, whether it is held, phase after, edge, next pause.
+    /// One transition: the initial phase, the probe result, whether the cooldown is active, the new phase, the reported
+    /// change and the delay until the next probe.
     type Cell = (Phase, bool, bool, Phase, Option<bool>, Duration);
 
-    /// Every cell, with rise 2 and fall 3.
+    /// Every transition of the state diagram, with rise 2 and fall 3.
     const TABLE: &[Cell] = &[
         (Phase::Unknown(0), true, false, Phase::Up, Some(true), INTERVAL),
         (Phase::Unknown(0), false, false, Phase::Unknown(1), None, RECHECK),
@@ -196,7 +197,7 @@ mod tests {
         (Phase::Held, false, false, Phase::Down, None, INTERVAL),
     ];
 
-    /// Goes up and down after so many results, with the times above.
+    /// Builds a monitor with the given thresholds, and the test's interval, recheck, cooldown and hold times.
     fn monitor(rise: u8, fall: u8) -> Monitor {
         let mut monitor = Monitor::new("m".parse().unwrap(), Check::Icmp);
         (monitor.rise, monitor.fall) = (rise, fall);
@@ -240,7 +241,7 @@ mod tests {
         assert_eq!(verdict.observe(false, &monitor(2, 2), now), Some(false));
     }
 
-    /// Takes the verdict down at `now` and gives how long it is held there.
+    /// Takes the verdict down at `now`, and returns how long it is held down.
     fn hold_after_a_fall(verdict: &mut Verdict, now: &mut Instant) -> Duration {
         let one = monitor(1, 1);
         assert_eq!(verdict.observe(false, &one, *now), Some(false));
@@ -260,7 +261,7 @@ mod tests {
             (0..6).map(|_| hold_after_a_fall(&mut verdict, &mut now).as_secs()).collect();
         assert_eq!(held, [30, 60, 120, 240, 300, 300]);
         assert_eq!(verdict.flaps(), 6);
-        // Calm for as long as it could have been held: then it is trusted as before.
+        // After the endpoint has been up for the maximum cooldown, the cooldown is back at its initial value.
         now += HOLD;
         assert_eq!(verdict.observe(true, &monitor(1, 1), now), None);
         assert_eq!(hold_after_a_fall(&mut verdict, &mut now), COOLDOWN);

@@ -1,4 +1,4 @@
-//! The dnstap format: a protocol buffer for each query and each answer, with the field numbers of `dnstap.proto`.
+//! Encodes each query and each answer as a dnstap protocol buffer, with the field numbers of `dnstap.proto`.
 
 use super::frame_streams;
 use super::writer::Format;
@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 const VERSION: &str = concat!("gslb-node ", env!("CARGO_PKG_VERSION"));
 
-/// The fields of the envelope, and the one type that it has.
+/// The field numbers of the `Dnstap` envelope, and the value of its only type, `MESSAGE`.
 mod envelope {
     pub(super) const IDENTITY: u8 = 1;
     pub(super) const VERSION: u8 = 2;
@@ -17,7 +17,7 @@ mod envelope {
     pub(super) const OF_MESSAGE: u64 = 1;
 }
 
-/// The fields that both kinds of message have.
+/// The field numbers that query and response messages share.
 mod message {
     pub(super) const TYPE: u8 = 1;
     pub(super) const FAMILY: u8 = 2;
@@ -26,7 +26,7 @@ mod message {
     pub(super) const CLIENT_PORT: u8 = 6;
 }
 
-/// A kind of message, and the fields that are its own.
+/// A dnstap message type, with the field numbers of its timestamp and its DNS message.
 struct Kind {
     number: u64,
     seconds: u8,
@@ -49,7 +49,7 @@ impl Format for Dnstap {
         }
     }
 
-    /// dnstap has no message for that.
+    /// Writes nothing, because dnstap has no message for dropped records.
     fn dropped(&self, _: u64, _: &mut Vec<u8>) {}
 }
 
@@ -82,11 +82,12 @@ impl Dnstap {
     }
 }
 
-/// A protocol buffer whose fields have numbers below 16. A library would bring a code generator for these three forms.
+/// An encoder for protocol buffers with field numbers below 16. Three wire types do not justify a library with a code
+/// generator.
 struct Fields(Vec<u8>);
 
 impl Fields {
-    /// With room for so many bytes, and the short fields around them.
+    /// Creates an encoder with capacity for `length` bytes plus the short fields around them.
     fn for_bytes(length: usize) -> Self {
         Self(Vec::with_capacity(length + 64))
     }

@@ -1,4 +1,5 @@
-//! Files of a log that stay within a size: `NAME.EXT` is written, full ones become `NAME-NUMBER.EXT`, the oldest go.
+//! Rotating log files with a total size limit. Records go to `NAME.EXT`, full files are renamed to `NAME-NUMBER.EXT`,
+//! and the oldest files are removed.
 
 use super::writer::Output;
 use crate::config::LogFiles;
@@ -9,17 +10,18 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// A file takes this part of the whole size, so no more than that is lost at once.
+/// Number of files that the size limit is divided into. One rotation therefore discards only that fraction of the log.
 const PARTS: u64 = 8;
 const FILE_MAX: u64 = 64 << 20;
-/// What a file counts for at least, or restarts could leave any number of small ones.
+/// Minimum size that a file counts for, in bytes. Otherwise restarts could leave any number of small files.
 const FILE_MIN: u64 = 4 << 10;
 
 pub(super) struct Folder {
     config: LogFiles,
     name: &'static str,
     extension: &'static str,
-    /// When the newest file that was removed had been written last, ms since 1970. Held while files are renamed.
+    /// Modification time of the newest removed file, in ms since the Unix epoch. The lock is held while files are
+    /// renamed.
     removed_until_ms: Mutex<u64>,
 }
 
@@ -28,7 +30,7 @@ impl Folder {
         Arc::new(Self { config, name, extension, removed_until_ms: Mutex::default() })
     }
 
-    /// All files, the newest first; each is there once, even if one is renamed meanwhile.
+    /// Opens all files, newest first. Each file is returned once, even if a rotation happens during the iteration.
     pub(super) fn newest_first(&self) -> io::Result<impl Iterator<Item = io::Result<File>>> {
         let _still = self.removed_until_ms();
         let (current, full) = (File::open(self.current()), self.full()?);
@@ -49,7 +51,7 @@ impl Folder {
         (self.config.size_bytes / PARTS).min(FILE_MAX)
     }
 
-    /// With their numbers, the newest first.
+    /// Returns the numbers and paths of the rotated files, newest first.
     fn full(&self) -> io::Result<Vec<(u64, PathBuf)>> {
         let entries = match fs::read_dir(&self.config.dir) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
@@ -64,7 +66,8 @@ impl Folder {
         Ok(full)
     }
 
-    /// Begins a new file, and makes room for it. None is ever appended to: its last record may be cut off.
+    /// Starts a new file, and removes old files to make room for it. An existing file is never appended to, because its
+    /// last record may be truncated.
     fn rotate(&self) -> io::Result<File> {
         let mut removed_until_ms = self.removed_until_ms();
         fs::create_dir_all(&self.config.dir)?;
@@ -85,19 +88,20 @@ impl Folder {
                 fs::remove_file(path)?;
             }
         }
-        // Addresses of clients are not for every user of the machine.
+        // The file contains client addresses, so it must not be world-readable.
         OpenOptions::new().write(true).create(true).truncate(true).mode(0o640).open(self.current())
     }
 }
 
-/// A time that no record of a file is newer than, ms since 1970: file systems round it down.
+/// Returns an upper bound for the time of a file's newest record, in ms since the Unix epoch. Rounds up, because file
+/// systems round modification times down.
 pub(super) fn written_ms(file: &Metadata) -> u64 {
     (file.mtime().max(0).cast_unsigned() + 1) * 1_000
 }
 
 pub(super) struct Files {
     folder: Arc<Folder>,
-    /// What each file begins and ends with.
+    /// The header of each file. `footer` ends each file.
     first: Vec<u8>,
     last: Vec<u8>,
     file: Option<File>,

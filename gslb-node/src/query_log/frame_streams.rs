@@ -1,4 +1,5 @@
-//! Frame Streams, which carry dnstap: each frame has its length before it, and a length of 0 opens a control frame.
+//! The Frame Streams protocol, which carries dnstap. Each frame is prefixed with its length, and a length of 0
+//! introduces a control frame.
 //!
 //! ```text
 //! file:    START, data ..., STOP
@@ -13,11 +14,11 @@ const STOP: u32 = 3;
 const READY: u32 = 4;
 pub(super) const FINISH: u32 = 5;
 
-/// The one field of control frames: its number, and the value that stands for dnstap.
+/// The type of the only field in control frames. `DNSTAP` is its value for dnstap.
 const CONTENT_TYPE: u32 = 1;
 const DNSTAP: &[u8] = b"protobuf:dnstap.Dnstap";
 
-/// Longest control frame that the format allows.
+/// Maximum length of a control frame that the protocol allows, in bytes.
 const CONTROL_MAX: usize = 512;
 
 pub(super) fn put(data: &[u8], out: &mut Vec<u8>) {
@@ -47,12 +48,13 @@ fn control(kind: u32, names_content: bool) -> Vec<u8> {
     frame
 }
 
-/// Reads a control frame, which must be of this kind. A reader accepts only a content type that it was offered.
+/// Reads a control frame and checks that it is of type `kind`. The content type is not checked, because a receiver only
+/// accepts a type that was offered.
 pub(super) fn expect(kind: u32, reader: &mut impl Read) -> io::Result<()> {
     let wrong = || io::Error::other("the reader does not answer in Frame Streams");
     let (mut lengths, mut data) = ([0; 8], [0; CONTROL_MAX]);
     reader.read_exact(&mut lengths)?;
-    // With any bit in the first four bytes it is too long.
+    // Read the zero escape and the length as one number. A nonzero escape then makes the length too large.
     let length = usize::try_from(u64::from_be_bytes(lengths)).ok();
     let data = length.and_then(|length| data.get_mut(..length)).ok_or_else(wrong)?;
     reader.read_exact(data)?;

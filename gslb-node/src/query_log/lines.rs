@@ -1,4 +1,4 @@
-//! The query log's format: one JSON object a line.
+//! The format of the query log: one JSON object per line.
 
 use super::writer::Format;
 use gslb_clock as clock;
@@ -48,7 +48,7 @@ struct Answer {
     rcode: String,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     truncated: bool,
-    /// Addresses and aliases: what steering decides.
+    /// The addresses and CNAME targets in the answer, which are the records that steering chooses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     answers: Vec<String>,
 }
@@ -101,7 +101,7 @@ fn subnet(query: &[u8]) -> Option<String> {
 
 fn answer(bytes: &[u8]) -> Option<Answer> {
     let [_, _, high, low] = *bytes.first_chunk()?;
-    // The library refuses some records that a zone may have.
+    // Parsing may fail, because hickory rejects some records that a zone may contain.
     let message = Message::from_vec(bytes).ok();
     let code =
         message.as_ref().map_or(u16::from(low & 0x0f), |of| of.metadata.response_code.into());

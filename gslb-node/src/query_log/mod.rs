@@ -1,4 +1,4 @@
-//! Who asked what: the query log and dnstap. Each has a tap and a thread of its own, so neither waits for the other.
+//! The query log and dnstap. Each has its own tap and writer thread, so neither waits for the other.
 //!
 //! ```text
 //! tap -> writer -> lines  -> files <- search <- GET /v1/queries
@@ -26,19 +26,20 @@ use socket::Socket;
 use std::io;
 use std::sync::Arc;
 
-/// The logs that are on.
+/// The enabled query logs.
 #[derive(Default)]
 pub struct QueryLogs {
-    /// With their names in the node's file.
+    /// Each log with the name of its section in `node.toml`.
     pub all: Vec<(&'static str, Arc<Log>)>,
     pub searchable: Option<Arc<QueryLog>>,
 }
 
 impl QueryLogs {
-    /// What cannot be written is counted and tried again: no log keeps a node from answering.
+    /// Starts the configured logs. Failed writes are counted and writing is retried, so a log never stops the node from
+    /// answering.
     ///
     /// # Errors
-    /// A thread cannot be started.
+    /// Fails if a writer thread cannot be started.
     pub fn start(config: &NodeConfig, node: &str) -> io::Result<Self> {
         let mut logs = Self::default();
         if let Some(config) = &config.query_log {
@@ -69,7 +70,7 @@ impl QueryLogs {
         self.all.iter().map(|(_, log)| Arc::clone(&log.tap)).collect()
     }
 
-    /// Writes what waits, and ends the files and the connection.
+    /// Writes the pending records, then closes the files and the dnstap connection.
     pub async fn close(&self) {
         futures::future::join_all(self.all.iter().map(|(_, log)| log.close())).await;
     }

@@ -1,4 +1,4 @@
-//! Who asked this node for a name.
+//! The API route that searches this node's query log.
 
 use super::{QueryLogs, Wanted};
 use crate::context::{ApiError, Context, Params, Result, Who};
@@ -10,7 +10,8 @@ use gslb_state::{Grant, Role};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// `GET /v1/queries`: the resolvers and client subnets that asked this node for a name; for operators.
+/// Handles `GET /v1/queries`. Returns the resolvers and client subnets that queried this node for a name. Requires the
+/// operator role.
 pub(crate) async fn queries(
     context: Arc<Context>,
     logs: Arc<QueryLogs>,
@@ -34,14 +35,15 @@ pub(crate) async fn queries(
         return Ok(Json(QueriesReply { node, logged: None }));
     };
     let turn = context.queues.turn(format!("queries of {}", who.key())).await;
-    // The turn lasts as long as the search, even if the caller goes away.
+    // Hold the turn in the queue until the search ends, even if the caller disconnects.
     let (found, _) =
         spawn_blocking(move || (log.search(&wanted), turn)).await.map_err(ApiError::internal)?;
     let unreadable = |error| ApiError::internal(format!("cannot read the query log: {error}"));
     Ok(Json(QueriesReply { node, logged: Some(found.map_err(unreadable)?) }))
 }
 
-/// Addresses are personal data: they are not for everybody who may look at the cluster, and a team sees its own zones.
+/// Returns whether `grant` allows the search. Client addresses are personal data, so viewers cannot read them, and a
+/// team only sees its own zones.
 fn may_read(grant: &Grant, wanted: &Wanted, config: &Config) -> bool {
     let is_own = || {
         let above = config.zones.keys().filter(|zone| wanted.name.is_in(zone));

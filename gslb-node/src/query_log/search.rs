@@ -1,4 +1,4 @@
-//! Who asked for a name, by the files of the query log.
+//! Searches the query log files for the clients that queried a name.
 
 use super::files::{Folder, written_ms};
 use super::writer::Log;
@@ -13,9 +13,9 @@ use std::io::{self, BufRead, BufReader};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// After so long no further file is begun.
+/// Time after which a search opens no further file.
 const SEARCH_WITHIN: Duration = Duration::from_secs(10);
-/// Addresses that are told apart; forged queries come from everywhere.
+/// Maximum number of distinct addresses that are counted. Spoofed queries can come from any number of addresses.
 const COUNTED_MAX: usize = 100_000;
 
 pub struct QueryLog {
@@ -27,12 +27,12 @@ pub struct QueryLog {
 
 pub struct Wanted {
     pub name: DnsName,
-    /// Whether the names below it count, too.
+    /// Whether names below `name` match too.
     pub below: bool,
     pub since_ms: u64,
 }
 
-/// What a search needs of a line, of either kind.
+/// The fields that a search reads from a log line, which records either a query or a number of dropped queries.
 #[derive(Deserialize)]
 struct Line<'l> {
     time: &'l str,
@@ -59,10 +59,10 @@ impl QueryLog {
         Self { folder, log, sample, started_ms: clock::unix_ms() }
     }
 
-    /// Reads files, so it blocks.
+    /// Counts the logged queries that match `filter`. Blocks on file I/O.
     ///
     /// # Errors
-    /// One of them cannot be read.
+    /// Fails if a log file cannot be read.
     pub fn search(&self, wanted: &Wanted) -> io::Result<LoggedQueries> {
         self.search_until(wanted, Instant::now() + SEARCH_WITHIN)
     }
@@ -70,7 +70,7 @@ impl QueryLog {
     fn search_until(&self, wanted: &Wanted, end: Instant) -> io::Result<LoggedQueries> {
         let mut found =
             Found { sample: self.sample, dropped: self.log.unmarked(), ..Found::default() };
-        // What is older may be there, but the log may have been off in between.
+        // Report the start of the node as a gap. Older files may exist, but logging may have been off in between.
         let mut gaps = vec![(self.started_ms, "the node started then")];
         for file in self.folder.newest_first()? {
             let file = file?;
@@ -102,13 +102,14 @@ impl QueryLog {
 
 impl Found {
     fn add_file(&mut self, file: File, wanted: &Wanted) -> io::Result<()> {
-        // Most lines are about other names, and are not parsed. The quote that opens the name is left out.
+        // Parse only lines that may match, since most are about other names. The pattern omits the opening quote, so
+        // that it also matches subdomains.
         let name = serde_json::to_string(&wanted.name)?.split_off(1);
         let pattern = format!("{}|\"dropped\"", regex::escape(&name));
         let may_count = regex::bytes::Regex::new(&pattern).map_err(io::Error::other)?;
         let (mut file, mut line) = (BufReader::with_capacity(64 << 10, file), Vec::new());
         while file.read_until(b'\n', &mut line)? > 0 {
-            // The last line of a file may be cut off.
+            // Ignore parse errors, because the last line of a file may be truncated.
             if may_count.is_match(&line)
                 && let Ok(line) = serde_json::from_slice(&line)
             {
@@ -182,7 +183,7 @@ mod tests {
 {"time":"1970-01-01T00:00:06.000Z","client":"192.0.2.5","name":"b.example.","answers":["www.a.example."],"sample":1}
 "#;
 
-    /// A log of two files, one of each start.
+    /// Creates a log with two files, as if the node had been started twice.
     fn log(dir: &tempfile::TempDir) -> QueryLog {
         let config = LogFiles { dir: dir.path().to_owned(), size_bytes: 1 << 20 };
         let folder = Folder::new(config, "queries", "jsonl");

@@ -1,4 +1,4 @@
-//! The Unix socket of a dnstap reader.
+//! Sends dnstap frames to a receiver on a Unix socket.
 
 use super::frame_streams::{ACCEPT, FINISH, expect, ready, start, stop};
 use super::writer::Output;
@@ -7,7 +7,8 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How long a reader may take for a control frame. Writes have no limit: while one waits, the tap drops and counts.
+/// Timeout for a control frame from the receiver. Writes have no timeout: while a write blocks, the tap drops and
+/// counts queries.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) struct Socket {
@@ -30,7 +31,7 @@ impl Socket {
     }
 
     fn send(&mut self, records: &[u8]) -> io::Result<()> {
-        // A reader that was restarted shows only now: it gets the records over a new connection.
+        // A restart of the receiver is only detected when a write fails. Reconnect and send the records again.
         if self.stream.as_mut().is_none_or(|stream| stream.write_all(records).is_err()) {
             self.stream = None;
             let mut stream = self.connect()?;

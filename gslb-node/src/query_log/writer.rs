@@ -1,4 +1,5 @@
-//! The thread of one log: takes what waits, encodes it, writes it, and counts what is lost.
+//! The writer thread of a log. It takes queries from the tap, encodes and writes them, and counts the queries that are
+//! lost.
 
 use gslb_consensus::background::lower_priority;
 use gslb_serve::{Exchange, Tap};
@@ -10,37 +11,37 @@ use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-/// The rest between two looks at the tap: threads that answer wake nobody.
+/// Interval at which the tap is polled. The DNS threads never wake the writer.
 const REST: Duration = Duration::from_millis(20);
-/// After a failure nothing is tried for so long.
+/// Delay after a failed write before the next attempt.
 const RETRY: Duration = Duration::from_secs(1);
-/// A node that ends waits so long for a log.
+/// How long a node waits at shutdown for a log to close.
 const CLOSE_WITHIN: Duration = Duration::from_secs(3);
-/// Bytes that are collected for one write.
+/// Number of bytes that are buffered for one write.
 const WRITE: usize = 32 << 10;
 
 pub(super) trait Format: Send + 'static {
     fn exchange(&self, exchange: &Exchange<'_>, out: &mut Vec<u8>);
 
-    /// Tells readers that so many queries are missing, if the format has a way to.
+    /// Encodes a marker for `count` dropped queries, if the format supports it.
     fn dropped(&self, count: u64, out: &mut Vec<u8>);
 }
 
 pub(super) trait Output: Send + 'static {
-    /// Writes whole records, and may block. After an error the next call begins anew.
+    /// Writes complete records, and may block. After an error, the next call starts a new file or connection.
     fn write(&mut self, records: &[u8]) -> io::Result<()>;
 
     fn close(&mut self) -> io::Result<()>;
 }
 
-/// What others see of a log.
+/// The state of a log that its writer thread shares with the rest of the node.
 #[derive(Debug)]
 pub struct Log {
     pub(super) tap: Arc<Tap>,
     written: AtomicU64,
-    /// Queries that were taken from the tap and could not be written.
+    /// Number of queries that were taken from the tap but could not be written.
     failed: AtomicU64,
-    /// Those of the dropped queries that the log itself tells of.
+    /// Number of dropped queries for which a marker has been written to the log.
     marked: AtomicU64,
     is_closing: AtomicBool,
     closed: Notify,
@@ -68,12 +69,12 @@ impl Log {
         self.written.load(Relaxed)
     }
 
-    /// Sampled queries that are missing: the log was too slow, or could not be written.
+    /// Returns the number of sampled queries that were lost because the log was too slow or could not be written.
     pub fn dropped(&self) -> u64 {
         self.tap.dropped() + self.failed.load(Relaxed)
     }
 
-    /// Those of them that the log does not tell of yet.
+    /// Returns the number of dropped queries for which no marker has been written yet.
     pub(super) fn unmarked(&self) -> u64 {
         self.dropped().saturating_sub(self.marked.load(Relaxed))
     }
@@ -141,7 +142,8 @@ impl<F: Format, O: Output> Writer<F, O> {
         self.log.failed.fetch_add(exchanges.count() as u64, Relaxed);
     }
 
-    /// Logs only the first of a row of failures, and their end.
+    /// Writes the records and returns whether that succeeded. Logs only the first of consecutive failures, and the
+    /// recovery.
     fn write(&mut self, records: &[u8]) -> bool {
         let (written, log) = (self.output.write(records), self.name);
         match (&written, self.failed_at) {
@@ -159,7 +161,7 @@ mod tests {
     use super::*;
     use crate::query_log::lines::{Lines, tests::asked};
 
-    /// A disk with what it took; none: it is full.
+    /// A fake disk that holds the written bytes. `None` simulates a full disk.
     impl Output for Option<Vec<u8>> {
         fn write(&mut self, records: &[u8]) -> io::Result<()> {
             self.as_mut().ok_or(io::ErrorKind::StorageFull)?.extend(records);

@@ -1,6 +1,6 @@
 //! Builds serving sets with a new structure in the background, one at a time.
 //!
-//! Changes that arrive during a build are built together by the next one.
+//! Changes that arrive during a build are combined into the next build.
 
 use bytes::Bytes;
 use futures::future::OptionFuture;
@@ -20,9 +20,10 @@ use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Attempt;
 
-/// After a longer build, the background thread also applies the health changes that came meanwhile.
+/// Build duration above which the background thread also applies the health changes that arrived during the build.
 const LONG_BUILD: Duration = Duration::from_millis(50);
-/// The limit on such rounds. The fast lane applies the rest when it activates the result.
+/// Maximum number of catch-up rounds after a long build. The fast lane applies any remaining changes when it activates
+/// the result.
 const CATCH_UP_ROUNDS: usize = 3;
 
 pub(super) struct BuildLane {
@@ -30,9 +31,9 @@ pub(super) struct BuildLane {
     running: JoinSet<Result<Candidate, BuildError>>,
     /// The inputs of the latest build, successful or not.
     started_with: Option<Inputs>,
-    /// Whether a build is needed although the inputs are the same.
+    /// Whether a build is needed even though the inputs have not changed.
     is_due: bool,
-    /// A compiler without an overlay, whose names the next build takes over.
+    /// A compiler whose name table has no overlay. The next build reuses its names.
     compacted: Option<Compiler>,
 }
 
@@ -43,7 +44,7 @@ pub(super) struct Builder {
     pub(super) signatures: Signatures,
     pub(super) sources: Sources,
     pub(super) demand: Sampler,
-    /// The longest time until the clocks of the other nodes have been read.
+    /// How long to wait for the clock readings of the other nodes.
     pub(super) clock_timeout: Duration,
 }
 
@@ -52,17 +53,18 @@ pub(super) struct Candidate {
     pub(super) compiler: Compiler,
     pub(super) compiled: Compiled,
     pub(super) began: Instant,
-    /// Must live until the set is served, because the node can also die while activating it.
+    /// The build's journal entry. It must live until the set is served, because the node can also crash during
+    /// activation.
     pub(super) attempt: Attempt,
 }
 
 pub(super) enum BuildError {
-    /// The same inputs would fail again.
+    /// A permanent error: the same inputs would fail again.
     Unservable(String),
     Temporary(String),
 }
 
-/// The situation in which a build starts.
+/// The inputs of a build, and the active serving set when the build starts.
 struct Start {
     inputs: Inputs,
     active: Compiled,
@@ -90,7 +92,7 @@ impl BuildLane {
         self.request();
     }
 
-    /// Returns whether the next build will start without the overlay.
+    /// Returns whether the next build will start from a name table without an overlay.
     pub(super) fn has_compacted_names(&self) -> bool {
         self.compacted.is_some()
     }
@@ -120,7 +122,7 @@ impl BuildLane {
         };
         let result = joined.unwrap_or_else(|error| Err(BuildError::Temporary(error.to_string())));
         if let Ok(candidate) = &result {
-            // An observer may have moved on to a later state.
+            // Record the inputs that were actually built, because an observer may have switched to a later state.
             self.started_with = Some(candidate.compiled.built_from.clone());
         }
         result
@@ -139,12 +141,13 @@ impl Builder {
         let attempt =
             aside(move || fallback.attempt(&state)).await.map_err(BuildError::Temporary)?;
         let fetched = self.fetch_signatures(&mut inputs, &active.keys).await;
-        // A DNS update need not wait for the backlog of a failover. A new configuration is served exactly.
+        // A DNS update need not wait for the signing backlog of a failover. A new configuration is signed completely
+        // before it is served.
         let is_same_config = Arc::ptr_eq(&inputs.state.config, &active.state.config);
         let limit =
             if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
         let (compiling, keyring) = (self.compiling.clone(), self.signatures.keys.clone());
-        // DNS is closed until the first build ends, so there is nothing to yield to.
+        // DNS is closed until the first build finishes, so that build need not yield CPU time to queries.
         let priority = if active.state.index == 0 { Priority::Normal } else { Priority::Low };
         let built = on_thread(priority, move || {
             let mut compiler = compiling.for_next_build();
@@ -173,12 +176,13 @@ impl Builder {
         Ok(candidate)
     }
 
-    /// Waits for the time of the other voters. Expired signatures mean that the machine slept or its clock was set.
+    /// Waits until the clock has been compared with the other voters. Expired signatures mean that the machine was
+    /// suspended or its clock was set.
     async fn confirm_time(&self) {
         tracing::warn!(
             "the signatures of signed zones ended while this machine slept: signing anew"
         );
-        // Observers have to wait for the new signatures.
+        // Clear the zone list, so that observers wait for the new signatures.
         self.signatures.store.set_zones(Bytes::new());
         let clock = self.signatures.keys.clock();
         let mut corrections = clock.corrections();
@@ -187,7 +191,8 @@ impl Builder {
         }
     }
 
-    /// On an observer, fetches the signatures that `inputs` need and returns the keys. It may advance `inputs`.
+    /// On an observer, fetches the signatures that `inputs` need and returns the keys. May advance `inputs` to a newer
+    /// state. Returns `None` on a member.
     async fn fetch_signatures(
         &mut self,
         inputs: &mut Inputs,
@@ -200,8 +205,8 @@ impl Builder {
         let keys =
             feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served).await;
         let lacks_keys = !own.is_empty() && keys.values().any(Option::is_none);
-        // No node signs the answers that remain after the probes of a node that is cut off. The committed answers are
-        // better than none.
+        // No upstream node signs the answers that result from a cut-off observer's own probe results. Drop those
+        // results and serve the committed answers, which is better than not answering.
         let retry = lacks_keys.then(|| {
             own.clear();
             feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served)
@@ -211,7 +216,7 @@ impl Builder {
 }
 
 impl Candidate {
-    /// Applies the traffic state of `latest`. It blocks.
+    /// Applies the traffic state of `latest`. Blocks while it compiles and signs.
     pub(super) fn catch_up(mut self, latest: Inputs, demand: &Sampler) -> Result<Self, String> {
         self.compiled = self.compiled.catch_up(&mut self.compiler, latest, demand)?;
         Ok(self)

@@ -1,4 +1,4 @@
-//! A serving set with its inputs, and the steps that produce the next one. All of them block.
+//! A serving set with its inputs, and the blocking steps that produce the next serving set.
 
 use geo::PlaceTable;
 use gslb_data_path::compile::pending_change::with_structure_of;
@@ -11,27 +11,30 @@ use super::inputs::Inputs;
 use crate::compiling::build_maps;
 use crate::dns::sampler::Sampler;
 
-/// The number of signatures in a step for outdated names: about 20 ms of CPU with ECDSA P-256.
+/// Maximum number of signatures in a step that updates outdated names. They take about 20 ms of CPU time with ECDSA
+/// P-256.
 const URGENT_SIGNATURES: usize = 500;
-/// The number of signatures in any other step. A failover may have to wait for such a step.
+/// Maximum number of signatures in a step that is not urgent. It is small because a failover may have to wait for such
+/// a step.
 const BACKGROUND_SIGNATURES: usize = 100;
 
 #[derive(Clone)]
 pub(super) struct Compiled {
     pub(super) published: Arc<Published>,
-    /// The inputs that gave it its structure.
+    /// The inputs that the structure of the serving set was built from.
     pub(super) built_from: Inputs,
-    /// The inputs that gave it its traffic state.
+    /// The inputs that the traffic state of the serving set was taken from.
     pub(super) traffic_from: Inputs,
-    /// The combination of both, before the node's own probe results are applied.
+    /// The structure of `built_from` combined with the traffic state of `traffic_from`, before the node's own probe
+    /// results are applied.
     pub(super) state: Arc<State>,
     pub(super) keys: Arc<ZoneKeys>,
-    /// The GeoIP data with the operator's prefixes.
+    /// The GeoIP table, overlaid with the prefixes that operators have declared.
     pub(super) locations: Arc<PlaceTable>,
-    /// The endpoints that only the node's own probes remove.
+    /// The endpoints that are removed from answers only because of this node's own probes.
     pub(super) subtracted: Subtracted,
     pub(super) backlog: SigningBacklog,
-    /// Whether the last step lacked a signature.
+    /// Whether the last step failed to obtain a signature.
     pub(super) lacks_signature: bool,
     defers_override: bool,
 }
@@ -66,7 +69,7 @@ impl Compiled {
 
     /// Returns whether the traffic state of `latest` can be applied to this structure.
     pub(super) fn can_follow(&self, latest: &Inputs) -> bool {
-        // A restore starts another history, whose traffic state belongs to another configuration.
+        // A restore starts a new history, whose traffic state belongs to a different configuration.
         self.state.index > 0 && self.state.history == latest.state.history
     }
 
@@ -74,7 +77,7 @@ impl Compiled {
         self.can_follow(latest) && !self.traffic_from.has_same_traffic(latest)
     }
 
-    /// Returns whether clients wait for the next step.
+    /// Returns whether the next step changes the answers that clients get.
     fn is_urgent(&self, latest: &Inputs) -> bool {
         self.needs_update(latest) || self.backlog.outdated > 0
     }
@@ -83,7 +86,7 @@ impl Compiled {
         self.backlog != SigningBacklog::default()
     }
 
-    /// Returns whether every name answers by the traffic state of `traffic_from`.
+    /// Returns whether the answers of all names reflect the traffic state of `traffic_from`.
     pub(super) fn is_current(&self) -> bool {
         self.backlog.outdated == 0 && !self.defers_override
     }
@@ -104,7 +107,8 @@ impl Compiled {
 
     /// Applies the traffic state of `latest` to a set that is not served yet.
     ///
-    /// It leaves no name outdated, which could bring back an endpoint that the active set has already removed.
+    /// All outdated names are signed, because an outdated answer could reintroduce an endpoint that the active set has
+    /// already removed.
     pub(super) fn catch_up(
         &self,
         compiler: &mut Compiler,

@@ -1,4 +1,5 @@
-//! How current the node's answers are: the wait at the start, and the mark on answers later.
+//! Keeps the node from serving outdated state unnoticed. It waits for current state at startup, and marks answers as
+//! stale while there is no quorum.
 
 use gslb_api::PendingChange;
 use gslb_consensus::raft::Cluster;
@@ -17,14 +18,15 @@ use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 use gslb_serve::Publication;
 
-/// How long a node that has state waits for the others before it answers by what it has.
+/// How long a node with stored state waits for the other nodes before it answers from that state.
 const CATCH_UP: Duration = Duration::from_secs(2);
-/// How long after a leader could not be asked it is asked again.
+/// Delay before a failed request to the leader is retried.
 const ASK_AGAIN: Duration = Duration::from_millis(10);
-/// How often the age of the quorum is looked at.
+/// Interval at which the time since the last contact with a quorum is checked.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// Waits until there is something to answer by: state at all, then what the others know, for a while.
+/// Waits until the node can answer queries. It needs a state, and tries for a limited time to catch up with the
+/// cluster.
 pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &Fallback) {
     let (cluster, mut served) = (&context.cluster, context.served.clone());
     let has_state = |state: &Arc<State>| state.config_index > 0 || !state.nodes.is_empty();
@@ -35,7 +37,7 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     if states.wait_for(has_state).await.is_err() {
         return std::future::pending().await;
     }
-    // The end of the node's own log says nothing about what was agreed while it was away: only the leader knows.
+    // The node's own log does not show the entries that were committed while it was down, so check with the leader.
     let current = async {
         if cluster.is_observer() {
             return cluster.is_fed().await;
@@ -50,7 +52,7 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     let applied = cluster.state().revision();
     wait_for_rollout(geoip, fallback).await;
     let mut pending = context.pending.clone();
-    // A node that has given up a change answers by the last state that worked, if it has one.
+    // A node that has given up on a change answers from the last working state, if it has such a state.
     let has_fallback = |pending: &PendingChange| {
         !pending.failed.is_empty()
             && pending.traffic_served >= applied
@@ -63,11 +65,11 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     }
 }
 
-/// Marks answers as stale, or has them refused, while the node has been without a quorum for longer than
-/// `after`; `lost` is told whether all that its own probes say may count, if they ever do.
+/// Marks answers as stale, or refuses queries, while the node has had no quorum for longer than `after`. Sets `lost`
+/// while the node's own probe results may affect its answers, which depends on `when_stale`.
 ///
-/// A node that has not heard of a quorum since it started counts as cut off since then, but marks at
-/// once: what it has may be old already.
+/// A node that has not reached a quorum since startup counts as cut off after `CATCH_UP_TIMEOUT` already, because its
+/// stored state may be old.
 pub(crate) async fn mark_stale(
     cluster: Cluster,
     publication: Arc<Publication>,
@@ -87,7 +89,8 @@ pub(crate) async fn mark_stale(
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            // Word of the others: from now on what they agreed on counts alone.
+            // A new state means contact with the cluster, so check at once whether the committed state alone applies
+            // again.
             changed = states.changed(), if is_stale || is_lost => if changed.is_err() { return },
         }
         let age = cluster.status().quorum_age_ms.map(Duration::from_millis);

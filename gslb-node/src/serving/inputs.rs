@@ -10,33 +10,34 @@ use tokio::sync::watch;
 use crate::fallback::Fallback;
 use crate::geoip::tables::PlaceTables;
 
-/// The channels that deliver the inputs.
+/// The channels that deliver the inputs of a serving set.
 #[derive(Clone)]
 pub(crate) struct Sources {
     pub(crate) states: watch::Receiver<Arc<State>>,
     pub(crate) tables: watch::Receiver<PlaceTables>,
-    /// The node's own probe results, which count while it has no quorum.
+    /// The node's own probe results, which apply while it has no quorum.
     pub(crate) own: watch::Receiver<OwnVerdicts>,
     pub(crate) fallback: Fallback,
 }
 
-/// The inputs at one moment.
+/// A snapshot of the inputs of a serving set.
 #[derive(Clone)]
 pub(super) struct Inputs {
-    /// The committed state, except for the parts that have killed this node.
+    /// The committed state, except for the parts that have crashed this node.
     pub(super) state: Arc<State>,
     pub(super) own: OwnVerdicts,
     pub(super) table: Arc<PlaceTable>,
-    /// False while the GeoIP files of the state are not loaded, so that `table` has other data.
+    /// Whether the GeoIP files of the state are loaded. If not, `table` contains other data.
     pub(super) has_geoip_files: bool,
-    /// Whether a part of the committed state was replaced by the last one that worked.
+    /// Whether a part of the committed state was replaced with its last working version.
     pub(super) is_fallback: bool,
 }
 
 impl Sources {
     /// Returns the latest inputs, and marks them as seen.
     pub(super) fn read(&mut self) -> Inputs {
-        // A probe result is withdrawn when it is committed. Reading it before the state ensures that one of them has it.
+        // A local probe result is withdrawn once it is committed. Read the local results before the state, so that the
+        // result is in at least one of them.
         let own = self.own.borrow_and_update().clone();
         let committed = Arc::clone(&self.states.borrow_and_update());
         let state = self.fallback.filter(&committed);

@@ -33,11 +33,11 @@ use crate::telemetry::Metrics;
 
 /// How often the node checks whether signatures are due for renewal.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(3_600);
-/// The delay before a build is retried that lacked a thread or signatures.
+/// Delay before retrying a build that failed for lack of a thread or of signatures.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long the first build waits for rolled-out GeoIP files.
 const GEOIP_WAIT: Duration = Duration::from_secs(30);
-/// A longer build has used memory that is worth returning to the system.
+/// Build duration above which the build has used enough memory to be worth returning to the system.
 const LARGE_BUILD: Duration = Duration::from_millis(100);
 
 /// The channels through which the rest of the node sees the serving set.
@@ -46,11 +46,11 @@ pub(crate) struct Outputs {
     /// The revision up to which every change is served.
     pub(crate) served: watch::Sender<Revision>,
     pub(crate) pending: watch::Sender<PendingChange>,
-    /// The GeoIP data with the operator's prefixes.
+    /// The GeoIP table, overlaid with the prefixes that operators have declared.
     pub(crate) locations: watch::Sender<Arc<PlaceTable>>,
-    /// The endpoints that only the node's own probes remove.
+    /// The endpoints that are removed from answers only because of this node's own probes.
     pub(crate) subtracted: watch::Sender<Arc<Subtracted>>,
-    /// The own probe results that are served, for the observers that follow this node.
+    /// The local probe results that this node applies to its answers, for its downstream observers.
     own_for_observers: watch::Sender<OwnVerdicts>,
 }
 
@@ -64,25 +64,25 @@ pub(crate) struct Lanes {
     active: Compiled,
 }
 
-/// The state of the running loop.
+/// The state of the loop that publishes serving sets.
 struct Running {
     lanes: Lanes,
     builds: BuildLane,
     upkeep: Upkeep,
     pace: SigningPace,
     corrections: watch::Receiver<Option<Reading>>,
-    /// The keys of the signed zones, as an observer receives them.
+    /// The keys of the signed zones, as an observer receives them from its upstream node.
     fed_zones: watch::Receiver<Bytes>,
-    /// The time of the next build that no input causes.
+    /// Time of the next build that is triggered by a timer rather than by an input.
     rebuild_at: Option<Instant>,
-    /// The end of the wait for GeoIP files before the first build.
+    /// The deadline until which the first build waits for GeoIP files.
     first_build_by: Instant,
-    /// Whether the time or the state has changed since the keys were last compared with both.
+    /// Whether the time or the state has changed since the keys were last checked for renewal.
     must_check_keys: bool,
 }
 
 impl Lanes {
-    /// Starts with the empty set, from which no query is answered.
+    /// Creates the lanes with an empty serving set, which never answers a query.
     pub(crate) fn new(
         sources: Sources,
         compiling: &Compiling,
@@ -113,7 +113,8 @@ impl Lanes {
         Ok(Self { outputs, sources, compiling, signatures, demand, metrics, active })
     }
 
-    /// Follows the inputs until the node stops. The clocks of the other nodes are read within `clock_timeout`.
+    /// Keeps the serving set up to date until the node stops. `clock_timeout` limits the wait for the clock readings of
+    /// the other nodes.
     pub(crate) async fn run(self, clock_timeout: Duration) {
         let (signatures, feed) = (self.signatures.clone(), self.signatures.feed.clone());
         let fallback = self.sources.fallback.clone();
@@ -224,7 +225,7 @@ impl Running {
     }
 
     async fn follow(mut self, clock_timeout: Duration) {
-        // Signatures that are made before the clocks have been compared may have to be made again.
+        // Wait for the clock comparison first, or the signatures may have to be created again.
         if !self.lanes.is_observer() && !self.lanes.sources.states.borrow().dnssec.is_empty() {
             let _ = timeout(clock_timeout, self.corrections.wait_for(Option::is_some)).await;
         }
@@ -272,7 +273,8 @@ impl Running {
 
     fn start_build(&mut self, latest: &Inputs) {
         let lanes = &self.lanes;
-        // At the start, DNS stays closed until the GeoIP files are loaded: a set with other data would be wasted.
+        // At startup, DNS stays closed until the GeoIP files are loaded, so a set built with other data would be
+        // wasted.
         let is_loading = !latest.has_geoip_files && !lanes.sources.tables.borrow().has_load_failed;
         if is_loading && lanes.active.state.index == 0 && Instant::now() < self.first_build_by {
             self.rebuild_at = Some(self.first_build_by);
@@ -334,7 +336,7 @@ impl Running {
                 self.activate(candidate);
                 let keys = &self.lanes.active.keys;
                 let lacks_keys = keys.values().any(Option::is_none);
-                // Without this, a member would retry a key that it cannot open in a tight loop.
+                // Skip the key check, or a member would retry a key that it cannot decrypt in a tight loop.
                 self.must_check_keys &= !lacks_keys;
                 let delay = if lacks_keys && self.lanes.is_observer() {
                     RETRY_DELAY
@@ -360,7 +362,7 @@ impl Running {
         self.rebuild_at = delay.map(|delay| Instant::now() + delay);
     }
 
-    /// Swaps in a set with a new structure.
+    /// Activates a serving set with a new structure.
     fn activate(&mut self, candidate: Candidate) {
         let Candidate { compiler, compiled, began, attempt } = candidate;
         let lanes = &mut self.lanes;
@@ -396,7 +398,7 @@ impl Running {
         if !self.builds.has_compacted_names() {
             self.upkeep.schedule_compaction(active);
         }
-        // Freeing a large set takes a while.
+        // Freeing a large serving set is slow, so do it on a background thread.
         tokio::spawn(aside(move || drop((attempt, old_compiler, old))));
     }
 }

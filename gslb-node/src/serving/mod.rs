@@ -8,8 +8,8 @@
 //! keys, latency, GeoIP data
 //! ```
 //!
-//! One loop ([`Lanes`]) runs the steps of the fast lane, and starts and activates the builds. It never waits for a
-//! build, and it signs in small portions, so a failover waits for one short step at most.
+//! One loop ([`Lanes`]) runs the steps of the fast lane, and starts and activates the builds. The loop never waits for
+//! a build and signs in small batches, so a failover waits for at most one short step.
 
 mod build_lane;
 mod compiled;
@@ -47,7 +47,7 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Returns the served revision, and the share of each region in the answers of all names, per mille.
+    /// Returns the served revision, and the share of each region in the answers of all names, in per mille.
     pub(crate) fn shares(&self) -> (Revision, BTreeMap<String, u16>) {
         let published = self.publication.current();
         (published.revision, published.shares())

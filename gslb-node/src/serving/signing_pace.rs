@@ -11,11 +11,11 @@ use crate::dnssec::signatures::feed::SignatureFeed;
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Pauses after a step that lacked a signature, and after one that was not urgent.
+/// Pauses the fast lane after a step that lacked a signature or was not urgent.
 pub(super) struct SigningPace {
     /// The source of an observer's signatures.
     feed: Option<SignatureFeed>,
-    /// Fetches the missing signatures or pauses, and returns the next pause.
+    /// A task that fetches the missing signatures or sleeps, and returns the length of the next pause.
     waiting: JoinSet<Duration>,
     pause: Duration,
 }
@@ -25,14 +25,15 @@ impl SigningPace {
         Self { feed, waiting: JoinSet::new(), pause: FIRST_PAUSE }
     }
 
-    /// Ends the current pause, because other signatures are needed now.
+    /// Ends the current pause. Called when the traffic state changes and other signatures are needed.
     pub(super) fn reset(&mut self) {
         (self.waiting, self.pause) = (JoinSet::new(), FIRST_PAUSE);
     }
 
     pub(super) fn after_step(&mut self, compiled: &Compiled, took: Duration) {
         if !compiled.lacks_signature {
-            // Steps have normal priority, because a failover may have to wait for one. Pauses leave CPU time to queries.
+            // Steps run at normal priority, because a failover may have to wait for a step. Pause between steps to
+            // leave CPU time for queries.
             if compiled.backlog.outdated == 0 && compiled.has_backlog() {
                 self.waiting.spawn(async move {
                     sleep(took.min(LONGEST_PAUSE)).await;
@@ -54,7 +55,7 @@ impl SigningPace {
         });
     }
 
-    /// Pauses after a step that failed as a whole.
+    /// Pauses after a step that returned an error.
     pub(super) fn after_error(&mut self) {
         self.waiting.spawn(async {
             sleep(LONGEST_PAUSE).await;

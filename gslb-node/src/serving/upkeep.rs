@@ -13,9 +13,10 @@ use super::compiled::Compiled;
 use crate::compiling::{Compiling, aside};
 use crate::dnssec::signatures::Signatures;
 
-/// The time that readers get to move to a new set before the previous one is freed.
+/// Time that readers get to switch to a new serving set before the previous set is freed.
 const SETTLE: Duration = Duration::from_millis(500);
-/// All names are compiled together after this long without a change, because an overlay costs each query a little.
+/// Time without a change after which all names are recompiled into one table, because an overlay slightly slows every
+/// query.
 const QUIET: Duration = Duration::from_secs(60);
 
 pub(super) struct Upkeep {
@@ -23,9 +24,9 @@ pub(super) struct Upkeep {
     signatures: Signatures,
     publication: Arc<Publication>,
     presigning: JoinSet<()>,
-    /// Ends pre-signing early.
+    /// Set while there is a signing backlog, which cancels pre-signing.
     has_backlog: Arc<AtomicBool>,
-    /// The set to pre-sign for next.
+    /// The serving set whose failover answers are pre-signed next.
     presign_for: Option<Compiled>,
     compacting: JoinSet<Option<Compiler>>,
     compact_at: Option<Instant>,
@@ -54,10 +55,10 @@ impl Upkeep {
         }
     }
 
-    /// Schedules the work that follows any new set.
+    /// Schedules the background work after a serving set has been published.
     pub(super) fn published(&mut self, compiled: &Compiled) {
         self.sweep_at = Some(Instant::now() + SETTLE);
-        // The backlog comes first: pre-signing would make the same signatures again.
+        // The signing backlog comes first, because pre-signing would create the same signatures again.
         self.has_backlog.store(compiled.has_backlog(), Ordering::Relaxed);
         let is_wanted = !compiled.keys.is_empty() && !compiled.has_backlog();
         self.presign_for = is_wanted.then(|| compiled.clone());
@@ -69,7 +70,7 @@ impl Upkeep {
         self.has_free_memory = true;
     }
 
-    /// Schedules compiling all names together, if the set has an overlay.
+    /// Schedules the recompilation of all names, if the serving set has an overlay.
     pub(super) fn schedule_compaction(&mut self, compiled: &Compiled) {
         let names = &compiled.published.names;
         let delay =
@@ -77,7 +78,7 @@ impl Upkeep {
         self.compact_at = names.has_overlay().then(|| Instant::now() + delay);
     }
 
-    /// Does the scheduled work, and returns when it has a compiler without an overlay. It is cancel safe.
+    /// Runs the scheduled work until a compaction finishes, and returns the compacted compiler. Cancel safe.
     pub(super) async fn run(&mut self) -> Compiler {
         loop {
             let may_compact = self.compacting.is_empty();

@@ -1,4 +1,4 @@
-//! Warnings about nodes that died twice while they built a change, or that are late with a build.
+//! Warnings about nodes that crashed twice while building a change, or whose build is late.
 
 use crate::context::reports::heard_reports;
 use crate::context::words::span_words;
@@ -10,7 +10,7 @@ pub(crate) fn failed_build_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     reports.filter_map(warning).collect()
 }
 
-/// Returns whether the node has given up a change, which explains that it is behind.
+/// Returns whether the node has given up on a change, which explains why it is behind.
 pub(crate) fn has_failed_build(report: &NodeReport) -> bool {
     report.pending.as_ref().is_some_and(|pending| !pending.failed.is_empty())
 }
@@ -39,7 +39,7 @@ fn warning(report: &NodeReport) -> Option<String> {
     ))
 }
 
-/// Returns the name of a part, and the way to take its change back.
+/// Returns the name of a part, and the way to roll back its change.
 fn describe(part: ServingPart) -> (&'static str, &'static str) {
     match part {
         ServingPart::Configuration => ("the configuration", "gslbctl undo"),
@@ -52,7 +52,7 @@ fn describe(part: ServingPart) -> (&'static str, &'static str) {
     }
 }
 
-/// A build that takes longer than this is late.
+/// Duration after which a build counts as late, in ms.
 const LATE_MS: u64 = 30_000;
 
 pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) -> Vec<String> {
@@ -61,7 +61,8 @@ pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) 
 
 fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> {
     let building = report.building.unwrap_or_default();
-    // Covers nodes whose attempts fail, and older releases, which report only the rollout that they have loaded.
+    // Also use the age of a rollout that is not loaded. This covers nodes whose attempts fail, and older releases,
+    // which report only the rollout that they have loaded.
     let unloaded = state.places.next.as_ref().filter(|next| report.places.next != Some(next.index));
     let geoip_ms = building.geoip_ms.max(unloaded.map(|next| now_ms.saturating_sub(next.at_ms)));
     let builds = [

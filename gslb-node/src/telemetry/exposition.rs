@@ -1,4 +1,4 @@
-//! Writes families of values that are read at the scrape.
+//! Writes metric families whose values are read at scrape time.
 
 use prometheus_client::encoding::{DescriptorEncoder, EncodeCounterValue, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -8,7 +8,7 @@ use std::fmt;
 
 pub type Labels = Vec<(&'static str, String)>;
 
-/// Values that differ by one label.
+/// Converts pairs of label value and number into samples with the single label `label`.
 pub fn by<N>(
     label: &'static str,
     values: impl IntoIterator<Item = (impl ToString, N)>,
@@ -16,21 +16,21 @@ pub fn by<N>(
     values.into_iter().map(move |(value, number)| (vec![(label, value.to_string())], number))
 }
 
-/// Writes families to one scrape; `gslb_` is put before each name.
+/// Writes metric families to one scrape response. Each name gets the prefix `gslb_`.
 pub struct Exposition<'a>(pub(super) DescriptorEncoder<'a>);
 
-/// Something that is read at each scrape.
+/// A source of metrics that is read at each scrape.
 pub trait Source: Send + Sync {
     fn read(&self, out: &mut Exposition<'_>) -> fmt::Result;
 }
 
 impl Exposition<'_> {
-    /// One gauge, if it is known.
+    /// Writes a gauge without labels. The gauge has no sample if `value` is `None`.
     pub fn gauge(&mut self, name: &str, help: &str, value: impl Into<Option<f64>>) -> fmt::Result {
         self.gauges(name, help, value.into().map(|value| (Labels::new(), value)))
     }
 
-    /// Gauges that differ by labels.
+    /// Writes a family of labelled gauges.
     pub fn gauges(
         &mut self,
         name: &str,
@@ -44,7 +44,7 @@ impl Exposition<'_> {
         Ok(())
     }
 
-    /// One counter; `_total` is added to the name.
+    /// Writes a counter without labels. `_total` is appended to the name.
     pub fn counter<N: EncodeCounterValue>(
         &mut self,
         name: &str,
@@ -54,7 +54,7 @@ impl Exposition<'_> {
         self.counters(name, help, [(Labels::new(), value)])
     }
 
-    /// Counters that differ by labels; `_total` is added to the name.
+    /// Writes a family of labelled counters. `_total` is appended to the name.
     pub fn counters<N: EncodeCounterValue>(
         &mut self,
         name: &str,

@@ -1,22 +1,22 @@
-//! Starts the log.
+//! Initializes logging.
 
 use std::io::{IsTerminal, stderr};
 use tracing_subscriber::EnvFilter;
 
-/// The variable whose filter goes before the file's.
+/// The environment variable that overrides the log filter of the configuration file.
 const FILTER_VARIABLE: &str = "GSLB_LOG";
 
-/// Put before every filter, which may say otherwise: one library warns of each malformed query, so that
-/// anybody on the Internet could fill the log; the other tells of each call to a node that is away, which the
-/// node says once.
+/// Default directives that precede every filter, which may override them. hickory warns about each malformed query, so
+/// anyone on the Internet could fill the log. openraft logs each failed call to an unreachable node, which this node
+/// logs only once.
 const QUIET: &str = "hickory_proto=error,openraft=off";
 
 /// Sends events to standard error: coloured lines on a terminal, plain lines elsewhere, or JSON.
 ///
-/// `filter` says which, as `info,gslb_node::probe=debug`; `GSLB_LOG` goes before it.
+/// `filter` selects the events, for example `info,gslb_node::probe=debug`. `GSLB_LOG` overrides it.
 ///
 /// # Errors
-/// A filter in `GSLB_LOG` that cannot be read, or a log that was started before.
+/// Fails if the filter is invalid, or logging has already been started.
 pub fn start_log(filter: &str, json: bool) -> Result<(), String> {
     let named = std::env::var(FILTER_VARIABLE).ok();
     let filter = filter_of(named.as_deref().unwrap_or(filter))?;
@@ -38,7 +38,7 @@ fn filter_of(typed: &str) -> Result<EnvFilter, String> {
 mod tests {
     use super::*;
 
-    /// The messages that a filter lets through, of this program and of two libraries.
+    /// Returns the test messages from this crate and from two libraries that pass `filter`.
     fn logged(filter: &str) -> String {
         let file = tempfile::NamedTempFile::new().unwrap();
         let log = tracing_subscriber::fmt()

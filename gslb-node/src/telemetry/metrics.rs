@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use super::exposition::{Exposition, Source, by};
 
-/// Counts what happens, and reads the rest when it is asked; clones share all.
+/// The node's metrics registry. It counts events as they happen, and reads all other values at scrape time. Clones
+/// share the registry.
 #[derive(Clone)]
 pub struct Metrics(Arc<Shared>);
 
@@ -30,7 +31,7 @@ struct Shared {
     scrape: Arc<Scrape>,
 }
 
-/// What is read at each scrape.
+/// The values that are read at each scrape.
 #[derive(Default)]
 struct Scrape {
     last_probes: Mutex<BTreeMap<String, LastProbe>>,
@@ -39,7 +40,7 @@ struct Scrape {
 
 #[derive(Clone, Copy, Debug)]
 struct LastProbe {
-    /// The own verdict after it, if there is one.
+    /// This node's verdict on the endpoint after the probe. `None` if there is no verdict yet.
     up: Option<bool>,
     took: Duration,
 }
@@ -81,19 +82,19 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Gives what is read at each scrape; later calls change nothing.
+    /// Sets the source that is read at each scrape. Later calls are ignored.
     pub fn attach(&self, source: Box<dyn Source>) {
         let _ = self.0.scrape.source.set(source);
     }
 
-    /// A probe of an endpoint ended; `up` is the own verdict after it.
+    /// Records a finished probe of an endpoint. `up` is this node's verdict after the probe.
     pub fn probed(&self, endpoint: &str, passed: bool, took: Duration, up: Option<bool>) {
         let result = if passed { "passed" } else { "failed" };
         self.0.probes.get_or_create(&[("result", result)]).observe(took.as_secs_f64());
         self.0.scrape.last_probes().insert(endpoint.to_owned(), LastProbe { up, took });
     }
 
-    /// Forgets the endpoints that are no longer probed.
+    /// Removes the metrics of endpoints that are no longer probed.
     pub fn keep_probes(&self, probed: &BTreeSet<&str>) {
         self.0.scrape.last_probes().retain(|endpoint, _| probed.contains(endpoint.as_str()));
     }
@@ -102,7 +103,7 @@ impl Metrics {
         self.0.reports_failed.inc();
     }
 
-    /// A new set answers, so long after its state was known.
+    /// Records the time from the arrival of a state until its serving set was published.
     pub fn compiled(&self, took: Duration) {
         self.0.compile.observe(took.as_secs_f64());
     }
@@ -119,7 +120,7 @@ impl Metrics {
         self.0.refused.get_or_create(&[("code", code.to_owned())]).inc();
     }
 
-    /// Everything, as OpenMetrics text.
+    /// Encodes all metrics as OpenMetrics text.
     pub fn encode(&self) -> String {
         let mut out = String::new();
         if text::encode(&mut out, &self.0.registry).is_err() {

@@ -1,4 +1,4 @@
-//! Logs by tracing, and metrics for Prometheus.
+//! Logging with `tracing`, and metrics for Prometheus.
 //!
 //! ```text
 //! tracing events ------> log      a line for people, or one JSON object
@@ -6,8 +6,8 @@
 //! all else ------------> Source   read at each scrape: the data path counts for itself only
 //! ```
 //!
-//! Every metric starts with `gslb_`. Labels are bounded: by type, code, region and endpoint, never by
-//! client or by name.
+//! Every metric name starts with `gslb_`. Label values are bounded: there are labels for type, code, region and
+//! endpoint, but never for client or name.
 
 mod exposition;
 mod log;

@@ -1,7 +1,8 @@
-//! Large changes that need a trial, and the refusals that `status` reports.
+//! Runs trials for large changes, and keeps the refusals that `status` reports.
 //!
-//! The leader tries configurations and zone transfers when they reach its log. Other changes, and all previews, are
-//! tried here by the node that proposes them: it has the GeoIP files, and no forwarded command has to wait for a trial.
+//! The leader runs the trials of configurations and zone transfers when they reach its log. The trials of other
+//! changes, and of all previews, run here on the proposing node. That node has the GeoIP files, and no forwarded
+//! command has to wait for a trial.
 
 use super::Trials;
 use crate::context::budget::off_requests;
@@ -23,9 +24,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The leader repeats a refused change of its own after this time at the earliest.
+/// Minimum time before the leader retries one of its own changes that was refused.
 const RETRY_AFTER: Duration = Duration::from_secs(600);
-/// A refusal is reported this long: if the change is still due, it is refused again before then.
+/// How long a refusal is reported. A change that is still due is retried and refused again before this time ends.
 const REPORTED_FOR: Duration = Duration::from_secs(900);
 const REPORTED_MAX: usize = 5;
 
@@ -39,14 +40,15 @@ pub(crate) struct LargeChange {
     /// The state once the change is active.
     pub(crate) next: State,
     pub(crate) purpose: Purpose,
-    /// Whether it is accepted beyond the budget, as rollbacks and overrides are. It must still be servable.
+    /// Whether the change is accepted even if it exceeds the budget, as rollbacks and overrides are. It must still be
+    /// servable.
     pub(crate) is_exempt: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     Configuration,
-    /// The new files on this node; none if each node is to use its own.
+    /// New GeoIP data, with the paths of its files on this node. Empty if each node is to use its own files.
     GeoIp(Vec<PathBuf>),
     Latency,
     Keys(DnsName),
@@ -69,7 +71,7 @@ impl fmt::Display for Subject {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// The results of the build are kept for serving.
+    /// The change will be committed, so the results of the trial build are kept for serving.
     Commit,
     Preview,
 }
@@ -102,7 +104,7 @@ fn replacing_apply(state: &State, past: Past) -> Option<&AppliedConfig> {
     let applied = &state.applied;
     match past {
         Past::At(revision) => applied.iter().find(|later| later.revision > revision),
-        // Undoing an older apply alone gives a configuration that never existed.
+        // Undoing only an older apply would produce a configuration that never existed.
         Past::Undo(revision) => {
             let newest = [applied.iter().next_back(), applied.newest_standing()];
             newest.into_iter().flatten().find(|newest| newest.revision == revision)
@@ -126,7 +128,7 @@ pub(crate) fn rollback_warning(state: &State, past: Past) -> Option<String> {
     ))
 }
 
-/// Changes of the leader's own that were refused, with the reason and the time.
+/// The leader's own changes that were refused, each with the reason and the time.
 #[derive(Default)]
 pub(crate) struct Refusals(Mutex<BTreeMap<Subject, (String, Instant)>>);
 
@@ -178,7 +180,8 @@ impl LatencyOverride {
         *self.0.lock().ignore_poison() = Some(Instant::now());
     }
 
-    /// Returns whether there is an override, and removes it. An override expires, since its node may have stopped leading.
+    /// Removes the override, and returns whether it was still valid. An override expires because this node may have
+    /// lost leadership in the meantime.
     pub(crate) fn take(&self) -> bool {
         let granted = self.0.lock().ignore_poison().take();
         granted.is_some_and(|at| at.elapsed() < RETRY_AFTER)
@@ -211,7 +214,7 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    /// Creates the admission, and makes `trials` use the budget of the cluster from now on.
+    /// Creates the admission control, and makes `trials` use the cluster's budget from now on.
     pub(crate) fn new(context: Arc<Context>, geoip: Arc<Geoip>, trials: Arc<Trials>) -> Self {
         trials.context.get_or_init(|| Arc::clone(&context));
         Self { context, geoip, trials, refusals: Refusals::default() }
@@ -224,10 +227,11 @@ impl Admission {
         self.refusals.reported()
     }
 
-    /// Tries a GeoIP rollout or a change of keys. Other commands pass at once.
+    /// Runs a trial of a GeoIP rollout or a key change. Other commands pass without a trial.
     pub(crate) async fn try_command(&self, proposal: &Proposal, purpose: Purpose) -> Result<()> {
         let (before, command) = (self.context.cluster.state(), &proposal.command);
-        // A command that the state refuses gets its usual reply when it is proposed.
+        // Skip the trial if the state machine refuses the command. The command gets its usual refusal when it is
+        // proposed.
         let tried = || before.tried(proposal).ok();
         let (subject, next) = match (command, signed_zone(command)) {
             (Command::RollOutPlaces(roll_out), _) => {
@@ -253,16 +257,16 @@ impl Admission {
         Ok(())
     }
 
-    /// Tries an apply or undo for a preview.
+    /// Runs a trial of an apply or undo for a preview.
     pub(crate) async fn preview_config(&self, before: &State, proposal: &Proposal) -> Result<()> {
         let (before, proposal) = (before.without_freezes(), proposal.clone());
         let change = move || LargeChange::of_config(&before, &proposal, Purpose::Preview);
-        // The preview reports refusals by the state in its own way.
+        // Ignore refusals by the state machine, which the preview reports itself.
         let Ok(Some(change)) = off_requests(FAILED, change).await? else { return Ok(()) };
         self.try_change(change).await
     }
 
-    /// Tries a scheduled change of keys, and returns whether it may be proposed.
+    /// Runs a trial of a scheduled key change, and returns whether the change may be proposed.
     pub(crate) async fn try_scheduled_keys(&self, command: &Command) -> bool {
         let Some(subject) = signed_zone(command).cloned().map(Subject::Keys) else { return true };
         !self.refusals.is_recent(&subject)
@@ -271,7 +275,7 @@ impl Admission {
                 .record(subject, self.try_command(&command.into(), Purpose::Commit).await)
     }
 
-    /// Tries a new latency table, and returns whether it may be proposed.
+    /// Runs a trial of a new latency table, and returns whether the table may be proposed.
     pub(crate) async fn try_latency(
         &self,
         measured: &Arc<latency::Measured>,

@@ -8,7 +8,8 @@ pub(super) const OBJECTS_NAMED: usize = 4;
 /// The kind under which the compiler attributes the signatures of one name.
 const STEERED_NAME: &str = "steered name";
 
-/// Returns the causes with their amounts, largest first. Each object is given as its kind, a space and its name.
+/// Returns the causes of a cost with their amounts, largest first. Each object is named by its kind and its name,
+/// separated by a space.
 pub(super) fn ranked<'o>(
     objects: impl Iterator<Item = (&'o str, u64)>,
     config: &Config,
@@ -23,7 +24,7 @@ pub(super) fn ranked<'o>(
         }
     }
     let mut causes: Vec<_> = by_kind.into_values().flat_map(of_one_kind).collect();
-    // A trial that was stopped has seen only some of the names.
+    // Count the names in the configuration, because a trial that was stopped has seen only some of them.
     let mut counts: BTreeMap<(&DnsName, &PoolId), usize> = BTreeMap::new();
     for (name, steered) in config.names.iter() {
         if let Some(zone) = config.zone_of(name) {
@@ -52,7 +53,8 @@ fn zone_and_pool<'c>(config: &'c Config, name: &str) -> Option<(&'c DnsName, &'c
     Some((&config.zone_of(&name)?.name, &config.names.get(&name)?.pool))
 }
 
-/// Merges the objects into one cause if those that a refusal could name make up less than half of their cost.
+/// Merges objects of one kind into a single cause if the `OBJECTS_NAMED` largest make up less than half of their total
+/// cost.
 fn of_one_kind(mut objects: Vec<(&str, u64)>) -> Vec<(String, u64)> {
     objects.sort_unstable_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(b.0)));
     let amounts = || objects.iter().map(|(_, amount)| *amount);

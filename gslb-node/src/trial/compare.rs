@@ -17,10 +17,10 @@ use super::placeholder_keys::placeholder_keys;
 use super::refusal::Overrun;
 use super::{Trial, spare_signatures};
 
-/// Sizes that differ by this much count as equal: a rollover adds a DNSKEY record, and a new name may be longer.
+/// Size difference that still counts as equal, in bytes. A rollover adds a DNSKEY record, and a new name may be longer.
 const TOLERANCE_BYTES: u64 = 8 << 10;
 
-/// A build that took this long is not repeated only to report a better figure.
+/// CPU time above which a build is not repeated just to report a more accurate cost.
 const SLOW: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -30,10 +30,11 @@ pub(super) struct Comparison {
     pub(super) next: Option<FullBuild>,
 }
 
-/// A build from scratch.
+/// The result of building a state from scratch.
 pub(super) struct FullBuild {
     pub(super) cost: Cost,
-    /// The memory of the serving set and the GeoIP and latency data; a lower bound if the build was stopped.
+    /// Memory used by the serving set and the GeoIP and latency data, in bytes. It is a lower bound if the build was
+    /// stopped.
     pub(super) served_bytes: u64,
     pub(super) stop: Option<Stop>,
 }
@@ -44,13 +45,14 @@ impl Trial<'_> {
         let (before, exploring) = (&self.change.before, self.budget.exploring_limits());
         let limits = Limits { memory_bytes: u64::MAX, cpu: exploring.cpu * 2 };
         let active = self.build_fully(before, &self.trials.table_of(before), limits);
-        // Peaks and times vary more than results do.
+        // Allow twice the cost of the active state, because peak memory and CPU time vary more than the size of the
+        // result.
         let as_active = Limits {
             memory_bytes: (active.cost.peak_bytes + active.served_bytes) * 2,
             cpu: active.cost.cpu * 2,
         };
         let is_costlier = match (&self.change.subject, overrun.stop) {
-            // The overrun includes loading the files, which was not measured for the active ones.
+            // The overrun includes loading the new GeoIP files, which was not measured for the active files.
             (Subject::GeoIp(_), _) => false,
             (_, Stop::CpuLimit) => overrun.cost.cpu > as_active.cpu,
             _ => overrun.cost.peak_bytes > as_active.memory_bytes,
@@ -80,7 +82,7 @@ impl Trial<'_> {
         let built = run(limits, || build_from_scratch(state, table, Arc::clone(&keys)));
         let (stop, bytes) = match built.result {
             Ok(Ok(_)) => (None, built.cost.retained_bytes),
-            // A state that cannot be built is never the cheaper one.
+            // A state that cannot be built never counts as the cheaper state.
             Ok(Err(_)) => (Some(Stop::MemoryLimit), built.cost.peak_bytes),
             Err(stop) => (Some(stop), built.cost.peak_bytes),
         };
@@ -91,7 +93,8 @@ impl Trial<'_> {
         FullBuild { served_bytes, cost: built.cost.then(spare), stop }
     }
 
-    /// Judges by the size of the input, for a node that has no room for a second copy of either state.
+    /// Returns whether the change builds and its input is no larger than before. Used when the node has no memory for a
+    /// second copy of either state.
     fn fits_without_growing(&self, table: &Arc<PlaceTable>) -> bool {
         let (before, next) = (&self.change.before, &self.change.next);
         let size = |config: &Config| serialized_size(config).ok();
@@ -107,7 +110,7 @@ impl Trial<'_> {
     }
 }
 
-/// Builds a state with a new compiler, and returns all that a node would keep in memory for it.
+/// Builds a state with a new compiler, and returns everything that a node would keep in memory for that state.
 pub(super) fn build_from_scratch(
     state: &State,
     table: &Arc<PlaceTable>,

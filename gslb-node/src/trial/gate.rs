@@ -1,4 +1,5 @@
-//! The leader's last check before it logs a command. Configurations and zone transfers are tried here.
+//! The leader's last check before it appends a command to the log. The trials of configurations and zone transfers run
+//! here.
 
 use gslb_consensus::raft::Gate;
 use gslb_state::{Command, Proposal, RefusalCode, Reply, State};
@@ -13,7 +14,7 @@ impl Trials {
         Arc::new(move |state, proposal| trials.pass(state, proposal))
     }
 
-    /// Refuses commands that must not be committed in this state; the state machine refuses the rest.
+    /// Refuses commands that must not be committed in `state`. The state machine performs all other checks.
     fn pass(&self, state: &State, proposal: &Proposal) -> Result<(), Reply> {
         match &proposal.command {
             Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_) => {
@@ -34,7 +35,7 @@ impl Trials {
                 self.latency_override.grant();
                 Ok(())
             }
-            // Number 1 is the founder's, which records itself once it leads.
+            // Node ID 1 is reserved for the founding node, which records itself once it becomes leader.
             Command::AddNode(_) | Command::AddObserver(_) if state.nodes.is_empty() => {
                 let what = "the first node is still starting: try again in a moment";
                 Err(Reply::refused(RefusalCode::Conflict, what))

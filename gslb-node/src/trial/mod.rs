@@ -12,7 +12,8 @@
 //! ```
 //!
 //! The budget bounds the memory that a node already uses plus the peak of the build, because the active serving set
-//! stays in memory until the new one replaces it. Trials share no lock or queue, so no other change waits for one.
+//! stays in memory until the new set replaces it. Trials share no lock or queue, so a trial never delays another
+//! change.
 
 pub(crate) mod admission;
 mod causes;
@@ -46,7 +47,7 @@ use placeholder_keys::placeholder_keys;
 use refusal::Overrun;
 use transfers::Transfers;
 
-/// After a trial that used this much, its memory is returned to the system.
+/// Peak memory of a trial above which freed memory is returned to the system, in bytes.
 const LARGE_BYTES: u64 = 32 << 20;
 
 pub(crate) struct Trials {
@@ -54,9 +55,10 @@ pub(crate) struct Trials {
     compiling: Compiling,
     tables: watch::Sender<PlaceTables>,
     signatures: Arc<SignatureStore>,
-    /// Has the budgets of the other members, once the node has started.
+    /// The zone keys, from which a trial derives its placeholder keys.
     keys: Keyring,
-    /// Empty until the cluster has started, because the gate is created first.
+    /// Provides the budgets of the other members. Empty until the cluster has started, because the gate is created
+    /// first.
     context: OnceLock<Arc<Context>>,
     pub(crate) latency_override: LatencyOverride,
     transfers: Transfers,
@@ -91,7 +93,7 @@ impl Trials {
         Arc::clone(self.tables.borrow().of(state))
     }
 
-    /// Builds a change, and refuses it if it cannot be served or exceeds the budget. Blocks until then.
+    /// Builds a change, and refuses it if it cannot be served or exceeds the budget. Blocks until the trial ends.
     pub(crate) fn check(&self, change: &LargeChange) -> Result<(), Reply> {
         let mut trial = Trial { trials: self, change, budget: self.budget(), table: None };
         let verdict = trial.judge();
@@ -125,7 +127,7 @@ impl Trial<'_> {
             overrun = again;
         }
         let comparison = match self.change.subject {
-            // The size of a zone was compared before its trial.
+            // The size of a transferred zone was already compared before its trial.
             Subject::Transfer(_) => Comparison::default(),
             _ => self.compare(&overrun),
         };
@@ -138,11 +140,11 @@ impl Trial<'_> {
         Err(overrun.refusal(self.change, &self.budget, &comparison))
     }
 
-    /// Loads and builds the change within the budget. Returns `None` if it fits.
+    /// Loads and builds the change within the budget. Returns `None` if the change fits, and the overrun otherwise.
     fn attempt(&mut self) -> Result<Option<Overrun>, Reply> {
         self.table = None;
         let in_use_bytes = memory_in_use();
-        // An exempt change is still built as far as this node can, to find out whether it is servable.
+        // An exempt change is still built as far as this node's memory allows, to find out whether it is servable.
         let budget_bytes = if self.change.is_exempt { u64::MAX } else { self.budget.memory_bytes };
         let allowance = budget_bytes.saturating_sub(in_use_bytes);
         let overrun = |stop, cost| Ok(Some(Overrun { stop, in_use_bytes, cost }));
@@ -171,8 +173,8 @@ impl Trial<'_> {
         }
     }
 
-    /// Returns the GeoIP data of the next state. New files may exceed the budget here, so that they can be compared
-    /// with the active ones.
+    /// Returns the GeoIP data of the next state. Loading new files may exceed the budget, so that they can be compared
+    /// with the active files.
     fn load(&self) -> Measured<Result<Arc<PlaceTable>, Reply>> {
         let paths = if let Subject::GeoIp(paths) = &self.change.subject { &paths[..] } else { &[] };
         if paths.is_empty() {
@@ -200,7 +202,7 @@ impl Trial<'_> {
         compiler.compile(&change.next, table).map(drop).map_err(|error| error.to_string())
     }
 
-    /// Hands the loaded files to the rollout, which then need not load them again.
+    /// Passes the loaded GeoIP table to the rollout, so that the files need not be loaded again.
     fn keep_geoip(self) {
         let (Subject::GeoIp(paths), Some(table)) = (&self.change.subject, self.table) else {
             return;

@@ -1,4 +1,5 @@
-//! Keys whose signatures take the memory of real ones and no time, for builds that are discarded.
+//! Placeholder keys for builds that are discarded. Their signatures use as much memory as real signatures, but take no
+//! time to create.
 
 use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore};
 use gslb_data_path::compile::{Sign, ZoneKeys};
@@ -7,7 +8,8 @@ use std::sync::Arc;
 
 use crate::dnssec::keyring::Keyring;
 
-/// Returns the keys of a state with placeholder signers. Signatures that the node has `stored` take no further memory.
+/// Returns the keys of `state` with placeholder signers. Signatures that are already in `stored` use no additional
+/// memory.
 pub(super) fn placeholder_keys(
     keyring: &Keyring,
     state: &State,
@@ -28,7 +30,7 @@ pub(super) fn placeholder_keys(
 #[derive(Debug)]
 struct Placeholder {
     stored: Option<Arc<SignatureStore>>,
-    /// Grows as the store of the node would.
+    /// The new placeholder signatures. This store grows as the node's real store would.
     new: SignatureStore,
 }
 
@@ -42,7 +44,7 @@ impl Sign for Placeholder {
             .chain([&self.new])
             .find_map(|store| store.get(&name));
         known.or_else(|| {
-            // Distinct, because the compiler stores equal answers once.
+            // Each signature must be distinct, because the compiler deduplicates equal answers.
             let signature: Arc<[u8]> = name.into_iter().cycle().take(SIGNATURE_BYTES).collect();
             self.new.put(name, &signature);
             Some(signature)

@@ -1,4 +1,5 @@
-//! The message that refuses a change: its cost, the budget, the objects that cause the cost, and the remedy.
+//! Builds the message that refuses a change. It states the cost, the budget, the objects that cause the cost, and the
+//! remedy.
 
 use gslb_budget::{Cost, Share, Stop, room};
 use gslb_model::Config;
@@ -14,7 +15,7 @@ use crate::context::budget::ClusterBudget;
 /// A build that exceeded the budget.
 pub(super) struct Overrun {
     pub(super) stop: Stop,
-    /// The memory of this node before the build.
+    /// Memory that this node used before the build, in bytes.
     pub(super) in_use_bytes: u64,
     pub(super) cost: Cost,
 }
@@ -37,7 +38,7 @@ impl Overrun {
             sentences.push(format!("Largest costs: {}", causes.join(", ")));
         }
         sentences.push(self.remedy(subject));
-        // A new code would be unreadable for older nodes that forward a change.
+        // Reuse `Limit`, because older nodes that forward a change could not decode a new refusal code.
         Reply::refused(RefusalCode::Limit, sentences.join(". "))
     }
 
@@ -60,7 +61,7 @@ impl Overrun {
         }
     }
 
-    /// Lists the objects whose cost grows most, compared with the active state if that was built.
+    /// Lists the objects whose cost grows most, compared with the active state if that state was built.
     fn causes(&self, comparison: &Comparison, config: &Config) -> Vec<String> {
         let cost = comparison.next.as_ref().map_or(&self.cost, |next| &next.cost);
         let active = comparison.next.as_ref().and(comparison.active.as_ref());
@@ -69,7 +70,7 @@ impl Overrun {
             true => share.time.as_micros().try_into().unwrap_or(u64::MAX),
             false => u64::try_from(share.bytes).unwrap_or(0),
         };
-        // GeoIP files are loaded before the builds that are compared.
+        // Add the cost of loading GeoIP files, which happens before the builds that are compared.
         let loaded =
             self.cost.objects.iter().filter(|(object, _)| !cost.objects.contains_key(*object));
         let growth = cost.objects.iter().chain(loaded).map(|(object, share)| {

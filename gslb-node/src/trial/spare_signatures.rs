@@ -1,17 +1,17 @@
-//! Estimates the signatures that nodes make in advance, for the answers of every region of a pool.
+//! Estimates the memory of the spare signatures that nodes create in advance for the answers of every region of a pool.
 //!
-//! They are made in the background after a change is served, so no build shows their memory. It grows with steered
-//! names times regions.
+//! These signatures are created in the background after a change is served, so no build measures them. Their memory
+//! grows with the number of steered names times the number of regions.
 
 use gslb_budget::{Cost, Share};
 use gslb_model::{DnsName, Endpoint, Pool, PoolId, Target};
 use gslb_state::State;
 use std::collections::{HashMap, HashSet};
 
-/// The memory of one stored signature: its hash, the signature, and the slack of a hash table.
+/// Memory of one stored signature, in bytes: its hash, the signature, and the overhead of a hash table.
 const SIGNATURE_BYTES: u64 = 180;
 
-/// Returns the memory of the spare signatures that `next` needs beyond those of `before`.
+/// Returns the additional memory for spare signatures that `next` needs compared with `before`.
 pub(super) fn growth(before: &State, next: &State) -> Cost {
     let mut cost = Cost::default();
     let mut answers = [HashMap::new(), HashMap::new()];
@@ -40,7 +40,7 @@ fn count<'s>(state: &'s State, apex: &'s DnsName, answers: &mut HashMap<&'s Pool
     per_name.sum::<u64>() * (1 + u64::from(changes_algorithm))
 }
 
-/// Counts one answer for each region and record type.
+/// Returns the number of answers of a pool, counting one for each region and record type.
 fn answers_of(pool: &Pool) -> u64 {
     let is_ipv4 = |endpoint: &Endpoint| match endpoint.target {
         Target::Address(address) => Some(address.is_ipv4()),

@@ -1,4 +1,4 @@
-//! The gate with budgets that no growth fits into, and the estimates against measured memory.
+//! Tests the gate with budgets that allow no growth, and checks the estimates against measured memory.
 
 use gslb_api::Budget;
 use gslb_model::document;
@@ -60,7 +60,7 @@ fn put(text: &str) -> Command {
     Command::PutConfig(PutConfig::new(declared(text)))
 }
 
-/// Returns the state after these files were applied, a second apart.
+/// Returns the state after applying these traffic files at intervals of one second.
 fn applied(texts: &[&str]) -> State {
     let empty = State { generation: Generation::NEWEST, ..State::default() };
     texts.iter().fold(empty, |state, text| {
@@ -121,7 +121,7 @@ fn a_change_that_costs_no_more_than_the_active_state_passes_beyond_the_budget() 
     for next in [readdressed, zone("other.example", 500), String::new()] {
         assert_eq!(pass(NO_MEMORY, &state, put(&next)), Ok(()));
     }
-    // Removing records does not pay for any number of pools.
+    // The memory saved by removing records does not offset the cost of 1,000 pools.
     let costlier = zone("g.example", 0) + &pools(1_000);
     refusal(pass(NO_MEMORY, &state, put(&costlier)), RefusalCode::Limit);
 }
@@ -138,7 +138,7 @@ fn the_time_budget_stops_a_build() {
 fn undoing_an_older_apply_alone_is_no_rollback() {
     let state = applied(&[&zone("large.example", 1_000), "", &zone("other.example", 0)]);
     let removal = state.applied.iter().nth(1).unwrap().revision;
-    // Both zones were never served together.
+    // The undo would restore the first zone alongside the second, and the two were never served together.
     refusal(pass(NO_MEMORY, &state, revert(Past::Undo(removal))), RefusalCode::Limit);
 }
 

@@ -18,23 +18,24 @@ use super::admission::{LargeChange, Purpose, Subject};
 use super::compare::Comparison;
 use super::refusal::Overrun;
 
-/// The peak memory of compiling a record, apart from its name and data.
+/// Peak memory for compiling one record, excluding its name and data, in bytes.
 const RECORD_BYTES: u64 = 220;
 
-/// A transfer that is not committed after this time has failed.
+/// Time after which an admitted transfer that has not been committed counts as failed.
 const PENDING_FOR: Duration = Duration::from_secs(120);
 
 /// The leader's record of admitted and forced transfers.
 #[derive(Default)]
 pub(super) struct Transfers {
-    /// Admitted transfers that may not be in the state yet: several zones are transferred at the same time.
+    /// Admitted transfers that may not be committed yet. They count towards the budget, because several zones are
+    /// transferred concurrently.
     pending: Mutex<BTreeMap<DnsName, Pending>>,
     /// The zones whose next transfer an admin has forced.
     forced: Mutex<BTreeSet<DnsName>>,
 }
 
 struct Pending {
-    /// The index of the zone before the transfer.
+    /// The log index of the zone's version before the transfer.
     base: u64,
     growth_bytes: u64,
     since: Instant,
@@ -72,7 +73,7 @@ impl Trials {
         self.check(&change).inspect_err(|_| _ = lock(&self.transfers.pending).remove(apex))
     }
 
-    /// Refuses a transfer after which all secondary zones could not be compiled together within the budget.
+    /// Refuses a transfer if compiling all secondary zones together would exceed the budget afterwards.
     fn admit(&self, change: &LargeChange, apex: &DnsName, growth_bytes: u64) -> Result<(), Reply> {
         let (budget, zones) = (self.budget(), &change.before.secondary_zones);
         let fits = |bytes: u64| memory_in_use().saturating_add(bytes) <= budget.memory_bytes;
@@ -113,7 +114,8 @@ pub(super) fn zone_bytes(zone: &Zone) -> u64 {
     estimate(zone.records.len(), zone.records.packed().len())
 }
 
-/// Estimates the peak memory of compiling records. Their bytes are copied into a vector that grows by doubling.
+/// Estimates the peak memory for compiling records. Their bytes count twice, because they are copied into a vector that
+/// grows by doubling.
 fn estimate(records: usize, packed_bytes: usize) -> u64 {
     records as u64 * RECORD_BYTES + 2 * packed_bytes as u64
 }

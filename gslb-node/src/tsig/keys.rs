@@ -13,10 +13,10 @@ pub(crate) fn seal(cluster: &ClusterKey, secret: &[u8]) -> Result<Vec<u8>, Ident
     cluster.seal(PURPOSE, secret)
 }
 
-/// A key with its secret.
+/// A TSIG key with its decrypted secret, which signs and verifies messages.
 pub(crate) struct Signer {
     pub(crate) name: DnsName,
-    /// Its name in wire form.
+    /// Name of the HMAC algorithm, in DNS wire format.
     pub(crate) algorithm: Vec<u8>,
     key: hmac::Key,
 }
@@ -53,12 +53,12 @@ impl Signer {
     }
 }
 
-/// The time of signatures: by the clocks of the voters, seconds since 1970.
+/// Returns the time for TSIG signatures, in seconds since the Unix epoch. It is derived from the clocks of the voters.
 pub(crate) fn now_s(context: &Context) -> u64 {
     context.cluster.voters_ms() / 1_000
 }
 
-/// Refuses an undo that would bring back a secret which is encrypted with an earlier cluster key.
+/// Refuses an undo that would restore a TSIG secret that is encrypted with an earlier cluster key.
 pub(crate) fn check_opens(identity: &Identity, command: &Command) -> Result<(), ApiError> {
     let Command::SetTsigKey(SetTsigKey { name, key: Some(key), .. }) = command else {
         return Ok(());
@@ -82,7 +82,8 @@ pub(crate) struct KeyRotation<'a> {
     pub(crate) next: &'a ClusterKey,
 }
 
-/// All of them, for nodes that have this cluster key, and for those that have the next one already.
+/// Encrypts all TSIG secrets under both the current and the next cluster key, so that a node with either key can
+/// decrypt them.
 pub(crate) fn seal_for_both(
     state: &Agreed,
     KeyRotation { cluster, next }: KeyRotation<'_>,
@@ -91,7 +92,8 @@ pub(crate) fn seal_for_both(
     seal_all(state, cluster, reason, |secret| cluster.seal_for_both(next, PURPOSE, secret))
 }
 
-/// The same for the cluster key of this node alone, if they are for two; none: they are not.
+/// Encrypts the TSIG secrets under this node's cluster key only, to finish a key rotation. Returns `None` if no secret
+/// is encrypted under two keys, or on an error.
 pub(crate) fn seal_for_one(state: &Agreed, identity: &Identity) -> Option<SealTsigKeys> {
     if !state.tsig_keys.values().any(|key| ClusterKey::is_for_both(&key.sealed)) {
         return None;
@@ -101,7 +103,8 @@ pub(crate) fn seal_for_one(state: &Agreed, identity: &Identity) -> Option<SealTs
     seal_all(state, &cluster, reason, |secret| seal(&cluster, secret)).ok()
 }
 
-/// Whether this can be the next cluster key: while nodes still need the last one, only the one that follows it now.
+/// Returns whether `next` is acceptable as the next cluster key. During an unfinished rotation, only the new key of
+/// that rotation is acceptable.
 pub(crate) fn may_follow(state: &Agreed, next: &ClusterKey) -> bool {
     let opens = |key: &TsigKey| {
         !ClusterKey::is_for_both(&key.sealed) || next.open(PURPOSE, &key.sealed).is_ok()
@@ -116,7 +119,8 @@ fn seal_all(
     seal: impl Fn(&[u8]) -> Result<Vec<u8>, IdentityError>,
 ) -> Result<SealTsigKeys, IdentityError> {
     let anew = |(name, key): (&DnsName, &TsigKey)| {
-        // What nothing opens any more must not keep the others from it.
+        // Keep a secret that cannot be decrypted unchanged, so that it does not block the rotation of the other
+        // secrets.
         let secret = cluster.open(PURPOSE, &key.sealed).ok();
         let sealed = secret.map(|secret| seal(&secret)).transpose()?;
         Ok((name.clone(), sealed.unwrap_or_else(|| key.sealed.clone())))

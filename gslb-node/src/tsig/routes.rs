@@ -1,4 +1,4 @@
-//! The keys by which clients sign DNS updates.
+//! API handler that lists the TSIG keys with which clients sign DNS updates.
 
 use crate::context::{Context, Params, Result};
 use axum::Json;
@@ -8,7 +8,7 @@ use gslb_model::zone::type_word;
 use gslb_state::tsig::TsigKey;
 use std::sync::Arc;
 
-/// `GET /v1/keys`: the keys for DNS updates, without their secrets.
+/// `GET /v1/keys`: lists the TSIG keys for DNS updates, without their secrets.
 pub(crate) async fn keys(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,

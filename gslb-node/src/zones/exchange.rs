@@ -1,4 +1,4 @@
-//! One request to another server, and the checks of its answers (RFC 8945 5.4).
+//! A request to another DNS server, and the verification of its responses (RFC 8945 5.4).
 
 use crate::tsig::keys::Signer;
 use gslb_data_path::wire::code::rcode;
@@ -6,23 +6,23 @@ use gslb_data_path::wire::header::{OPCODE, QR};
 use gslb_data_path::wire::tsig::{Tsig, error};
 use gslb_identity::crypto::random;
 
-/// Most messages without a signature between two that have one (RFC 8945 5.3.1).
+/// Maximum number of unsigned messages between two signed messages (RFC 8945 5.3.1).
 const UNSIGNED_MAX: usize = 99;
 
 pub(crate) struct Exchange<'k> {
     pub(crate) request: Vec<u8>,
     signer: Option<&'k Signer>,
-    /// That of the request, then that of the last answer with one.
+    /// The MAC of the last signed response, or of the request before the first response.
     signature: Vec<u8>,
     is_answered: bool,
-    /// The answers since.
+    /// The unsigned responses since the last signed response.
     unsigned: Vec<Vec<u8>>,
 }
 
 impl<'k> Exchange<'k> {
-    /// Gives a request its id, and signs it.
+    /// Assigns a random ID to `request`, and signs it if there is a signer.
     pub(crate) fn new(mut request: Vec<u8>, signer: Option<&'k Signer>, now_s: u64) -> Self {
-        // Without random bytes the id is 0, and the answer counts all the same.
+        // If no random bytes are available, the ID stays 0 and the response is still accepted.
         let _ = random(request.get_mut(..2).unwrap_or_default());
         let signature = signer.and_then(|signer| {
             let sign = |bytes: &[u8]| signer.sign(bytes);
@@ -32,7 +32,7 @@ impl<'k> Exchange<'k> {
         Self { request, signer, signature, is_answered: false, unsigned: Vec::new() }
     }
 
-    /// Whether a message is an answer to it, whatever it says.
+    /// Returns whether `message` is a response to the request, regardless of its RCODE.
     pub(crate) fn is_answer(&self, message: &[u8]) -> bool {
         match (message.first_chunk::<4>(), self.request.first_chunk::<4>()) {
             (Some([id @ .., flags, _]), Some([own_id @ .., own_flags, _])) => {
@@ -42,8 +42,10 @@ impl<'k> Exchange<'k> {
         }
     }
 
+    /// Verifies the next response.
+    ///
     /// # Errors
-    /// The next answer is a refusal, or is not signed as it must be.
+    /// Fails if the response is a refusal, or lacks a valid signature where one is required.
     pub(crate) fn check(&mut self, message: &[u8], now_s: u64) -> Result<(), String> {
         if !self.is_answer(message) {
             return Err("it sent what is no answer to the request".to_owned());
@@ -73,8 +75,10 @@ impl<'k> Exchange<'k> {
         Ok(())
     }
 
+    /// Checks that the last response was signed.
+    ///
     /// # Errors
-    /// No signature covers the last answer.
+    /// Fails if no signature covers the last response.
     pub(crate) fn check_end(&self) -> Result<(), String> {
         match self.unsigned.is_empty() {
             true => Ok(()),
@@ -134,7 +138,8 @@ mod tests {
         Signer::of_secret("k.".parse().unwrap(), TsigAlgorithm::HmacSha256, secret)
     }
 
-    /// A request, and three answers: the one in the middle has no signature, which the next one makes up for.
+    /// Returns a request and three responses. The middle response is unsigned, and the signature of the last response
+    /// covers it.
     fn answered<'k>(own: &'k Signer, theirs: &Signer) -> (Exchange<'k>, [Vec<u8>; 3]) {
         let exchange = Exchange::new(request(0, 0, &own.name, 252), Some(own), NOW_S);
         let tsig = Tsig::of(&exchange.request).unwrap();

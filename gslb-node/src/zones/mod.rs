@@ -6,7 +6,7 @@
 //!                                              `-> secondary: NOTIFY -> the leader transfers the zone -> Raft
 //! ```
 //!
-//! `exchange` and `schedule` serve the requests that this node sends in either role.
+//! `exchange` and `schedule` support the requests that this node sends as a primary or as a secondary.
 
 mod exchange;
 pub(crate) mod primary;
@@ -41,7 +41,7 @@ pub(crate) struct Zones {
     prepared: Mutex<Option<Arc<Prepared>>>,
     sent: Mutex<primary::sent::Sent>,
     pub(crate) notified: secondary::notify::Notified,
-    /// Secondaries, with their addresses, that answer no NOTIFY of this node.
+    /// The names and addresses of the secondaries that do not answer this node's NOTIFY messages.
     silent: Mutex<BTreeSet<(String, SocketAddr)>>,
 }
 

@@ -1,4 +1,5 @@
-//! What programs and other servers ask for over DNS, mostly with a key (TSIG).
+//! Dispatches the DNS requests that the data path cannot handle alone: updates, transfers, NOTIFY and TSIG-signed
+//! queries.
 //!
 //! ```text
 //! message -> signature -> update:   read -> what the key may -> UpdateRecords -> Raft -> signed answer
@@ -19,21 +20,21 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 
-/// What the sockets hand over to the node.
+/// The handler for the requests that the DNS listeners pass to the node.
 pub(crate) struct DnsRequests {
     zones: Arc<Zones>,
-    /// The sockets have threads of their own, and Raft lives here.
+    /// The node's runtime, on which Raft runs. The DNS listeners have their own threads.
     runtime: Handle,
     transfers: Arc<Semaphore>,
 }
 
-/// Transfers at a time: each has a copy of its zone.
+/// Maximum number of concurrent transfers. Each transfer holds a copy of its zone.
 const TRANSFERS: usize = 8;
-/// Messages of a transfer that may wait for a client that reads slowly.
+/// Number of transfer messages that are buffered for a slow client.
 const WAITING: usize = 4;
 
 impl DnsRequests {
-    /// Must be called within the runtime of the node.
+    /// Creates the handler. Must be called from within the node's runtime.
     pub(crate) fn new(zones: Arc<Zones>) -> Self {
         let transfers = Arc::new(Semaphore::new(TRANSFERS));
         Self { zones, runtime: Handle::current(), transfers }
@@ -64,7 +65,7 @@ impl Operations for DnsRequests {
         }
         Ok(Box::new(move |answer, limit| {
             if asked.sign_within(answer, limit).is_none() {
-                // It is whole over TCP (RFC 8945 5.3).
+                // The signed response does not fit, so set TC to make the client retry over TCP (RFC 8945 5.3).
                 *answer = cut;
                 asked.sign(answer);
             }
@@ -99,7 +100,7 @@ impl Operations for DnsRequests {
     }
 }
 
-/// An answer without a signature and without records: the header of the message and what it asks about.
+/// Builds an unsigned response without records from the header and the question of `message`.
 pub(super) fn reply(message: &[u8], code: u16) -> Vec<u8> {
     let is_one = message.get(4..6) == Some(&[0, 1]);
     let question = message.get(LENGTH..).filter(|_| is_one).and_then(name::encoded_length);

@@ -4,7 +4,7 @@ use gslb_model::DnsName;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
-/// Holds each zone at most once. Every operation takes logarithmic time.
+/// A queue of zones ordered by due time, which holds each zone at most once. Every operation takes logarithmic time.
 #[derive(Default)]
 pub(crate) struct Schedule {
     by_zone: BTreeMap<DnsName, Instant>,
@@ -12,7 +12,7 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    /// Adds a zone, or moves it to another time.
+    /// Adds a zone, or changes its due time.
     pub(crate) fn set(&mut self, apex: &DnsName, due: Instant) {
         self.remove(apex);
         self.by_zone.insert(apex.clone(), due);

@@ -1,4 +1,4 @@
-//! Checks the signatures of messages, and signs the answers (RFC 8945 5.2, 5.3).
+//! Verifies the TSIG signatures of requests, and signs the responses (RFC 8945 5.2, 5.3).
 
 use super::requests::reply;
 use crate::context::Context;
@@ -10,11 +10,11 @@ use gslb_data_path::wire::tsig::{Tsig, error};
 use gslb_model::DnsName;
 use gslb_state::tsig::TsigKey;
 
-/// A message that was signed with a key of the cluster.
+/// A request with a valid signature from one of the cluster's TSIG keys.
 pub(crate) struct Authenticated {
     pub(crate) name: DnsName,
     pub(crate) key: TsigKey,
-    /// What the signature covers.
+    /// The bytes that the signature covers.
     pub(crate) signed: Vec<u8>,
     tsig: Tsig,
     signer: Signer,
@@ -22,8 +22,10 @@ pub(crate) struct Authenticated {
 }
 
 impl Authenticated {
+    /// Verifies the TSIG signature of `message`.
+    ///
     /// # Errors
-    /// The answer that says what is wrong with the signature.
+    /// Returns the error response to send if the signature is missing or invalid.
     pub(crate) fn new(context: &Context, message: &[u8]) -> Result<Self, Vec<u8>> {
         let now_s = now_s(context);
         let Some(tsig) = Tsig::of(message) else { return Err(reply(message, rcode::REFUSED)) };
@@ -53,24 +55,25 @@ impl Authenticated {
                 let signed = tsig.signed(message);
                 Ok(Self { name, key, signed, tsig, signer, now_s })
             }
-            // What was not signed with the key is not answered with it (RFC 8945 5.2.2).
+            // The response to a request with an invalid MAC must not be signed (RFC 8945 5.2.2).
             error::BADSIG => Err(refused(error::BADSIG, None)),
             code => Err(refused(code, Some(&signer))),
         }
     }
 
-    /// Gives the signature.
+    /// Signs `answer`, and returns the MAC.
     pub(crate) fn sign(&self, answer: &mut Vec<u8>) -> Vec<u8> {
         self.sign_within(answer, usize::MAX).unwrap_or_default()
     }
 
-    /// The same of an answer that a client takes up to a limit; none: with its signature it would be longer.
+    /// Like `sign`, but returns `None` if the signed response would be longer than `limit`.
     pub(crate) fn sign_within(&self, answer: &mut Vec<u8>, limit: usize) -> Option<Vec<u8>> {
         let sign = |bytes: &[u8]| self.signer.sign(bytes);
         self.tsig.answer(answer, error::NONE, self.now_s, Some(&sign), limit)
     }
 
-    /// Signs a further message of an answer at a time; `last` is the signature of the one before.
+    /// Signs a subsequent message of a multi-message response at time `now_s`. `last` is the MAC of the previous
+    /// message.
     pub(crate) fn sign_next(&self, message: &mut Vec<u8>, now_s: u64, last: &[u8]) -> Vec<u8> {
         let sign = |bytes: &[u8]| self.signer.sign(bytes);
         self.tsig.answer_next(message, now_s, &sign, last).unwrap_or_default()
@@ -78,7 +81,7 @@ impl Authenticated {
 }
 
 impl Signer {
-    /// What is wrong with the signature of a message, in the order of RFC 8945 5.2.
+    /// Verifies the signature of a message in the order of RFC 8945 5.2, and returns the TSIG error code.
     fn fault(&self, message: &[u8], tsig: &Tsig, now_s: u64) -> u16 {
         let own = self.sign(&tsig.signed(message));
         let Some(start) = own.get(..tsig.mac.len()) else { return error::BADSIG };
@@ -93,7 +96,7 @@ impl Signer {
         }
     }
 
-    /// Whether a signature may have this length at all (RFC 8945 5.2.2.1).
+    /// Returns whether a MAC may have this length (RFC 8945 5.2.2.1).
     fn may_have(&self, length: usize) -> bool {
         let whole = self.sign(&[]).len();
         (whole / 2..=whole).contains(&length)

@@ -1,4 +1,4 @@
-//! Secondary zones that cannot be refreshed, and secondary servers that do not follow.
+//! Warnings about secondary zones that cannot be refreshed, and about secondary servers that may be out of date.
 
 use super::Zones;
 use crate::context::words::span_words;
@@ -7,7 +7,7 @@ use gslb_model::DnsName;
 use gslb_state::State;
 use gslb_state::secondary_zones::SecondaryZone;
 
-/// How many zones are named: one primary that fails may have thousands.
+/// Maximum number of zones that are listed. One failing primary may affect thousands of zones.
 const NAMED: usize = 5;
 
 pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! One client of a node's API: one HTTP/2 connection.
+//! A client for a node's API that uses a single HTTP/2 connection.
 
 use gslb_identity::AdminIdentity;
 use gslb_tests::node::Node;
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
 
-/// Longest that a request may take; a change that finds no leader waits for one.
+/// Request timeout. It is long because a change waits for a leader to be elected.
 const WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
@@ -16,7 +16,7 @@ pub(crate) struct Api {
 }
 
 impl Api {
-    /// A client with the certificate in a folder.
+    /// Creates a client that authenticates with the admin certificate in `directory`.
     pub(crate) fn new(folder: &Path, node: &Node) -> Self {
         let identity = AdminIdentity::load(folder).expect("an operator's folder");
         let client = reqwest::Client::builder()
@@ -30,7 +30,7 @@ impl Api {
         Self { client, base: format!("https://{}", node.api()) }
     }
 
-    /// Sets the weight of the region `iad`; gives the revision.
+    /// Sets the weight of the region `iad`, and returns the new revision.
     pub(crate) async fn set_weight(&self, weight: u64) -> Result<String, String> {
         let body = json!({ "region": "iad", "weight": weight % 1_000, "reason": "" });
         let reply = self.post("/v1/weights", &body).await?;
@@ -47,12 +47,12 @@ impl Api {
         Ok(serde_json::from_str(&text).unwrap_or_default())
     }
 
-    /// Waits until the node serves a revision, for three seconds at most.
+    /// Waits up to three seconds for the node to serve `revision`. Panics on timeout.
     pub(crate) async fn serves(&self, revision: &str) {
         self.try_serves(revision).await.expect("the node serves it");
     }
 
-    /// Waits until the node serves a revision, or says why it was in vain.
+    /// Waits up to three seconds for the node to serve `revision`. Returns the reason on failure.
     pub(crate) async fn try_serves(&self, revision: &str) -> Result<(), String> {
         let url = format!("{}/v1/node?at_least={revision}&wait_ms=3000", self.base);
         let answer = self.client.get(url).send().await.map_err(|error| format!("{error:?}"))?;
@@ -63,7 +63,7 @@ impl Api {
     }
 }
 
-/// The log index of a revision such as `1.42`.
+/// Returns the log index of a revision such as `1.42`.
 fn index(revision: &str) -> u64 {
     revision.split_once('.').expect("history and index").1.parse().expect("an index")
 }

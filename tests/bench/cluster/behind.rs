@@ -1,4 +1,4 @@
-//! A voter that was away for so long that it gets a snapshot: the log that it lacks is gone.
+//! Measures how fast a voter catches up from a snapshot, after the log entries that it missed have been purged.
 
 use crate::figures::{Figures, ms, quantile};
 use crate::lab;
@@ -11,13 +11,13 @@ use tokio::runtime::Runtime;
 
 const RECORDS: usize = 100_000;
 
-/// Changes that a voter misses: more than what is kept of the log behind a snapshot, with room.
+/// Number of changes that the voter misses. It is well above the number of log entries retained after a snapshot.
 const MISSED: u64 = 7_000;
 
-/// What a node logs that installed a snapshot; the time follows.
+/// The message that a node logs after installing a snapshot. The duration follows on the same line.
 const TAKEN: &str = "installed a snapshot";
 
-/// Has a voter miss changes until only a snapshot brings it back, again and again.
+/// In each round, stops a voter, makes so many changes that it needs a snapshot, and times its recovery.
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     let mut cluster = lab::three("region");
     cluster.apply(&lab::large(RECORDS));
@@ -48,14 +48,14 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     figures.add(format!("{what}, median"), "ms", quantile(&back, 50));
 }
 
-/// Length of the longest snapshot below a folder.
+/// Returns the size of the largest snapshot file below `directory`, in KiB.
 fn snapshot_kib(folder: &Path) -> f64 {
     let entries = std::fs::read_dir(folder).expect("the folder of a node").flatten();
     let kib = entries.map(|entry| {
         let path = entry.path();
         match path.extension() {
             _ if path.is_dir() => snapshot_kib(&path),
-            // One that was the oldest may be gone by now.
+            // The node may have deleted its oldest snapshot since the directory was listed.
             Some(end) if end == "snp" => {
                 path.metadata().map_or(0.0, |meta| meta.len() as f64 / 1024.0)
             }

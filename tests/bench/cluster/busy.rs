@@ -26,14 +26,15 @@ use tokio::runtime::Runtime;
 
 const NAMES: usize = 4_000;
 const ENDPOINTS: usize = 250;
-/// Endpoints with an even number below this fail, and those with an odd number are drained.
+/// Number of endpoints that are taken down. Even-numbered endpoints fail their probes, and odd-numbered endpoints are
+/// drained.
 const VICTIMS: usize = 100;
 const BETWEEN_VICTIMS: Duration = Duration::from_millis(250);
 const BETWEEN_QUERIES: Duration = Duration::from_micros(700);
 const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 /// The run ends when no victim has been seen for this long.
 const QUIET: Duration = Duration::from_secs(2);
-/// An endpoint counts only if it was in an answer this shortly before it went down.
+/// An endpoint is counted only if it appeared in an answer within this time before it went down.
 const RECENT: Duration = Duration::from_millis(250);
 
 /// The time at which each address was last in an answer.

@@ -1,4 +1,5 @@
-//! The large changes during which [failover is measured](crate::busy). Each is repeated for as long as that takes.
+//! The large changes during which [failover is measured](crate::busy). Each change is repeated until the measurement
+//! ends.
 
 use crate::lab;
 use crate::options::Options;
@@ -25,7 +26,7 @@ const COUNTRIES: [&str; 16] = [
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Work {
-    /// No other work, for comparison.
+    /// No large change. This is the baseline for comparison.
     Nothing,
     /// The zone is signed for the first time.
     FirstSigning,
@@ -97,7 +98,7 @@ impl<'b> Worker<'b> {
         }
     }
 
-    /// Makes one large change and waits until it is served. Returns whether there is another one.
+    /// Makes one large change and waits until it is served. Returns whether another round is possible.
     fn round(&mut self) -> bool {
         self.round += 1;
         match self.work {
@@ -108,7 +109,8 @@ impl<'b> Worker<'b> {
             }
             Work::Latency => {
                 self.cluster.operator.run("latency rollback --reason benchmark", &[]);
-                // The leader checks for a rollback every two seconds, and makes a table only after it has seen one.
+                // The leader checks for a rollback every two seconds, and builds the next table only after it has seen
+                // the rollback.
                 std::thread::park_timeout(Duration::from_millis(2_500));
                 self.report_latency(12);
             }
@@ -151,7 +153,7 @@ impl<'b> Worker<'b> {
             let body = json!({ "region": format!("r{}", report % REGIONS), "networks": networks });
             self.runtime.block_on(api.post("/v1/latency/reports", &body)).expect("a report");
         }
-        // This makes a new table at once, instead of after ten minutes.
+        // `latency resume` builds a new table immediately, instead of after ten minutes.
         self.cluster.operator.attempt("latency resume", &[]);
         wait::until_within(TIMEOUT, "the new table", || {
             let status = self.cluster.operator.attempt("latency status", &["--json"]).json();
@@ -179,7 +181,7 @@ impl<'b> Worker<'b> {
     }
 }
 
-/// Returns a number that looks random, and is the same in each run.
+/// Returns a pseudo-random number that depends only on `seed`.
 fn scatter(seed: usize) -> usize {
     (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40
 }
@@ -203,7 +205,7 @@ fn pool(file: &mut TrafficFile, number: usize, regions: impl Iterator<Item = usi
     file.name(format!("p{number}.shop.example."), format!("p{number}")).policy(policy);
 }
 
-/// Declares 60 pools, each in its own 16 of the regions.
+/// Declares 60 pools, each in a different selection of 16 regions.
 fn pools(filter: &str) -> String {
     let mut file = TrafficFile::default();
     file.policy("best");

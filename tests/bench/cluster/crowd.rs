@@ -1,7 +1,8 @@
-//! Observers that follow one node: what they cost it, and a change until all of them serve it.
+//! Measures many observers that follow one node: that node's CPU usage, and the time until all observers serve a
+//! change.
 //!
-//! They are real nodes, which share the cores and the disk of this machine with the one that feeds them:
-//! on machines of their own they would compile and store what comes without holding each other up.
+//! The observers are real nodes that share this machine's cores and disk with their upstream node. On separate machines
+//! they would compile and store changes without slowing each other down.
 
 use crate::api::Api;
 use crate::figures::{Figures, quantile};
@@ -15,16 +16,16 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 use tokio::time::{Interval, MissedTickBehavior};
 
-/// Observers of the first look.
+/// Number of observers in the small measurement.
 const FEW: u64 = 5;
 
-/// Changes that are timed until all observers serve them.
+/// Number of changes for which the time until all observers serve the change is measured.
 const CHANGES: u64 = 30;
 
-/// Time from one change to the next: by then all that one brought about is done.
+/// Interval between changes, long enough for all work caused by the previous change to finish.
 const RHYTHM: Duration = Duration::from_secs(1);
 
-/// Has more and more observers follow the leader of three nodes.
+/// Connects increasing numbers of observers to the leader of a three-node cluster, and measures each step.
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     let mut cluster = lab::three("region");
     let leader = cluster.leader();
@@ -45,7 +46,7 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     let clients: Vec<Api> = clients.collect();
     let leader = lab::clients(&cluster).swap_remove(leader);
     let mut revision = runtime.block_on(leader.set_weight(0)).expect("a change");
-    // One after the other, so that the connections stand before the first change is timed.
+    // Query the observers one by one, so that all connections are open before the first change is timed.
     for client in &clients {
         runtime.block_on(client.serves(&revision));
     }
@@ -73,7 +74,8 @@ fn wait_until_fed(cluster: &Cluster, observers: &[Node]) {
     });
 }
 
-/// Makes one change while all observers are asked for it; ms from its asking until the last serves it.
+/// Makes one change while a request waits for it on every observer. Returns the time from sending the change until the
+/// last observer serves it, in ms.
 async fn change(
     leader: &Api,
     observers: &[Api],
@@ -96,7 +98,8 @@ async fn change(
         *revision = leader.set_weight(number).await.expect("a change");
         let ends = futures::future::join_all(asked).await;
         let last = ends.into_iter().map(|end| end.expect("it serves")).max();
-        // If not, another entry has come between, and that was waited for.
+        // A different revision means that another log entry came first and the observers waited for that entry, so try
+        // again.
         if *revision == next {
             let took = last.expect("there are observers").saturating_duration_since(begun);
             return took.as_secs_f64() * 1_000.0;
@@ -104,7 +107,7 @@ async fn change(
     }
 }
 
-/// The revision behind one.
+/// Returns the revision that follows `revision`.
 fn next_of(revision: &str) -> String {
     let (history, index) = revision.split_once('.').expect("history and index");
     format!("{history}.{}", index.parse::<u64>().expect("an index") + 1)

@@ -1,4 +1,4 @@
-//! An endpoint dies: how long until no node gives it out any more.
+//! Measures the time from the failure of an endpoint until no node returns it in answers.
 //!
 //! ```text
 //!  dies ------- probe fails --- probe of another node fails: the majority is reached ---- last wrong answer
@@ -6,8 +6,9 @@
 //!                                                  |<---- from the deciding probe --------------->|
 //! ```
 //!
-//! The endpoint tells when it failed a probe. Which node asked it does not know: with `fall = 1` the second
-//! probe that fails decides, unless the same node came twice before any other, which only adds to the time.
+//! The test endpoint records the time of each failed probe, but not the probing node. With `fall = 1`, the second
+//! failed probe is taken as the deciding probe. If one node sent both probes, the measured time is too long, never too
+//! short.
 
 use crate::figures::{Figures, ms};
 use crate::lab;
@@ -21,16 +22,16 @@ use gslb_tests::{loopback, traffic, wait};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// Endpoints that die in turn: one has come back long before it is its turn again.
+/// Number of endpoints that fail in rotation. Each endpoint recovers long before its next turn.
 const VICTIMS: usize = 10;
 
-/// Between two questions to a node: two cores ask, answer and probe.
+/// Pause between two queries to a node, needed because clients, nodes and probes may share two cores.
 const APART: Duration = Duration::from_millis(2);
 
-/// What stands for a victim while it is dead.
+/// The address that replaces a failed endpoint in answers.
 const OTHER: &str = "198.51.100.200";
 
-/// Has endpoints die that are probed each second, with one failure and with three that turn a verdict.
+/// Measures the detection time for endpoints that are probed every second, with `fall = 1` and with `fall = 3`.
 pub(crate) fn run(options: &Options, figures: &mut Figures) {
     let what = "endpoint dies, probed each second";
     let once = deaths(options.kills, 1);
@@ -82,7 +83,7 @@ fn death(nodes: &[SocketAddr], endpoint: &Endpoint, victim: usize) -> Death {
     Death { from_death_ms: from(died), from_probe_ms: from(deciding) }
 }
 
-/// When a node gave the last answer with the victim.
+/// Queries a node until it returns the fallback address. Returns the time of its last answer with the failed endpoint.
 fn last_wrong(query: &Query, node: SocketAddr, victim: usize) -> Instant {
     let mut last = Instant::now();
     wait::until("the victim to be given no more", || {
@@ -104,7 +105,7 @@ fn address(victim: usize) -> String {
     format!("198.51.100.{}", victim + 1)
 }
 
-/// A name for each victim, and an endpoint of another region behind it.
+/// Builds a traffic file with one name per victim. Each name fails over to a healthy endpoint in another region.
 fn traffic(victims: &[Endpoint], well: SocketAddr, fall: u8) -> String {
     let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
     file.monitor("http", "http")

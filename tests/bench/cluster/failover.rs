@@ -1,4 +1,4 @@
-//! The leader is killed: how long until the next change is acknowledged.
+//! Measures the time from killing the leader until the next change is acknowledged.
 
 use crate::figures::{Figures, ms, quantile};
 use crate::lab;

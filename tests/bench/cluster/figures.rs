@@ -1,4 +1,4 @@
-//! What was measured, for people and for programs.
+//! Collects the benchmark results, and formats them as a table or as JSON.
 
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
@@ -11,7 +11,7 @@ impl Figures {
         self.0.push((what.into(), unit.to_owned(), value));
     }
 
-    /// Takes down median and 99th percentile of times in ms.
+    /// Records the median and the 99th percentile of durations given in ms.
     pub(crate) fn spread(&mut self, what: &str, times_ms: &[f64]) {
         self.add(format!("{what}, median"), "ms", quantile(times_ms, 50));
         self.add(format!("{what}, 99 of 100"), "ms", quantile(times_ms, 99));
@@ -34,7 +34,7 @@ impl Figures {
     }
 }
 
-/// The value below or at which so many of 100 lie.
+/// Returns the given percentile (0 to 100) of `values`, by the nearest-rank method.
 pub(crate) fn quantile(values: &[f64], of_100: usize) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);

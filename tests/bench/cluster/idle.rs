@@ -1,14 +1,14 @@
-//! What nodes cost that do nothing but keep in touch.
+//! Measures the CPU usage of idle nodes, which only exchange heartbeats.
 
 use crate::figures::Figures;
 use crate::lab;
 use crate::options::Options;
 use crate::time_used;
 
-/// Learners beside the voters in the second look.
+/// Number of learners that are added for the second measurement.
 const LEARNERS: usize = 5;
 
-/// Looks at three idle voters, then with learners beside them.
+/// Measures an idle cluster of three voters, first without and then with learners.
 pub(crate) fn run(options: &Options, figures: &mut Figures) {
     let mut cluster = lab::three("region");
     for learners in [0, LEARNERS] {

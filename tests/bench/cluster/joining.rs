@@ -1,4 +1,4 @@
-//! A node that comes to the cluster: from `gslbctl node add` until it answers DNS.
+//! Measures the time from `gslbctl node add` until the new node answers DNS queries.
 
 use crate::figures::{Figures, ms, quantile};
 use crate::lab;
@@ -9,7 +9,7 @@ use tokio::runtime::Runtime;
 
 const MANY: usize = 100_000;
 
-/// Adds nodes to a cluster with little state, and to one with much.
+/// Adds nodes to a cluster with a small state, and then to one with 100,000 records.
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     let mut cluster = lab::three("region");
     for (state, records) in [("a small state", 0), ("100,000 records", MANY)] {

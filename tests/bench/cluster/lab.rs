@@ -1,4 +1,4 @@
-//! A cluster of three nodes and the clients beside it.
+//! Sets up a three-node cluster and API clients for the cluster benchmarks.
 
 use crate::api::Api;
 use gslb_test_traffic::TrafficFile;
@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use tokio::runtime::Runtime;
 
-/// Three voters with these timers that serve a small traffic file.
+/// Starts three voters with the given Raft timer preset, and applies a small traffic file.
 pub(crate) fn three(timers: &'static str) -> Cluster {
     let cluster = Cluster::form(&setup(timers));
     cluster.apply(&traffic::file(&[]));
@@ -39,7 +39,7 @@ pub(crate) fn clients(cluster: &Cluster) -> Vec<Api> {
     cluster.nodes.iter().map(|node| Api::new(&folder, node)).collect()
 }
 
-/// Sets weights until one is acknowledged by one of the nodes; gives the revision.
+/// Retries a weight change on each node in turn until one acknowledges it. Returns the new revision.
 pub(crate) fn write(runtime: &Runtime, clients: &[Api]) -> String {
     let mut last = String::new();
     for attempt in 0..1_000 {

@@ -1,4 +1,4 @@
-//! What the cluster does in which time: real nodes on loopback, with disks that sync.
+//! Benchmarks cluster operations with real nodes on loopback, with disk syncs enabled.
 //!
 //! ```text
 //! options    what can be typed

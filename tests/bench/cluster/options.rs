@@ -1,12 +1,12 @@
-//! What can be typed.
+//! Command-line options of the cluster benchmark.
 
 use crate::busy_work::Work;
 use clap::{Parser, ValueEnum};
 
-/// Measures a cluster of real nodes on this machine: changes, DNS updates, failover, joining, snapshots,
-/// idleness, endpoints that die, observers.
+/// Benchmarks a cluster of real nodes on this machine: changes, DNS updates, leader failover, joining, snapshots, idle
+/// CPU usage, endpoint failures and observers.
 ///
-/// Nodes, clients and disk share the machine, so that every figure is a bound from above.
+/// Nodes and clients share one machine and one disk, so every measured time is an upper bound.
 #[derive(Debug, Parser)]
 #[command(name = "cluster", max_term_width = 100)]
 #[command(bin_name = "cargo bench -p gslb-tests --bench cluster --")]
@@ -19,60 +19,61 @@ Examples (each after `cargo bench -p gslb-tests --bench cluster --`):
                              more endpoints that die
   --only crowd --followers 50 fewer observers; 200 of them take 3 GiB")]
 pub(crate) struct Options {
-    /// Only this part; may be given more than once [default: all].
+    /// Run only this part. May be repeated [default: all].
     #[arg(long, value_enum)]
     only: Vec<Part>,
-    /// Rounds of each failover and each join, of which the median counts, 1 to 25.
+    /// Number of rounds for each failover and join measurement, 1 to 25. The median is reported.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=25))]
     pub(crate) rounds: u64,
-    /// Changes that are made one at a time, 10 to 10,000.
+    /// Number of sequential changes, 10 to 10,000.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(10..=10_000))]
     pub(crate) changes: u64,
-    /// Seconds of as many changes as go, and of each look at idle nodes, 1 to 60; steady updates take five times that.
+    /// Duration of the throughput measurement and of each idle measurement, 1 to 60 seconds. The constant-rate DNS
+    /// updates run five times as long.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub(crate) seconds: u64,
-    /// Endpoints that die, 8 to 2,000; with three failures that turn a verdict a quarter of it.
+    /// Number of endpoint failures, 8 to 2,000. The measurement with `fall = 3` uses a quarter of this number.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(8..=2_000))]
     pub(crate) kills: u64,
-    /// Observers that follow one node in the end, 5 to 400.
+    /// Largest number of observers that follow one node, 5 to 400.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(5..=400))]
     pub(crate) followers: u64,
-    /// The large change of the part `busy`; may be given more than once [default: all].
+    /// The large change to make during the part `busy`. May be repeated [default: all].
     #[arg(long, value_enum)]
     work: Vec<Work>,
-    /// A GeoIP file for that part to roll out; may be given more than once [default: a small sample].
+    /// A GeoIP file to roll out during the part `busy`. May be repeated [default: a small sample].
     #[arg(long, value_name = "FILE")]
     pub(crate) geoip: Vec<String>,
-    /// JSON instead of a table.
+    /// Print JSON instead of a table.
     #[arg(long)]
     pub(crate) json: bool,
-    /// Given by `cargo bench`.
+    /// Flag that `cargo bench` passes to every benchmark.
     #[arg(long, hide = true)]
     pub(crate) bench: bool,
 }
 
-/// A part of the measurement.
+/// A part of the cluster benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Part {
-    /// Changes: one at a time, until all nodes serve them, and as many as go.
+    /// Latency of sequential changes until all nodes serve them, and throughput of concurrent changes.
     Writes,
-    /// DNS updates among 100,000 records, beside a weight and a change of the traffic file.
+    /// DNS updates in a zone of 100,000 records, compared with weight changes and traffic file changes.
     Updates,
-    /// The same in signed zones.
+    /// DNS updates in signed zones of 100,000 records.
     SignedUpdates,
-    /// The leader is killed.
+    /// Time until changes are accepted again after the leader is killed.
     Failover,
-    /// A node comes to the cluster.
+    /// Time until a newly added node answers queries.
     Join,
-    /// A voter was away for so long that it gets a snapshot.
+    /// Time for a voter to catch up from a snapshot.
     Behind,
-    /// Nobody does anything.
+    /// CPU usage of idle nodes.
     Idle,
-    /// Endpoints die.
+    /// Time until a failed endpoint is no longer returned.
     Detection,
-    /// Endpoints die or are drained during large changes.
+    /// Time until a failed or drained endpoint is no longer returned, during large changes.
     Busy,
-    /// Many observers follow one node.
+    /// CPU usage and change latency with many observers that follow one node.
     Crowd,
 }
 

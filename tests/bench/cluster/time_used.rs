@@ -1,13 +1,13 @@
-//! How long processes were on a core.
+//! Measures the CPU time of processes.
 
 use gslb_tests::wait;
 use std::time::{Duration, Instant};
 
-/// Which part of a core some processes take, in percent, looked at for so long.
+/// Returns the CPU usage of each process over the next `seconds`, in percent of one core.
 pub(crate) fn percent<const N: usize>(processes: [u32; N], seconds: u64) -> [f64; N] {
     let (start, before) = (Instant::now(), processes.map(used));
     let span = Duration::from_secs(seconds);
-    // The only thing to wait for is the time itself.
+    // Sleep for the whole measurement period; there is no event to wait for.
     while start.elapsed() < span {
         std::thread::park_timeout(span.saturating_sub(start.elapsed()));
     }
@@ -16,7 +16,7 @@ pub(crate) fn percent<const N: usize>(processes: [u32; N], seconds: u64) -> [f64
     std::array::from_fn(|at| (after[at] - before[at]) as f64 / span)
 }
 
-/// Waits until processes take less than a fifth of a core each: what they did in the background is done.
+/// Waits until the processes use less than 20 % of a core on average, which means that their background work is done.
 pub(crate) fn wait_until_idle(processes: &[u32]) {
     wait::until_true("the nodes to be idle", || {
         let before: u64 = processes.iter().copied().map(used).sum();
@@ -25,16 +25,16 @@ pub(crate) fn wait_until_idle(processes: &[u32]) {
     });
 }
 
-/// Time that a process was on a core so far.
+/// Returns the CPU time that a process has used so far, in ms.
 pub(crate) fn ms(process: u32) -> f64 {
     used(process) as f64 * 10.0
 }
 
-/// Time that a process was on a core so far, threads that ended included, in hundredths of a second.
+/// Returns the CPU time that a process has used so far, including exited threads, in ticks of 10 ms.
 fn used(process: u32) -> u64 {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat"));
     let stat = stat.expect("a running process");
-    // The name before may hold anything; fields 14 and 15 of proc(5) are user and system time.
+    // Skip the process name, which may contain any character. Fields 14 and 15 in proc(5) are user and system time.
     let behind = stat.rsplit(')').next().expect("a name in brackets");
     let numbers = behind.split_whitespace().skip(11).take(2);
     numbers.map(|ticks| ticks.parse::<u64>().expect("ticks")).sum()

@@ -1,4 +1,4 @@
-//! A client of DNS updates (RFC 2136) with a key, for the zone `large.example`.
+//! A client that sends TSIG-signed DNS updates (RFC 2136) for the zone `large.example`.
 
 use aws_lc_rs::hmac;
 use gslb_data_path::wire::tsig::Tsig;
@@ -12,13 +12,13 @@ use tokio::time::{sleep, timeout};
 
 const ZONE: &str = "large.example";
 
-/// Its secret is 30 bytes of zero.
+/// The TSIG key in BIND syntax. Its secret is 30 zero bytes.
 const KEY: &str = "key \"bench\" { algorithm hmac-sha256; secret \"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"; };";
 
-/// Longest that an update may take until it is acknowledged, and again until it is served.
+/// Timeout for the acknowledgement of an update, and again for the new record to be served.
 const WITHIN: Duration = Duration::from_secs(5);
 
-/// How often a node is asked whether it serves a record; timers are no finer.
+/// Interval between queries while waiting for a record. Tokio's timers have no finer resolution.
 const LOOK: Duration = Duration::from_millis(1);
 
 pub(crate) fn add_key(cluster: &Cluster) {
@@ -26,7 +26,7 @@ pub(crate) fn add_key(cluster: &Cluster) {
     cluster.operator.run(&line, &[&cluster.write("bench.key", KEY)]);
 }
 
-/// Gives each of these names of the zone an address, with one update over TCP.
+/// Adds an A record for each of `labels` to the zone, in one update over TCP.
 pub(crate) fn add_many(server: SocketAddr, labels: &[String]) {
     let (update, mut stream) = (update(labels), TcpStream::connect(server).expect("a node"));
     let length = u16::try_from(update.len()).expect("it fits").to_be_bytes();
@@ -36,13 +36,13 @@ pub(crate) fn add_many(server: SocketAddr, labels: &[String]) {
     assert_eq!(head[5] & 0x0f, 0, "the update is accepted");
 }
 
-/// Gives one name an address, over UDP and without a second try; none: it was not acknowledged.
+/// Adds an A record for one name over UDP, without retrying. Returns `None` if the update was not acknowledged.
 pub(crate) async fn add(server: SocketAddr, label: &str) -> Option<()> {
     let answer = exchange(&socket(server).await, &update(&[label.to_owned()])).await?;
     (answer[3] & 0x0f == 0).then_some(())
 }
 
-/// Waits until a node answers with the address of a name; none: it does not.
+/// Waits until a node returns the A record of a name. Returns `None` on timeout.
 pub(crate) async fn serves(server: SocketAddr, label: &str) -> Option<()> {
     let head = [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
     let query = [&head, &wire(&format!("{label}.{ZONE}"))[..], &[0, 1, 0, 1]].concat();
@@ -61,7 +61,7 @@ async fn socket(server: SocketAddr) -> UdpSocket {
     socket
 }
 
-/// The header of the answer.
+/// Sends a message and returns the header of the response, or `None` on timeout or error.
 async fn exchange(socket: &UdpSocket, message: &[u8]) -> Option<[u8; 12]> {
     let mut header = [0; 12];
     socket.send(message).await.ok()?;
@@ -82,14 +82,15 @@ fn update(labels: &[String]) -> Vec<u8> {
             message.push(part.len() as u8);
             message.extend(part.as_bytes());
         }
-        // The zone by pointer, then: 300 IN A 192.0.2.1.
+        // A compression pointer to the zone name, followed by `300 IN A 192.0.2.1`.
         message.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 1, 44, 0, 4, 192, 0, 2, 1]);
     }
     let now_s = SystemTime::UNIX_EPOCH.elapsed().expect("a clock").as_secs();
     let mut tsig = Tsig::default();
     (tsig.key, tsig.algorithm, tsig.fudge_s) = (wire("bench"), wire("hmac-sha256"), 300);
     let key = hmac::Key::new(hmac::HMAC_SHA256, &[0; 30]);
-    // A request is signed as an answer is, but for the signature of the request in front.
+    // TSIG signs a request like a response, except that no request MAC is prepended. Skip the two length bytes of that
+    // MAC.
     let sign = |bytes: &[u8]| hmac::sign(&key, &bytes[2..]).as_ref().to_vec();
     tsig.answer(&mut message, 0, now_s, Some(&sign), usize::MAX).expect("it is signed");
     message

@@ -1,4 +1,4 @@
-//! DNS updates in a zone of 100,000 records, beside a change of a weight and of the traffic file.
+//! Measures DNS updates in a zone of 100,000 records, and compares them with weight changes and traffic file changes.
 
 use crate::figures::{Figures, ms, quantile};
 use crate::options::Options;
@@ -13,10 +13,10 @@ use tokio::runtime::Runtime;
 
 const RECORDS: usize = 100_000;
 
-/// Updates a second.
+/// Rate of the constant-rate measurement, in updates per second.
 const RATE: u32 = 200;
 
-/// What a node logs that has compiled all names beside the updates.
+/// The message that a node logs after it has recompiled all names in the background.
 const ALL_NAMES: &str = "compiled all names again";
 
 #[derive(Clone, Copy, PartialEq)]
@@ -104,7 +104,8 @@ fn measure(
     );
 }
 
-/// Sends updates to the nodes in turn, each at its time whether the others are done or not.
+/// Sends updates at a constant rate to the nodes in turn, without waiting for earlier updates. Returns the latency of
+/// each update in ms, or `None` if it was lost.
 async fn steadily(servers: &[SocketAddr], numbers: std::ops::Range<u64>) -> Vec<Option<f64>> {
     let (mut beats, mut sent) = (tokio::time::interval(Duration::from_secs(1) / RATE), Vec::new());
     for number in numbers {
@@ -119,7 +120,8 @@ async fn steadily(servers: &[SocketAddr], numbers: std::ops::Range<u64>) -> Vec<
     join_all(sent).await.into_iter().map(|served| served.expect("it ends")).collect()
 }
 
-/// Adds a name somewhere among the others; how long it took from `start` until all nodes answer with it, ms.
+/// Adds a name that sorts between the existing names. Returns the time from `start` until all nodes answer for the
+/// name, in ms.
 async fn one(servers: Vec<SocketAddr>, at: usize, number: u64, start: Instant) -> Option<f64> {
     let label = format!("x{}-{number}", number * 7_919 % RECORDS as u64);
     updater::add(servers[at], &label).await?;
@@ -127,7 +129,8 @@ async fn one(servers: Vec<SocketAddr>, at: usize, number: u64, start: Instant) -
     served.iter().all(Option::is_some).then(|| ms(start))
 }
 
-/// One change of the traffic file at one node: of a steered name among 100,000, and of a record.
+/// Measures traffic file changes on a single node: one changed steered name among 100,000, and one changed record among
+/// 100,000.
 fn in_file(options: &Options, figures: &mut Figures) {
     let records = lab::large(RECORDS);
     let record = |round: u64| records.replace("\nx7 300 A", &format!("\nx7 {} A", 30 + round));
@@ -150,7 +153,7 @@ fn in_file(options: &Options, figures: &mut Figures) {
     }
 }
 
-/// A traffic file with 100,000 steered names over 100 pools.
+/// Builds a traffic file with 100,000 steered names and 100 pools.
 fn steered_names() -> String {
     let mut file = TrafficFile::extending(traffic::file(&[]));
     for pool in 0..100 {

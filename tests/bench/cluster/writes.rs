@@ -1,4 +1,4 @@
-//! Changes one at a time, to the nodes that serve them, and as many as go at once.
+//! Measures the latency of sequential changes until all nodes serve them, and the throughput of concurrent changes.
 
 use crate::api::Api;
 use crate::figures::{Figures, ms};
@@ -10,13 +10,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
-/// Clients that change something all the time, each over a connection of its own.
+/// Number of clients that send changes concurrently, each over its own connection.
 const CLIENTS: usize = 16;
 
-/// Certificates that they share: one caller may ask 1,000 times a second.
+/// Number of admin certificates that the clients share. Several are needed because each caller is limited to 1,000
+/// requests per second.
 const ADMINS: usize = 4;
 
-/// Changes one at a time and as many as go, at three nodes.
+/// Measures sequential and concurrent changes on a three-node cluster.
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     let cluster = lab::three("region");
     let clients = lab::clients(&cluster);
@@ -41,11 +42,11 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
 
 pub(crate) struct Took {
     acknowledged_ms: f64,
-    /// By all nodes.
+    /// Time until all nodes served the change.
     pub(crate) served_ms: f64,
 }
 
-/// Sets a weight at one of the nodes.
+/// Sets a weight through the node at index `at`, and returns the latency of that change.
 pub(crate) fn one(runtime: &Runtime, clients: &[Api], at: usize, weight: u64) -> Took {
     let start = Instant::now();
     let revision = runtime.block_on(clients[at].set_weight(weight)).expect("a change");
@@ -55,7 +56,7 @@ pub(crate) fn one(runtime: &Runtime, clients: &[Api], at: usize, weight: u64) ->
     Took { acknowledged_ms, served_ms: ms(start) }
 }
 
-/// Clients with connections of their own, to these nodes in turn.
+/// Creates `CLIENTS` clients with separate connections, distributed round-robin over `nodes`.
 pub(crate) fn many_clients(cluster: &Cluster, nodes: &[usize]) -> Vec<Api> {
     let admin = |number: usize| {
         let out = cluster.folder().join(format!("admin-{number}"));
@@ -73,8 +74,8 @@ pub(crate) fn many_clients(cluster: &Cluster, nodes: &[usize]) -> Vec<Api> {
     (0..CLIENTS).map(client).collect()
 }
 
-/// How long each change took, ms, that the clients made at once for as long as `go_on` says so of the
-/// number of those that were begun.
+/// Sends changes from all clients concurrently, and returns the latency of each change in ms. `should_continue`
+/// receives the number of changes started so far; a client stops when it returns false.
 pub(crate) async fn many(
     clients: &[Api],
     go_on: impl Fn(u64) -> bool + Clone + Send + 'static,

@@ -6,13 +6,13 @@ use super::updater;
 use gslb_tests::wait;
 use std::fs;
 
-/// The updates repeat their names, so that the zone stays small while the trail grows.
+/// Number of distinct names in the updates. The names repeat, so that the zone stays small while the audit trail grows.
 const NAMES: usize = 5_000;
 
 /// The smallest accepted value of `--max-records`.
 const RETAINED_MIN: usize = 1_000;
 
-/// Room for records that the node adds by itself.
+/// Allowance for the audit records that the node adds by itself.
 const OTHER_RECORDS: usize = 10;
 
 /// Removes the key `old`, and then adds almost `count` audit records with one DNS update each.
@@ -28,7 +28,7 @@ fn fill_trail(lab: &mut Lab, count: usize) {
     lab.gslbctl("audit verify", &[]);
 }
 
-/// Keeps all records, and repeats a removal that is almost `count` records old.
+/// Retains all audit records, and repeats a key removal that is almost `count` records old.
 pub(super) fn records(lab: &mut Lab, count: usize) {
     lab.gslbctl("audit retention --keep-all --reason benchmark", &[]);
     fill_trail(lab, count);

@@ -14,7 +14,7 @@ pub(super) fn repeat(count: usize, piece: impl Fn(usize) -> String) -> String {
     (0..count).map(piece).collect()
 }
 
-/// Declares a zone with two records at its apex and these further lines.
+/// Declares a zone with SOA and NS records at its apex, followed by the records in `lines`.
 pub(super) fn zone(apex: &str, lines: &str) -> String {
     format!(
         "[[zones]]\nname = \"{apex}\"\nrecords = '''\n@ 60 SOA ns.example.net. host 1 7200 900 86400 60\n\
@@ -102,7 +102,7 @@ pub(super) fn generated_records(lab: &mut Lab, count: usize) {
 }
 
 pub(super) fn file_bytes(lab: &mut Lab, bytes: usize) {
-    // 2 % remain for the rest of the file, and for escapes that `gslbctl` adds when it sends it.
+    // Leave 2 % of the size for the rest of the file, and for the escapes that `gslbctl` adds when it sends the file.
     let line = |n| format!("t{n:07}.{ZONE}. 60 IN TXT \"{n:0200}\"\n");
     let count = bytes / 100 * 98 / line(0).len();
     apply_and_export(lab, &zone(ZONE, &repeat(count, line)));
@@ -128,7 +128,7 @@ pub(super) fn import_bytes(lab: &mut Lab, bytes: usize) {
              \"Value\": \"{value}\"\n                }}\n            ]\n        }}"
         )
     };
-    // Padded, so that 256 MiB of them stay within the limits of a traffic file.
+    // Pad each RRset, so that a 256 MiB export stays within the limits of a traffic file.
     let host = |n| format!("{:300},\n", rrset(&format!("h{n:07}."), "A", "192.0.2.1"));
     let hosts = repeat(bytes.saturating_sub(1_000) / host(0).len(), host);
     let soa = rrset("", "SOA", "ns.example.net. host.example.net. 1 7200 900 86400 60");
@@ -161,7 +161,7 @@ pub(super) fn import_zones(lab: &mut Lab, count: usize) {
     );
 }
 
-/// Imports a gdnsd directory. Each zone is an apex with its records apart from SOA and NS.
+/// Imports a gdnsd directory. Each item of `zones` is an apex and the zone's records other than SOA and NS.
 fn import_gdnsd(lab: &mut Lab, config: &str, zones: impl IntoIterator<Item = (String, String)>) {
     let [directory, out] = ["gdnsd", "imported"].map(|name| lab.cluster.folder().join(name));
     fs::create_dir_all(directory.join("zones")).unwrap();
@@ -174,7 +174,7 @@ fn import_gdnsd(lab: &mut Lab, config: &str, zones: impl IntoIterator<Item = (St
     lab.gslbctl("import gdnsd --name-server ns.example.net", &[&directory, "--out", &out]);
 }
 
-/// Replays queries for different names, all of whose answers change.
+/// Replays queries for `count` different names against a traffic file that changes all their answers.
 pub(super) fn replay_names(lab: &mut Lab, count: usize) {
     let query = |n| {
         format!(

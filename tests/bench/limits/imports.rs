@@ -7,7 +7,7 @@ use std::fs;
 const APEX_RECORDS: &str =
     "@ 60 SOA ns.example.net. host 1 7200 900 86400 60\n@ 60 NS ns.example.net.\n";
 
-/// Concatenates a piece of text for each name, from its number and its two addresses.
+/// Calls `piece` with the number and the two addresses of each name, and concatenates the results.
 fn for_each_name(count: usize, piece: impl Fn(usize, [String; 2]) -> String) -> String {
     repeat(count, |n| piece(n, [2 * n, 2 * n + 1].map(|number| address(number).to_string())))
 }

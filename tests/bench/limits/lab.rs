@@ -1,4 +1,4 @@
-//! One node and `gslbctl`, with their CPU time and peak memory.
+//! Runs one node and `gslbctl`, and measures their CPU time and peak memory.
 
 use crate::cpu;
 use gslb_tests::client::Query;
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// The longest that one step of a workload may take.
+/// Timeout for one step of a workload.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often the peak memory of a running `gslbctl` is read.
@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 pub(super) struct Lab {
     pub(super) cluster: Cluster,
     node_process: u32,
-    /// The CPU time that does not count, ns.
+    /// CPU time that the node used for preparation, in ns. It is subtracted from the result.
     node_start_ns: u64,
     gslbctl_start_ns: u64,
     gslbctl_mib: f64,
@@ -49,7 +49,8 @@ impl Usage {
 }
 
 impl Lab {
-    /// Runs a workload and `gslbctl status` against a new node, and returns what both used.
+    /// Runs a workload and `gslbctl status` against a new node, and returns the resource usage of the node and of
+    /// `gslbctl`.
     pub(super) fn measure(workload: impl FnOnce(&mut Self)) -> Usage {
         let mut cluster =
             Cluster::form(&Setup { nodes: 1, places: Vec::new(), ..Setup::default() });
@@ -78,7 +79,7 @@ impl Lab {
         self.gslbctl_reading(Stdio::null(), line, more);
     }
 
-    /// Does the same with this standard input.
+    /// Runs `gslbctl` with `input` as its stdin. The command must succeed, and its output is discarded.
     pub(super) fn gslbctl_reading(&mut self, input: Stdio, line: &str, more: &[&str]) {
         let (operator, errors) = (&self.cluster.operator, self.cluster.folder().join("errors"));
         let mut command = Command::new(&operator.program);

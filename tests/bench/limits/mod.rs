@@ -29,7 +29,8 @@ use std::panic::catch_unwind;
 /// The highest accepted ratio of CPU time: linear growth gives 10, quadratic growth 100.
 const RATIO_MAX: f64 = 30.0;
 
-/// The CPU time of the small run counts as at least this, because the kernel reports it in steps of 10 ms.
+/// Lower bound for the CPU time of the small run, in seconds. It is needed because the kernel reports CPU time in steps
+/// of 10 ms.
 const CPU_S_MIN: f64 = 0.02;
 
 struct Limit {
@@ -65,9 +66,9 @@ const LIMITS: [Limit; 34] = [
     limit("replay-names", 100_000, files::replay_names),
     limit("dynamic-names", SINGLE_NAMES_MAX, runtime::dynamic_names),
     limit("names-below-wildcard", BELOW_WILDCARD_MAX, runtime::names_below_wildcard),
-    // No more new names fit into a DNS message.
+    // A DNS message has no room for more than about 3,000 new names.
     limit("changes-in-one-update", 3_000, runtime::changes_in_one_update),
-    // An RRset of 16 KiB holds so many IPv4 addresses.
+    // An RRset is limited to 16 KiB, which is 1,024 IPv4 addresses.
     limit("records-of-one-name", 1_024, runtime::records_of_one_name),
     limit("tsig-keys", TOKENS_MAX, runtime::tsig_keys),
     limit("measured-networks", 200_000, runtime::measured_networks),
@@ -78,7 +79,7 @@ const LIMITS: [Limit; 34] = [
     limit("secondary-zones", ZONES_MAX, transfers::secondary_zones),
     limit("steered-secondary-zones", ZONES_MAX, transfers::steered_secondary_zones),
     limit("secondary-zones-primary-down", ZONES_MAX, transfers::primary_down),
-    // The catalog itself is a zone.
+    // The catalog itself counts towards the zone limit.
     limit("catalog-members", ZONES_MAX - 1, transfers::catalog_members),
     limit("secondary-records", RECORDS_MAX, transfers::records_in_many_zones),
     limit("secondary-records-one-zone", RECORDS_MAX, transfers::records_in_one_zone),
@@ -89,7 +90,8 @@ pub(crate) fn names() -> [&'static str; LIMITS.len()] {
     LIMITS.map(|limit| limit.name)
 }
 
-/// Measures the chosen limits. Returns the table, the JSON, and whether all ran and grew about linearly.
+/// Measures the selected limits. Returns the table, the JSON, and whether every workload succeeded and scaled about
+/// linearly.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let mut table = format!(
         "\nEach pair is at a tenth of the size and at the size. CPU time is that of the node and gslbctl together.\n\

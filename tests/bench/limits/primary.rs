@@ -1,4 +1,4 @@
-//! A primary server on loopback that has every zone it is queried for.
+//! A mock primary server on loopback that serves any requested zone.
 
 use gslb_data_path::wire::code::rtype;
 use gslb_model::DnsName;
@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Records in one message of a transfer.
+/// Number of records in one message of a zone transfer.
 const PER_MESSAGE: usize = 200;
 
 /// The name server and the mailbox of each zone.
@@ -16,15 +16,15 @@ const NAME_SERVER: &[u8] = b"\x02ns\x07example\x03net\0";
 
 #[derive(Clone, Copy)]
 pub(super) enum Content {
-    /// Zones with this many records: SOA, NS, and TXT records of this length at `h0`, `h1`, ...
+    /// Zones with `records` records each: SOA, NS, and TXT records of `text_bytes` bytes at `h0`, `h1`, ...
     Zones { records: usize, text_bytes: u8 },
     /// A catalog of the zones `z0.example`, `z1.example`, ...
     Catalog { members: usize },
-    /// Nothing: connections are closed at once.
+    /// No zones. The server closes every connection immediately.
     Down,
 }
 
-/// Its thread runs until the benchmark ends.
+/// A running mock primary server. Its thread runs until the benchmark exits.
 pub(super) struct Primary {
     pub(super) address: SocketAddr,
     connections: Arc<AtomicUsize>,
@@ -38,7 +38,7 @@ impl Primary {
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
                 connections.fetch_add(1, Ordering::Relaxed);
-                // The node may end during a transfer.
+                // Ignore errors, because the node may exit during a transfer.
                 let _ = serve(&mut stream, content);
             }
         });

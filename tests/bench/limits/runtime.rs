@@ -21,7 +21,7 @@ pub(super) fn dynamic_names(lab: &mut Lab, count: usize) {
     add_names(lab, &services(1, 2, 1), (0..count).map(|n| format!("d{n}")).collect(), 1_000);
 }
 
-/// Each name needs two copies of the wildcard, as the name of an ACME challenge does.
+/// Adds names below a wildcard. Each name needs two copies of the wildcard, like the name of an ACME challenge.
 pub(super) fn names_below_wildcard(lab: &mut Lab, count: usize) {
     let traffic = services(1, 2, 1) + &steered(&format!("*.{ZONE}"), 0);
     add_names(lab, &traffic, (0..count).map(|n| format!("_acme.d{n}")).collect(), 20);
@@ -67,7 +67,7 @@ pub(super) fn measured_networks(lab: &mut Lab, count: usize) {
             if measured["networks"] == networks { Ok(()) } else { Err(measured.to_string()) }
         });
     };
-    // After a rollback, `resume` has the next table made at once instead of in ten minutes.
+    // After a rollback, `latency resume` builds the next table immediately instead of after ten minutes.
     report(lab, "r0", 0..1);
     wait_for_table(lab, 1);
     lab.gslbctl("latency rollback --reason benchmark", &[]);

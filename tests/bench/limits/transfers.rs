@@ -10,7 +10,7 @@ use std::net::TcpStream;
 
 const SMALL_ZONES: Content = Content::Zones { records: 12, text_bytes: 3 };
 
-/// The first refresh of a zone and two retries, which take 3 seconds.
+/// Connection attempts to wait for per zone: the first refresh and two retries, which take 3 seconds.
 const ATTEMPTS: usize = 3;
 
 fn declare(primary: &Primary, zones: usize) -> String {
@@ -25,7 +25,7 @@ fn transfer_in(lab: &mut Lab, traffic: &str, zones: usize) {
     lab.gslbctl("zone list", &[]);
 }
 
-/// Transfers zones from the node. Each fits into one message.
+/// Transfers zones from the node with AXFR. Each zone fits into one message.
 fn transfer_out(lab: &Lab, zones: usize) {
     for n in 0..zones {
         let mut stream = TcpStream::connect(lab.dns()).expect("the node listens");
@@ -59,7 +59,7 @@ pub(super) fn records_in_many_zones(lab: &mut Lab, count: usize) {
     transfer_in(lab, &declare(&primary, zones), zones);
 }
 
-/// A million of these records come close to the limit of 200 MiB.
+/// Transfers one large zone. A million of its records come close to the size limit of 200 MiB.
 pub(super) fn records_in_one_zone(lab: &mut Lab, records: usize) {
     transfer_in(lab, &declare(&Primary::start(Content::Zones { records, text_bytes: 175 }), 1), 1);
 }

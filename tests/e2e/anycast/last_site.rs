@@ -1,4 +1,4 @@
-//! What an anycast site still announces when a part of it is gone: IPv6, an address, its TCP answers, all other sites.
+//! Tests which routes an anycast site still announces after it loses IPv6, an address, TCP, or all other sites.
 
 use crate::anycast::routers::{Client, WHO, lose, lose_nothing, run, three_sites, wait_for_routes};
 use gslb_tests::cluster::Cluster;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// What a node announces of IPv4 and IPv6 by its own report.
+/// Waits until the node at `index` reports the wanted IPv4 and IPv6 route states.
 fn wait_for_families(cluster: &Cluster, place: usize, wanted: [&str; 2]) {
     let what = format!("node {} to have its routes {wanted:?}", place + 1);
     cluster.operator.until(&what, "anycast status", |said| {
@@ -27,7 +27,8 @@ fn a_site_announces_what_it_still_answers() {
     client.wait_for("n1");
     let first = hosts.name(0);
 
-    // Its IPv6 answers fail: another site says that it stays, and IPv4 is as before.
+    // The first site stops answering over IPv6. It withdraws IPv6 once another site confirms that it stays announced.
+    // IPv4 is unaffected.
     let since = Instant::now();
     lose(&hosts, 0, &["ip6 daddr 2001:db8:53::53"]);
     wait_for_families(&cluster, 0, ["announced", "withdrawn"]);
@@ -38,7 +39,7 @@ fn a_site_announces_what_it_still_answers() {
     wait_for_families(&cluster, 0, ["announced"; 2]);
     assert_eq!(client.lost_since(since), 0, "queries were lost over IPv4");
 
-    // Its address moves away, and sockets may be bound to it all the same.
+    // The IPv4 address is removed from the host, although sockets can still bind to it.
     run(&format!("ip netns exec {first} sysctl -qw net.ipv4.ip_nonlocal_bind=1"));
     run(&format!("ip -n {first} addr del 192.0.2.53/32 dev lo"));
     wait_for_families(&cluster, 0, ["withdrawn", "announced"]);
@@ -68,7 +69,8 @@ fn a_drain_ends_although_the_node_is_asked_at_its_own_address(cluster: &Cluster,
     resolver.join().unwrap();
 }
 
-/// The first site is drained; the two others die or lose their TCP answers.
+/// Checks that the last site stays announced while it answers over UDP only. The first two sites are killed, and the
+/// third loses TCP.
 fn the_last_site_stays_while_it_answers_over_udp(
     cluster: &mut Cluster,
     hosts: &Hosts,

@@ -1,4 +1,4 @@
-//! What clients get on a bad day: regions, nodes and sites fail one after the other.
+//! Tests the answers that clients get while regions, nodes and sites fail one after another.
 //!
 //! ```text
 //! client -> Unbound -> 192.0.2.53, announced by three sites behind BIRD -> an HTTP server for each region
@@ -16,10 +16,10 @@ use gslb_tests::wait;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// What clients get while no region works.
+/// The fallback address that clients get while no region is up.
 const PAGE: &str = "192.0.2.9";
 
-/// The traffic file, with short TTLs and a page for total outages.
+/// Returns the traffic file, with short TTLs and a fallback for total outages.
 fn file(servers: &[Endpoint; 3]) -> String {
     let fallback = format!("all_down = \"fallback\"\nfallback = [\"{PAGE}\", \"2001:db8::9\"]\n");
     traffic::file(servers)
@@ -27,7 +27,7 @@ fn file(servers: &[Endpoint; 3]) -> String {
         .replace("policy = \"first-fra\"\n", "policy = \"first-fra\"\nttl = 1\n")
 }
 
-/// Starts all nodes anew, with other ports for each other.
+/// Restarts all nodes with different Raft ports.
 fn move_ports(cluster: &mut Cluster) {
     cluster.nodes.iter_mut().for_each(Node::kill);
     let (old, new) = (format!(":{RAFT_PORT}\""), format!(":{}\"", RAFT_PORT + 1_000));
@@ -42,7 +42,7 @@ fn clients_are_led_to_what_works_through_every_outage() {
     let Some(()) = Hosts::enter(&["bird", "unbound"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     for node in &mut cluster.nodes {
-        // As new files have it.
+        // Use the setting that newly generated node configurations have.
         node.restart_with_dns("when_stale = \"failover\"");
     }
     cluster.wait_for_voters();
@@ -72,7 +72,7 @@ fn clients_are_led_to_what_works_through_every_outage() {
     servers[1].answer_with(503);
     clients_get(&sin);
 
-    // All nodes come back with new ports, and agree again.
+    // All nodes restart with new ports and regain a quorum.
     lose_nothing(&hosts, 2);
     move_ports(&mut cluster);
     wait::until_within(Duration::from_secs(60), "a change to be accepted", || {

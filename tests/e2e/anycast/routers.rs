@@ -1,5 +1,5 @@
-//! Anycast routes on real routers: three sites behind BIRD, a node beside FRR, GoBGP and ExaBGP, and routing daemons on
-//! the node's own machine.
+//! Tests anycast routes with real routers: three sites behind BIRD, one node peering with FRR, GoBGP and ExaBGP, and
+//! routing daemons on the node's own host.
 
 use crate::traffic;
 use gslb_slowdown::scaled;
@@ -19,18 +19,18 @@ use std::time::{Duration, Instant};
 
 const SERVICE: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::new(192, 0, 2, 53)), 53);
 const PACE: Duration = Duration::from_millis(10);
-/// A query without an answer by then is lost.
+/// Time after which an unanswered query counts as lost.
 const LOST: Duration = Duration::from_secs(2);
 
-/// `id.server` in the class CH: which node answers (RFC 4892).
+/// A query for `id.server` in class CH, which returns the name of the answering node (RFC 4892).
 pub(crate) const WHO: &[u8] =
     b"\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x02id\x06server\x00\x00\x10\x00\x03";
 
 type Seen = (Instant, Option<String>);
 
-/// A client that asks all the time which node answers at the anycast address.
+/// A client that continuously queries the anycast address and records which node answers.
 pub(crate) struct Client {
-    /// By the id of the query.
+    /// Send time and answering node of each query, indexed by query ID.
     seen: Arc<Mutex<Vec<Seen>>>,
     ends: Arc<AtomicBool>,
 }
@@ -47,7 +47,7 @@ impl Client {
             while !ends.load(Ordering::Relaxed) {
                 let Ok(length @ 2..) = reader.recv(&mut answer) else { continue };
                 let id = usize::from(u16::from_be_bytes([answer[0], answer[1]]));
-                // The answer ends with the text.
+                // The response ends with the node name in the TXT record.
                 let name = String::from_utf8_lossy(&answer[length - 2..length]).into_owned();
                 seen.lock().unwrap()[id].1 = Some(name);
             }
@@ -59,7 +59,7 @@ impl Client {
                 let id = seen.lock().unwrap().len() as u16;
                 query[..2].copy_from_slice(&id.to_be_bytes());
                 seen.lock().unwrap().push((Instant::now(), None));
-                // Without a route it is lost, too.
+                // A query that cannot be sent for lack of a route also counts as lost.
                 let _ = socket.send_to(&query, SERVICE);
                 std::thread::park_timeout(PACE);
             }
@@ -87,7 +87,8 @@ impl Client {
         wait::until_fits(&format!("{count} answers from {node}"), answered, |seen| *seen >= count);
     }
 
-    /// Waits for an answer of another node than this; gives which, and how long after `since` it was asked for.
+    /// Waits until a node other than `node` answers. Returns its name, and how long after `since` the answered query
+    /// was sent.
     fn moved_from(&self, node: &str, since: Instant) -> (String, Duration) {
         wait::until(&format!("another node than {node} to answer"), || {
             let seen = self.seen.lock().unwrap();
@@ -100,7 +101,7 @@ impl Client {
         })
     }
 
-    /// Queries from then until now that stay without an answer.
+    /// Returns the number of queries sent between `since` and now that were never answered.
     pub(crate) fn lost_since(&self, since: Instant) -> usize {
         let now = Instant::now();
         let lost = || {
@@ -125,13 +126,13 @@ pub(crate) fn run(line: &str) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// A sample of a router with the addresses of these hosts.
+/// Returns a sample router configuration, adapted to the addresses of the test hosts.
 fn sample(name: &str) -> String {
     let text = std::fs::read_to_string(tree::root().join("deploy/anycast").join(name)).unwrap();
     text.replace("10.0.0.", "10.77.0.")
 }
 
-/// A router on the test's host, as a node's file names it.
+/// Returns the node configuration section for a router on the test's host.
 fn router(port: u16, more: &str) -> String {
     format!(
         "[[anycast.routers]]\naddress = \"10.77.0.254\"\nport = {port}\nas = 65000\nhold_time = \"3s\"\n{more}\n"
@@ -168,7 +169,7 @@ pub(crate) fn wait_for_routes(cluster: &Cluster, wanted: &[&str]) {
     wait::until_fits(&what, || routes(cluster), |routes| routes == wanted);
 }
 
-/// Has what a node is sent get lost if it matches one of these.
+/// Drops a node's incoming packets that match any of the given nftables expressions.
 pub(crate) fn lose(hosts: &Hosts, place: usize, what: &[&str]) {
     let mut rules = "add table inet lost ; \
                      add chain inet lost in { type filter hook input priority 0 ; }"
@@ -177,12 +178,12 @@ pub(crate) fn lose(hosts: &Hosts, place: usize, what: &[&str]) {
     run(&format!("ip netns exec {} nft {rules}", hosts.name(place)));
 }
 
-/// Has all of it arrive again.
+/// Removes the rules added by `drop_packets`.
 pub(crate) fn lose_nothing(hosts: &Hosts, place: usize) {
     run(&format!("ip netns exec {} nft delete table inet lost", hosts.name(place)));
 }
 
-/// Has a node's answers at the service addresses get lost, or no longer.
+/// Blocks or unblocks a node's traffic at the anycast addresses.
 fn wedge(hosts: &Hosts, place: usize, is_wedged: bool) {
     if is_wedged {
         lose(hosts, place, &["ip daddr 192.0.2.53", "ip6 daddr 2001:db8:53::53"]);
@@ -197,7 +198,7 @@ fn bird(cluster: &Cluster) -> Process {
     daemon(cluster.folder(), None, &["bird", "-f", "-c", "bird.conf", "-s", "bird.ctl"])
 }
 
-/// A program that runs in a folder, on a host of its own if one is named.
+/// Starts a daemon in `dir`, inside the network namespace `host` if one is given.
 fn daemon(folder: &Path, host: Option<&str>, words: &[&str]) -> Process {
     let program = programs::find(words[0]).unwrap_or_else(|| words[0].into());
     let name = program.file_name().unwrap().to_string_lossy().into_owned();
@@ -210,7 +211,7 @@ fn daemon(folder: &Path, host: Option<&str>, words: &[&str]) -> Process {
     Process::start(&name, &mut command, &folder.join(log))
 }
 
-/// Three nodes behind BIRD, each a site, all announced.
+/// Starts three single-node sites behind BIRD, and waits until all are announced.
 pub(crate) fn three_sites() -> (Cluster, Arc<Hosts>, Process) {
     let hosts = Arc::new(Hosts::new(3));
     let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
@@ -235,7 +236,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     half_of_the_sites_stay_without_any_zone(&mut cluster);
     client.wait_for("n1");
 
-    // Its answers fail: clients are elsewhere within 2 s, and the site returns by itself.
+    // The first site stops answering. Clients move within 2 s, and the site returns automatically once it recovers.
     let since = Instant::now();
     wedge(&hosts, 0, true);
     let (_, wedged) = client.moved_from("n1", since);
@@ -245,7 +246,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
         status.contains("site n1 is withdrawn") && status.contains("no answer within"),
         "{status}"
     );
-    // Half of the sites stay, whatever their checks say.
+    // Half of the sites stay announced, even if their self-checks fail.
     wedge(&hosts, 1, true);
     wait_for_routes(&cluster, &["n1 withdrawn", "n2 kept", "n3 announced"]);
     wedge(&hosts, 1, false);
@@ -253,7 +254,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     wait_for_routes(&cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     client.wait_for("n1");
 
-    // Drained: no query is lost.
+    // Draining a site loses no queries.
     let since = Instant::now();
     cluster.operator.run("anycast drain n1 --for 1h --reason", &["CHG-1"]);
     client.moved_from("n1", since);
@@ -268,7 +269,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
 
     a_drill_ends_by_itself(&cluster, &client);
 
-    // Stopped: the same.
+    // Stopping a node gracefully loses no queries either.
     let since = Instant::now();
     assert_eq!(cluster.nodes[0].stop(), Some(0));
     client.moved_from("n1", since);
@@ -276,7 +277,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     cluster.nodes[0].start();
     client.wait_for("n1");
 
-    // Killed: the kernel closes the session. Frozen: the hold time ends it.
+    // If a node is killed, the kernel closes its BGP session. If it is frozen, the hold timer ends the session.
     let since = Instant::now();
     cluster.nodes[0].kill();
     let (now, killed) = client.moved_from("n1", since);
@@ -285,7 +286,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     cluster.nodes[place].process().signal("STOP");
     let (_, frozen) = client.moved_from(&now, since);
     cluster.nodes[place].process().signal("CONT");
-    // So that it forgets its failures.
+    // Restart the node to reset its count of failures.
     cluster.nodes[place].kill();
     cluster.nodes[place].start();
     println!("elsewhere after: answers fail {wedged:?}, killed {killed:?}, frozen {frozen:?}");
@@ -295,7 +296,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     rests_once_it_flaps(&cluster, &hosts);
 }
 
-/// A file without zones leaves no node an answer.
+/// Checks that half of the sites stay announced when a traffic file without zones leaves all nodes unable to answer.
 fn half_of_the_sites_stay_without_any_zone(cluster: &mut Cluster) {
     cluster.operator.run("rule remove max-removal --reason test", &[]);
     let file = traffic::file(&[]);
@@ -309,7 +310,7 @@ fn half_of_the_sites_stay_without_any_zone(cluster: &mut Cluster) {
     wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
 }
 
-/// A drill is a drain that ends on time.
+/// Checks that a site drill drains the site and ends after its duration.
 fn a_drill_ends_by_itself(cluster: &Cluster, client: &Client) {
     let since = Instant::now();
     cluster.operator.run("anycast drill n1 --for 8s --reason", &["Q4"]);
@@ -325,7 +326,7 @@ fn a_drill_ends_by_itself(cluster: &Cluster, client: &Client) {
     );
 }
 
-/// One that flaps is left out by itself, before a router suppresses its routes.
+/// Checks that a flapping site stays withdrawn on its own, before a router would suppress its routes.
 fn rests_once_it_flaps(cluster: &Cluster, hosts: &Hosts) {
     wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     for _ in 0..3 {
@@ -362,7 +363,7 @@ fn an_observer_is_a_site_as_any_other() {
     assert_eq!(client.moved_from("n1", since).0, "o1");
     cluster.operator.run("anycast announce n1 --reason", &["CHG-1"]);
     client.wait_for("n1");
-    // Its own answers fail: it leaves, and the cluster knows.
+    // The observer stops answering. It withdraws its routes, and the cluster reports the withdrawal.
     wedge(&hosts, 1, true);
     wait_for_routes(&cluster, &["n1 announced", "o1 withdrawn"]);
     wedge(&hosts, 1, false);
@@ -375,7 +376,7 @@ fn an_observer_is_a_site_as_any_other() {
     wait_for_routes(&cluster, &["n1 announced", "o1 gone"]);
 }
 
-/// Kills a node and starts it again; gives how long its clients waited for another.
+/// Kills and restarts a node. Returns how long its clients waited for another node to answer.
 fn killed_and_back(node: &mut Node, client: &Client) -> Duration {
     let since = Instant::now();
     node.kill();
@@ -397,15 +398,15 @@ fn routes_pass_through_a_routing_daemon_and_end_with_the_node_and_its_machine() 
     client.wait_for("n1");
 
     let killed = killed_and_back(&mut cluster.nodes[0], &client);
-    // Nothing leaves the machine any more, and no connection is closed.
+    // Drop all outgoing packets of the host, so that no connection is closed cleanly.
     let since = Instant::now();
     run(&format!("ip netns exec {} nft add rule ip lab out drop", hosts.name(0)));
     let (_, cut) = client.moved_from("n1", since);
     println!("elsewhere after: killed {killed:?}, machine silent {cut:?}");
 }
 
-/// Stops the first node and has its file name a routing daemon on its own machine, as the sample says; the sample is
-/// `own.conf`.
+/// Stops the first node and configures it to peer with a routing daemon on its own host, as the sample's comments
+/// describe. Writes the sample to `own.conf`.
 fn speak_to_own_daemon(cluster: &mut Cluster, name: &str) {
     assert_eq!(cluster.nodes[0].stop(), Some(0));
     let sample = sample(name);
@@ -419,7 +420,7 @@ fn speak_to_own_daemon(cluster: &mut Cluster, name: &str) {
     });
 }
 
-/// Runs the first node with that line for a spare site, until the router knows a longer path to it.
+/// Runs the first node with `line`, a setting that marks a spare site, until the router sees a longer AS path to it.
 fn is_spare_with(cluster: &mut Cluster, line: &str) {
     let ctl = cluster.folder().join("bird.ctl");
     cluster.nodes[0].edit_config(|text| format!("{text}{line}\n"));
@@ -473,7 +474,7 @@ fn every_router_takes_the_routes_and_says_what_is_wrong() {
     cluster.apply(&traffic::file(&[]));
     let folder = cluster.folder().to_owned();
     let write = |name: &str, text: String| std::fs::write(folder.join(name), text).unwrap();
-    // Alone, without zebra, it does not know which addresses are its neighbours'.
+    // Without zebra, bgpd cannot determine which addresses are directly connected.
     let alone = "neighbor 10.77.0.1 passive\n neighbor 10.77.0.1 disable-connected-check";
     let frr = sample("frr.conf").replace("neighbor 10.77.0.1 passive", alone);
     write("frr.conf", frr.replace("! neighbor 10.77.0.1 ttl", "neighbor 10.77.0.1 ttl"));
@@ -495,7 +496,7 @@ fn every_router_takes_the_routes_and_says_what_is_wrong() {
     .map(|words| daemon(&folder, None, words));
     let password = folder.join("password").display().to_string();
     let signed = format!("password_file = {password:?}\nttl_security_hops = 1");
-    // Marked as a drained site marks its routes.
+    // This is the community with which a drained site marks its routes.
     let drained = router(1791, "communities = \"65535:0\"");
     let routers = [drained, router(1792, ""), router(1793, ""), router(1794, &signed)];
     announce(&mut cluster.nodes[0], &hosts, 0, &routers);
@@ -520,7 +521,7 @@ fn every_router_takes_the_routes_and_says_what_is_wrong() {
     let show = "show bgp ipv4 unicast 192.0.2.53/32";
     shows(&["vtysh", "--vty_socket", &vty, "-d", "bgpd", "-c", show], "localpref 0");
 
-    // An import filter is edited: the node sends its routes again, and the session stays.
+    // After the router's import filter changes, the node resends its routes without resetting the session.
     let since = || {
         let said = cluster.operator.json("anycast status");
         said["sites"][0]["nodes"][0]["report"]["routers"][3].clone()
@@ -535,7 +536,7 @@ fn every_router_takes_the_routes_and_says_what_is_wrong() {
     what_is_wrong_with_a_router_is_named(&mut cluster);
 }
 
-/// Another AS number than the router's, and another password: status says so, with what to do.
+/// Checks that `status` reports a wrong AS number and a wrong password, with a remedy.
 fn what_is_wrong_with_a_router_is_named(cluster: &mut Cluster) {
     cluster.nodes[0].restart_with(|text| text.replacen("as = 65000", "as = 65001", 1));
     for wanted in ["its AS number is 65000, not 65001", "does it have the same password?"] {

@@ -1,4 +1,4 @@
-//! `gslbctl compare`, against an old server that has the habits of real ones.
+//! Tests `gslbctl compare` against a mock of the old DNS server that has the quirks of real servers.
 
 use crate::traffic;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -32,16 +32,16 @@ xml 300 CNAME ns1
 
 #[derive(Clone, Copy, PartialEq)]
 enum Habit {
-    /// It leads clients as the cluster does.
+    /// The server steers clients the same way as the cluster.
     Faithful,
     Differing,
     IgnoresSubnets,
-    /// It answers for the zone itself, and for no name in it.
+    /// The server answers for the zone apex, but not for any name below it.
     FallsSilent,
     HasNoZone,
 }
 
-/// Answers until the tests end.
+/// A mock of the DNS server that the cluster replaces. It runs until the test process exits.
 struct OldServer {
     habit: Habit,
     address: SocketAddr,
@@ -112,7 +112,7 @@ impl OldServer {
         message.to_vec().ok()
     }
 
-    /// None: there is no such name.
+    /// Returns the TTL and record data for a query, or `None` if the name does not exist.
     fn records(
         &self,
         label: &str,
@@ -131,7 +131,7 @@ impl OldServer {
             _ => None,
         };
         let host = |text: &str| text.parse().unwrap();
-        // The number of the place in the lab's data: Frankfurt, Ashburn or Singapore.
+        // The index of the client's location in the test GeoIP database: Frankfurt, Ashburn or Singapore.
         let place = client.map(|client| match client {
             IpAddr::V4(v4) => u16::from(v4.octets()[1]),
             IpAddr::V6(v6) if differs && v6.segments()[2] == 27 => 11,
@@ -174,7 +174,7 @@ fn compare(cluster: &Cluster, old: &OldServer, more: &str) -> Said {
     cluster.operator.attempt(&format!("{line} {rate} --places"), &[places.to_str().unwrap()])
 }
 
-/// Each finding as `kind name types`.
+/// Formats each finding as `kind name types`.
 fn findings(report: &Value) -> Vec<String> {
     let line = |of: &Value| format!("{} {} {}", of["kind"], of["name"], of["types"]);
     let lines = list(&report["findings"]).iter().map(line);
@@ -199,7 +199,8 @@ fn the_old_servers_and_the_cluster_are_asked_alike_and_every_difference_is_shown
     );
 }
 
-/// One lost packet, truncation, one of two addresses, a CNAME for an address, and its own name servers.
+/// Checks that a lost packet, truncation, one of two addresses, a CNAME instead of an address, and different name
+/// servers are not reported as differences.
 fn habits_of_a_faithful_server_are_no_differences(cluster: &Cluster) {
     let said = compare(cluster, &OldServer::start(Habit::Faithful), "--from DE,US-VA,SG --json");
     let report = said.json();

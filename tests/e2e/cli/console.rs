@@ -1,4 +1,4 @@
-//! `gslbctl console`, as a browser uses it.
+//! Tests `gslbctl console` through HTTP requests and a real browser.
 
 use crate::traffic;
 use gslb_slowdown::scaled_count;
@@ -10,12 +10,12 @@ use gslb_tests::{programs, wait};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A console that runs, and who visits it with cookies but no script.
+/// An HTTP client of a running console. It keeps cookies but runs no scripts.
 pub(crate) struct Visitor {
     _console: Option<Process>,
-    /// `http://127.0.0.1:PORT`
+    /// The base URL, such as `http://127.0.0.1:PORT`.
     site: String,
-    /// With the key that is good once.
+    /// The entry URL, which contains the one-time key.
     pub(crate) address: String,
     cookies: PathBuf,
 }
@@ -34,12 +34,12 @@ impl Visitor {
         Self { _console: Some(console), site, address, cookies: folder.join("cookies") }
     }
 
-    /// Somebody with cookies of their own, at the console of a team.
+    /// Creates a client with its own cookie jar for a console that is already running.
     fn at(site: &str, cookies: PathBuf) -> Self {
         Self { _console: None, site: site.to_owned(), address: String::new(), cookies }
     }
 
-    /// What comes of a request, redirects followed: the status, then the page.
+    /// Sends a request and follows redirects. Returns the status and the page.
     fn request(&self, address: &str, more: &[&str]) -> (u16, String) {
         let mut curl = Command::new("curl");
         curl.args([
@@ -63,7 +63,7 @@ impl Visitor {
         page
     }
 
-    /// Sends a form as the page of this console does.
+    /// Submits a form with the console's own origin, as its pages do.
     fn send(&self, path: &str, fields: &[&str]) -> (u16, String) {
         let origin = format!("Origin: {}", self.site);
         let mut more = vec!["--header", &*origin];
@@ -79,7 +79,7 @@ fn the_console_shows_the_cluster_and_changes_it_with_the_rights_of_its_user() {
     let visitor = Visitor::start(cluster.operator.context(), cluster.folder());
     a_viewer_sees_plans_and_no_button_that_would_be_refused(&cluster);
 
-    // Without the key nothing is shown, and with it once.
+    // The console shows nothing without the key, and the key works only once.
     let (status, page) = visitor.request(&visitor.site, &[]);
     assert!(status == 403 && page.contains("gslbctl console"), "{status} {page}");
     let (status, page) = visitor.request(&visitor.address, &[]);
@@ -87,13 +87,13 @@ fn the_console_shows_the_cluster_and_changes_it_with_the_rights_of_its_user() {
     let elsewhere = Visitor::at(&visitor.site, cluster.folder().join("others"));
     assert_eq!(elsewhere.request(&visitor.address, &[]).0, 403);
 
-    // A page of another site cannot use it, whatever name it leads here by.
+    // Requests with a foreign Host or Origin header are rejected.
     let evil = ["--header", "Host: evil.example"];
     assert_eq!(visitor.request(&visitor.site, &evil).0, 421);
     let other = ["--header", "Origin: http://evil.example", "--data", "region=fra"];
     assert_eq!(visitor.request(&format!("{}/change", visitor.site), &other).0, 403);
 
-    // Clients are seen where they go.
+    // The overview shows where clients are routed.
     let ask_and_look = || {
         Query::new("www.shop.example.", "A").subnet("10.9.0.0/24").ask(cluster.nodes[0].dns());
         visitor.open("/")
@@ -114,7 +114,7 @@ fn the_console_shows_the_cluster_and_changes_it_with_the_rights_of_its_user() {
     let page = visitor.open(&format!("{client}&without=fra"));
     assert!(page.contains("If fra was down, this client is sent to iad"), "{page}");
 
-    // Trying a change changes nothing; making it does, and its undo takes it back.
+    // A preview changes nothing. Submitting the form applies the change, and undo reverts it.
     let page = visitor.open("/change?region=fra&action=drain&for=1h");
     assert!(
         page.contains("Drain fra for 1h") && page.contains("Nothing has changed yet"),
@@ -176,7 +176,7 @@ pub(crate) fn token(cluster: &Cluster, name: &str, role: &str) -> String {
     std::fs::read_to_string(out.join("token")).unwrap()
 }
 
-/// A certificate for localhost and its key, as files.
+/// Writes a self-signed certificate for localhost and its key, and returns their paths.
 pub(crate) fn certificate(folder: &Path) -> [PathBuf; 2] {
     let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let [certificate, key] = ["console.pem", "console.key"].map(|name| folder.join(name));
@@ -185,7 +185,7 @@ pub(crate) fn certificate(folder: &Path) -> [PathBuf; 2] {
     [certificate, key]
 }
 
-/// A console where each person signs in, and its address.
+/// Starts a team console, where each user signs in. Returns the process and its URL.
 pub(crate) fn team_console(cluster: &Cluster) -> (Process, String) {
     let [certificate, key] = certificate(cluster.folder());
     let mut command = Command::new(programs::gslbctl());
@@ -213,7 +213,7 @@ fn each_person_of_a_team_signs_in_with_a_token_and_has_its_role(cluster: &Cluste
     let drain = ["region=fra", "action=drain", "for=1h", "reason=INC-1"];
     assert_eq!(wall.send("/change", &drain).0, 403);
 
-    // Another person has another role, and a page of another site has none.
+    // A second user gets a different role, and a cross-origin request is rejected.
     let (status, page) = ann.send("/sign-in", &[&format!("token={operator}")]);
     assert!(status == 200 && page.contains("ann, operator"), "{status} {page}");
     let other = ["--header", "Origin: https://evil.example", "--data", "region=fra"];
@@ -259,7 +259,7 @@ fn a_drain_is_made_by_mouse_and_by_keyboard_and_an_open_page_follows_a_region_th
     cluster.operator.run("clear fra", &[]);
     browser.open(&visitor.site);
     browser.wait_for("#region-fra", "up");
-    // Gone if the page was loaded again.
+    // This variable would be lost if the page reloaded.
     assert!(browser.run("window.same = 1").is_null());
     servers[0].answer_with(500);
     browser.wait_for("#region-fra", "down");
@@ -278,7 +278,7 @@ fn a_drain_is_made_by_mouse_and_by_keyboard_and_an_open_page_follows_a_region_th
     what_was_typed_stays_text(&browser, &visitor);
     a_refused_change_says_why(&cluster, &browser, &visitor);
 
-    // The node is gone for a moment: the page says so, and goes on when it is back.
+    // While the node is down, the page shows that it is disconnected. It reconnects when the node returns.
     browser.open(&visitor.site);
     let is_lost = || browser.run("return !document.getElementById('lost').hidden") == true;
     wait::until_true("the page to be connected", || !is_lost());
@@ -300,7 +300,7 @@ fn a_region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {
     assert_eq!(cluster.operator.json("overrides")[0]["target"], "fra");
 }
 
-/// A reason and the name of a client that look like a page are neither run nor shown as one.
+/// Checks that HTML in a reason or client name is displayed as text and never executed.
 fn what_was_typed_stays_text(browser: &Browser, visitor: &Visitor) {
     browser.open(&format!("{}/change?region=sin&action=weight&weight=9", visitor.site));
     browser.type_into("#reason", "<img src=x onerror='window.bad=1'><b>9\u{e007}");
@@ -311,7 +311,8 @@ fn what_was_typed_stays_text(browser: &Browser, visitor: &Visitor) {
     assert!(browser.run("return window.bad ?? null").is_null());
 }
 
-/// The button of a change that a safety rule forbids is out of reach for who may not override it.
+/// Checks that the console shows which safety rule forbids a change, and that submitting the form does not apply the
+/// change.
 fn a_refused_change_says_why(cluster: &Cluster, browser: &Browser, visitor: &Visitor) {
     cluster.operator.run("rule add two --reason capacity", &["at-least 2 of fra,iad,sin"]);
     browser.open(&format!("{}/change?region=sin&action=drain", visitor.site));

@@ -1,4 +1,4 @@
-//! The console of a team behind nginx, with no more settings than people begin with.
+//! Tests the team console behind nginx with a minimal proxy configuration.
 
 use crate::cli::console::{certificate, team_console, token};
 use crate::traffic;
@@ -9,7 +9,7 @@ use gslb_tests::{loopback, programs};
 use std::fs;
 use std::process::Command;
 
-/// nginx in front of `site`, as `https://ADDRESS:8443`.
+/// Starts nginx as a reverse proxy for `site`. Returns the process and its URL, `https://ADDRESS:8443`.
 fn start_nginx(cluster: &Cluster, site: &str) -> (Process, String) {
     let (folder, address) = (cluster.folder().join("nginx"), loopback::fresh());
     fs::create_dir(&folder).unwrap();
@@ -40,7 +40,7 @@ fn behind_a_proxy_people_sign_in_change_traffic_and_see_it_live() {
     let (_console, inner) = team_console(&cluster);
     let (_nginx, site) = start_nginx(&cluster, &inner);
     let browser = Browser::start(cluster.folder());
-    // A link that a colleague sent leads there after the sign-in.
+    // A deep link opens the requested page after sign-in.
     browser.open(&format!("{site}/regions/fra"));
     browser.type_into("[name=token]", &format!("{}\u{e007}", secret.trim()));
     browser.wait_for("#state", "fra is up");

@@ -1,4 +1,4 @@
-//! The demo: its first lines move clients, all others work as pasted, and no key outlives it.
+//! Tests the demo: its first commands move clients, all other commands work as pasted, and it leaves no keys behind.
 
 use gslb_sync::IgnorePoison;
 use gslb_tests::operator::Said;
@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard};
 
-/// The lines that are made to be pasted, without what they show.
+/// Extracts the suggested commands from the demo's output, without their comments.
 fn lines(printed: &str) -> Vec<String> {
     let lines = printed.lines().filter_map(|line| line.strip_prefix("  "));
     let lines = lines.filter(|line| !line.starts_with('#'));
@@ -22,15 +22,15 @@ fn paste(line: &str) -> String {
     said.out
 }
 
-/// One test at a time: nodes that a killed demo has just started may still take the ports of the next.
+/// Serializes the demo tests, because nodes left over from a killed demo may still bind the ports of the next demo.
 fn alone() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
     TURN.lock().ignore_poison()
 }
 
-/// A demo whose temporary folder is in `within`.
+/// Returns a command that runs the demo with its temporary directory inside `temp_dir`.
 fn demo(within: &Path) -> Command {
-    // Under `nohup` the tests ignore SIGHUP, and so would what they start.
+    // Under `nohup`, the tests ignore SIGHUP, and child processes would inherit that.
     let mut command = Command::new("env");
     command.arg("--default-signal=HUP").arg(programs::gslb_node()).arg("demo");
     command.env("TMPDIR", within);
@@ -49,7 +49,7 @@ fn the_first_lines_move_clients_and_every_other_works_as_pasted() {
     let more = card.lines().find_map(|line| line.strip_prefix("More to try: ")).unwrap();
     let more = lines(&paste(more));
     assert!(more.len() > 25, "{more:?}");
-    // The last of the first lines took a region out.
+    // The last of the first commands took a region out of service, so clear that override.
     paste(more.iter().find(|line| line.contains(" clear eu ")).unwrap());
     let said: Vec<(&String, String)> = more.iter().map(|line| (line, paste(line))).collect();
     let asked = said.iter().filter(|(line, _)| line.starts_with("dig ") && line.contains(" www."));
@@ -62,7 +62,7 @@ fn the_first_lines_move_clients_and_every_other_works_as_pasted() {
     assert_empty(folder.path());
 }
 
-/// By the line that shows where clients are sent.
+/// Checks that each of the first commands changes the output of the last one, which shows where clients are routed.
 fn each_of_the_first_lines_sends_clients_elsewhere(card: &str) {
     let first = lines(card);
     let [changes @ .., look] = &first[..] else { panic!("{card}") };
@@ -81,7 +81,7 @@ fn assert_empty(folder: &Path) {
     assert!(left.is_empty(), "{left:?}");
 }
 
-/// Waits until the demo has written the key of its authority; gives its folder.
+/// Waits until the demo has written its CA key, and returns the demo's directory.
 fn wait_for_keys(within: &Path) -> std::path::PathBuf {
     let folder = within.join("gslb-demo");
     wait::until_true("the demo to make its keys", || folder.join("ca.key").exists());
@@ -101,7 +101,7 @@ fn no_key_is_left_when_the_terminal_ends_and_a_killed_demo_is_cleaned_up_by_the_
         assert!(demo.wait().success(), "{signal}: {}", demo.log());
         assert_empty(within);
     }
-    // As `gslb-node demo | less` does, or ssh without a terminal.
+    // Close the demo's stdout, as `gslb-node demo | less` or ssh without a terminal does.
     let mut piped = demo(within).stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
     wait_for_keys(within);
     drop(piped.stdout.take());

@@ -1,4 +1,4 @@
-//! `gslbctl doctor` with real faults: nodes on hosts of their own, behind firewalls.
+//! Tests `gslbctl doctor` with real failures, using nodes in separate network namespaces with firewalls.
 
 use crate::traffic;
 use gslb_test_traffic::TrafficFile;
@@ -20,7 +20,7 @@ fn zone(name: &str, records: &str) -> String {
     file.finish()
 }
 
-/// Its findings, each as `level check: finding`.
+/// Formats each finding of `doctor` as `level check: finding`.
 fn findings(said: &Said) -> Vec<String> {
     let line = |of: &serde_json::Value| {
         let [level, what, found] = ["level", "what", "found"].map(|key| of[key].as_str().unwrap());
@@ -29,7 +29,7 @@ fn findings(said: &Said) -> Vec<String> {
     list(&said.json()["findings"]).iter().map(line).collect()
 }
 
-/// Runs it until it ends with this code and has all these findings; `...` stands for what is left out.
+/// Runs `doctor` until it exits with `code` and reports all wanted findings. `...` in a finding matches any text.
 #[track_caller]
 fn finds(operator: &Operator, line: &str, code: i32, wanted: &[&str]) -> Vec<String> {
     wait::until(&format!("gslbctl {line} to find all"), || {
@@ -85,7 +85,7 @@ fn each_fault_is_named_with_its_cause() {
     hosts.filter(0, "out udp sport 53 udp length > 600 drop");
     hosts.filter(1, "in tcp dport 53 drop");
     hosts.filter(1, "in udp dport 53 reject");
-    // The count of additional records, behind the head of UDP.
+    // Drop queries with EDNS by matching the ARCOUNT field, which follows the UDP header.
     hosts.filter(2, "in udp dport 53 @th,144,16 1 drop");
     hosts.filter(2, "in ip saddr 10.77.0.254 tcp dport 8053 drop");
     hosts.cut_one_way(1, 2);
@@ -118,7 +118,7 @@ fn each_fault_is_named_with_its_cause() {
 
 fn without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &str) {
     let ours = cluster.operator.context().to_owned();
-    // The authority of another cluster: all ports are open, and no node is trusted.
+    // Use the CA of another cluster, so that all ports are open but no node is trusted.
     let other = parent.operator.context().with_file_name("ca.pem");
     let text = fs::read_to_string(&ours).unwrap().replace("\"ca.pem\"", &format!("{other:?}"));
     fs::write(ours.with_file_name("other.toml"), text).unwrap();

@@ -1,4 +1,4 @@
-//! From five answers, or a spreadsheet, to a node that answers.
+//! Tests that `traffic new` and `import table` produce traffic files that a node serves.
 
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -33,7 +33,7 @@ fn what_traffic_new_and_import_write_is_served_at_once() {
     ctl.wait_for("health", "refused");
     www.until(dns, |answer| answer.data() == [second_ip.clone()]);
 
-    // As a spreadsheet saves "Unicode text".
+    // Encode the table as UTF-16 with a BOM, as a spreadsheet does for "Unicode text".
     let sheet =
         "\u{feff}Name\tSite\tIP\tColour\r\nwww.gslb.example.com\tZürich\t192.0.2.1\tred\r\n";
     let sheet: Vec<u8> = sheet.encode_utf16().flat_map(u16::to_le_bytes).collect();

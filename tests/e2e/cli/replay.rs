@@ -1,4 +1,4 @@
-//! `gslbctl replay`, with the logs that a node and tcpdump write of the same queries.
+//! Tests `gslbctl replay` with the logs that a node and tcpdump write for the same queries.
 
 use crate::traffic;
 use gslb_tests::client::Query;
@@ -11,9 +11,9 @@ use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Frankfurt, Ashburn and Singapore in the lab's place data.
+/// Indexes of Frankfurt, Ashburn and Singapore in the test GeoIP database.
 const PLACES: [u8; 3] = [1, 11, 27];
-/// Two names from ten clients of each place, and two more.
+/// Total number of queries: two names from ten clients at each location, plus two more queries.
 const QUERIES: usize = 62;
 
 fn ask(cluster: &Cluster) {
@@ -33,7 +33,7 @@ fn replay(operator: &Operator, log: &Path, more: &str) -> String {
     operator.run(&format!("replay {} --places {} {more}", log.display(), places.display()), &[]).out
 }
 
-/// Captures the queries to the node, where that is allowed.
+/// Starts tcpdump to capture the queries to the node. Returns `None` if capturing is not possible.
 fn capture(cluster: &Cluster, file: &Path) -> Option<Process> {
     let (server, log) = (cluster.nodes[0].dns(), file.with_extension("log"));
     let mut command = Command::new(programs::find("tcpdump")?);
@@ -76,7 +76,7 @@ fn a_replay_gives_what_the_node_gave_and_says_what_a_candidate_changes() {
     // Only the AAAA queries are for a weighted name, whose draw depends on the exact time.
     assert!(unlike.iter().all(|(of, _)| of["type"] == "AAAA"), "{unlike:#?}");
 
-    // The region of Singapore moves to the other side of the earth, and a name is gone.
+    // The candidate file moves the Singapore region to the other side of the earth and removes a name.
     let moved =
         traffic::file(&[]).replace("lon = 103.85", "lon = -76.0").replace("www-static", "old");
     let candidate = format!("-f {}", cluster.write("new.toml", moved));

@@ -1,4 +1,4 @@
-//! What is said to who starts a node wrongly, and with which exit code.
+//! Tests the error messages and exit codes of a node that is started incorrectly.
 
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
@@ -20,7 +20,7 @@ fn check(config: &Path) -> Said {
     gslb_node(&["check", "--config", &config.display().to_string()])
 }
 
-/// The last line is one sentence for a person: no panic, no debug form.
+/// Asserts that stderr ends with a readable message and contains no panic or debug output.
 fn assert_one_sentence(said: &Said) {
     let last = said.err.lines().last().unwrap_or_default();
     assert!(last.starts_with("gslb-node: "), "{said:?}");
@@ -29,7 +29,7 @@ fn assert_one_sentence(said: &Said) {
     }
 }
 
-/// A founder's folder that nothing runs in.
+/// Creates the files of a founding node without starting it.
 pub(crate) fn founder(folder: &Path) -> Node {
     let dir = folder.join("cluster");
     let ctl = |arguments: &[&str]| {
@@ -62,7 +62,7 @@ fn a_taken_port_is_named_in_one_sentence() {
     drop(taken);
     let free = check(&node.config());
     assert_eq!(free.code, 0, "{free:?}");
-    // Its own ports are no fault while it runs, as before a restart with another configuration.
+    // `check` accepts ports that the running node itself uses, so a new configuration can be checked before a restart.
     node.start();
     let operator = Operator::new(&folder.path().join("cluster/ctl.toml"));
     wait::until_true("the node to run", || operator.attempt("status", &[]).code == 0);
@@ -76,7 +76,7 @@ fn a_taken_port_is_named_in_one_sentence() {
 fn a_data_folder_that_cannot_be_written_is_a_fault_of_storage() {
     let folder = tempfile::tempdir().unwrap();
     let node = founder(folder.path());
-    // A file where the folder should be: that refuses root too.
+    // Put a file in place of the directory. Unlike permissions, this also stops root.
     std::fs::write(node.folder.join("data"), "").unwrap();
     let checked = check(&node.config());
     assert_eq!(checked.code, 2, "{checked:?}");

@@ -1,4 +1,4 @@
-//! `gslbctl top`, at a terminal that the test types.
+//! Tests `gslbctl top` by typing into a pseudo-terminal.
 
 use crate::traffic;
 use gslb_tests::wait;
@@ -40,7 +40,8 @@ impl Terminal {
         Self { keys, told, child }
     }
 
-    /// What is on the screen: only cells that changed are sent, each run behind a code for its place.
+    /// Reconstructs the screen from the output. Only changed cells are sent, and each run of cells follows a cursor
+    /// position sequence.
     pub(crate) fn screen(&self) -> String {
         let told = String::from_utf8_lossy(&self.told.lock().unwrap()).into_owned();
         let mut cells = vec![[' '; COLUMNS as usize]; ROWS.into()];
@@ -53,7 +54,7 @@ impl Terminal {
                 (column, rest) = (column + 1, &rest[letter.len_utf8()..]);
                 continue;
             }
-            // A code ends with a letter: H for a place, others for colours and modes.
+            // An escape sequence ends with a letter: H for a cursor position, other letters for colours and modes.
             let Some(end) = rest.find(|c: char| c.is_ascii_alphabetic()) else { break };
             let place = rest[..end].trim_start_matches("\x1b[").split_once(';');
             if let (true, Some((to_row, to_column))) = (rest[end..].starts_with('H'), place) {
@@ -76,7 +77,7 @@ impl Terminal {
 
 impl Drop for Terminal {
     fn drop(&mut self) {
-        // It is asked to end by a key; a test that failed before that ends it here.
+        // Tests normally quit with a key. Kill the process in case a test failed before that.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -107,7 +108,7 @@ fn a_region_is_drained_at_a_terminal_and_a_client_explained() {
     terminal.wait_for("iad was drained");
     terminal.press("ewww.shop.example\r10.9.0.1\r");
     terminal.wait_for("is sent to");
-    // Any key leads back, q ends it.
+    // Any key returns to the overview, and q quits.
     terminal.press(" ");
     terminal.wait_for("q quit");
     terminal.press("q");

@@ -1,11 +1,12 @@
-//! What people type and save: each way to end what was set, files as editors leave them, many changes in a row.
+//! Tests tolerance for user input: every way to clear a runtime setting, files as editors save them, and bursts of
+//! changes.
 
 use crate::traffic;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::operator::{Operator, Said, list};
 use std::thread;
 
-/// How many things stand that an operator set at run time.
+/// Counts the settings that operators have made at run time.
 fn standing(operator: &Operator) -> usize {
     let count = |line: &str, of: &str| {
         let told = operator.json(line);
@@ -23,7 +24,7 @@ fn standing(operator: &Operator) -> usize {
 
 #[test]
 fn whatever_is_set_at_run_time_is_ended_by_what_comes_to_mind() {
-    // Of fewer none can be drained.
+    // A node can be drained only in a cluster of at least three.
     let cluster = traffic::cluster(3);
     let operator = &cluster.operator;
     let before = standing(operator);
@@ -85,7 +86,7 @@ fn scripts_that_change_much_in_a_row_get_through(cluster: &Cluster) {
         let text = traffic::file(&[]).replace("weight = 60", &format!("weight = {weight}"));
         cluster.write(&format!("{weight}.toml"), text)
     };
-    // Four at once, each with more changes than a caller may make in a second.
+    // Run four scripts at once, each with more changes than the rate limit allows per second.
     thread::scope(|scope| {
         for script in 0..4 {
             let files: Vec<String> = (1..=30).map(|n| file(100 * script + n)).collect();

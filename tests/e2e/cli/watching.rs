@@ -1,4 +1,4 @@
-//! `gslbctl --watch` in a pipe: one answer after the other, until Ctrl-C.
+//! Tests `gslbctl --watch` in a pipe, where it prints one result after another until Ctrl-C.
 
 use gslb_tests::cluster::{Cluster, Setup};
 use std::io::{BufRead as _, BufReader};
@@ -20,7 +20,7 @@ fn a_watch_in_a_pipe_tells_again_until_it_is_interrupted() {
             .spawn()
             .unwrap();
         let lines = BufReader::new(watch.stdout.take().unwrap()).lines().map(Result::unwrap);
-        // Each answer begins with a line that says when it came: a slow one and the next may share a second.
+        // Each result starts with a timestamp line. A slow result and the next one may have the same second.
         let mut heads = lines.filter(|line| line.starts_with("--- 20") || line.starts_with(first));
         let seen: Vec<String> = heads.by_ref().take(4).collect();
         assert!(seen[0].starts_with("---") && seen[1].starts_with(first), "{seen:?}");
@@ -30,7 +30,7 @@ fn a_watch_in_a_pipe_tells_again_until_it_is_interrupted() {
         );
         let id = watch.id().to_string();
         assert!(Command::new("kill").args(["-INT", &id]).status().unwrap().success());
-        // The pipe stays open until it has ended.
+        // Keep the pipe open until the process has exited.
         heads.for_each(drop);
         assert_eq!(watch.wait().unwrap().code(), Some(0));
     }

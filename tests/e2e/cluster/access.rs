@@ -1,4 +1,4 @@
-//! Who may do what, and the trail that tells of it: on two real nodes, by certificate and by token.
+//! Tests access control and the audit trail on two real nodes, with certificates and tokens.
 
 use crate::cli::startup_errors::gslb_node;
 use crate::traffic;
@@ -43,7 +43,7 @@ fn a_user_may_do_what_its_role_says(cluster: &Cluster) -> Operator {
     let (path, out) = folder(cluster, "bo");
     cluster.operator.run("user add bo --role operator --region fra --reason team --out", &[&out]);
     let bo = Operator::new(&path.join("ctl.toml"));
-    // The node that is asked may follow a moment behind the one that took the change.
+    // The queried node may lag briefly behind the node that accepted the change.
     bo.wait_for("whoami", "bo is operator of region fra");
     bo.run("set-weight fra 33 --reason CHG-9", &[]);
     let refused = bo.attempt("set-weight iad 33 --json", &[]);
@@ -105,7 +105,8 @@ fn a_token_acts_until_it_is_removed(cluster: &Cluster) -> Operator {
     ci
 }
 
-/// Its folder lacks the authority's key; what it is told instead works as it stands there.
+/// Checks that an admin without the CA key gets an error that suggests an alternative command, and that this command
+/// works unchanged.
 fn a_second_admin_is_told_how_to_let_colleagues_in(cluster: &Cluster) {
     let (path, out) = folder(cluster, "ann");
     cluster.operator.run("user add ann --role admin --out", &[&out]);

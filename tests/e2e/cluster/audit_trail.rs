@@ -1,4 +1,5 @@
-//! A node that was away for more than the state remembers gets the audit trail from the others, and old records expire.
+//! Tests that a node that missed more changes than the state retains fetches the audit trail from its peers, and that
+//! old records expire.
 
 use crate::traffic;
 use futures::{StreamExt as _, stream};
@@ -11,16 +12,16 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// More changes than the state keeps.
+/// Number of changes to make. It exceeds the number of audit records that the replicated state holds.
 const CHANGES: u64 = 1_150;
 
-/// More records than the state keeps, and fewer than there are changes.
+/// Retention limit in records. It is higher than the number that the replicated state holds, and lower than `CHANGES`.
 const RETAINED: u64 = 1_030;
 
-/// Changes on their way at once.
+/// Number of concurrent change requests.
 const AT_ONCE: usize = 8;
 
-/// Sets a weight again and again.
+/// Makes `CHANGES` changes by repeatedly setting a weight.
 fn change_often(cluster: &Cluster, node: usize) {
     let identity = AdminIdentity::load(cluster.operator.context().parent().unwrap()).unwrap();
     let host = format!("n{}.lab.gslb.internal", node + 1);
@@ -41,7 +42,7 @@ fn change_often(cluster: &Cluster, node: usize) {
             let answer = ask.body(body.clone()).send().await.unwrap();
             match answer.status().as_u16() {
                 200 => break,
-                // A voter that stands still for a while is needed while the third is away.
+                // While the third voter is down, a briefly stalled voter costs the quorum, so retry.
                 429 | 503 | 504 => tokio::task::yield_now().await,
                 _ => panic!("{}", answer.text().await.unwrap()),
             }
@@ -49,7 +50,7 @@ fn change_often(cluster: &Cluster, node: usize) {
     }));
 }
 
-/// Has a node take the log for larger than its disk, so that it is purged at the next start.
+/// Restarts a node with a low-disk-space threshold above its free space, so that it purges its Raft log.
 fn purge_at_start(cluster: &mut Cluster, node: usize) {
     let node = &mut cluster.nodes[node];
     node.restart_with(|text| text.to_owned() + "\n[space]\nlow_mib = 1000000\n");
@@ -57,7 +58,7 @@ fn purge_at_start(cluster: &mut Cluster, node: usize) {
     wait::until_fits("the log to be made smaller", || node.log(), is_smaller);
 }
 
-/// Changes why a record was made, in the files of a node.
+/// Tampers with the reason of one record in a node's audit file.
 fn forge(folder: &Path, number: u64) {
     let path = folder.join("data/audit/00000001.jsonl");
     let text = fs::read_to_string(&path).unwrap();
@@ -70,7 +71,7 @@ fn forge(folder: &Path, number: u64) {
     .unwrap();
 }
 
-/// What the nodes say of their trails, by name.
+/// Returns the result of `audit verify` for the named node.
 fn verdict(cluster: &Cluster, name: &str) -> Value {
     let all = cluster.operator.attempt("audit verify --json", &[]).json();
     find(&all, "node", name).clone()
@@ -79,7 +80,7 @@ fn verdict(cluster: &Cluster, name: &str) -> Value {
 #[test]
 fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_forged_record() {
     let mut cluster = Cluster::form(&Setup::default());
-    // Without steered names, which each change would compile again.
+    // Use no steered names, because every change would recompile them.
     cluster.apply(&traffic::base(traffic::ZONE));
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
     assert_eq!(cluster.nodes[2].stop(), Some(0));
@@ -88,9 +89,9 @@ fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_for
     for node in [0, 1] {
         purge_at_start(&mut cluster, node);
     }
-    // Both have started anew: a change is taken once one of them leads for good.
+    // Both nodes have restarted, so retry until one of them is a stable leader.
     cluster.operator.retry("set-weight iad 8", &[]);
-    // One that is asked first holds a record that somebody changed.
+    // Tamper with a record on the follower, which the returning node queries first.
     let forger = 1 - cluster.leader();
     forge(&cluster.nodes[forger].folder, 100);
     cluster.nodes[2].start();

@@ -1,4 +1,4 @@
-//! What is saved can be looked at and begun again from; a data folder can be looked at too.
+//! Tests saving, inspecting and restoring backups, and verifying a data directory.
 
 use crate::cli::startup_errors::{founder, gslb_node, run};
 use crate::traffic;
@@ -19,7 +19,7 @@ fn shown(path: &Path) -> String {
     path.display().to_string()
 }
 
-/// History and log index of a revision such as `1.42`.
+/// Splits a revision such as `1.42` into its history number and log index.
 fn revision(value: &Value) -> (u64, u64) {
     let (history, index) = value.as_str().unwrap().split_once('.').unwrap();
     (history.parse().unwrap(), index.parse().unwrap())
@@ -28,7 +28,7 @@ fn revision(value: &Value) -> (u64, u64) {
 #[test]
 fn a_cluster_is_saved_looked_at_and_begun_again_from_what_was_saved() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // A probe that logs in: nothing else uses it.
+    // Add an otherwise unused monitor that has a secret header.
     let monitor = "[[monitors]]\nid = \"inner\"\nkind = \"http\"\n";
     let headers = "headers = [\"authorization: Bearer s3cr3t-w0rd\"]\n";
     cluster.apply(&format!("{}\n{monitor}{headers}", traffic::file(&[])));
@@ -45,7 +45,7 @@ fn a_cluster_is_saved_looked_at_and_begun_again_from_what_was_saved() {
     for part in [saved["sha256"].as_str().unwrap(), "1 weights", "3", "intact"] {
         assert!(told.out.contains(part), "{part}: {}", told.out);
     }
-    // No key is in it.
+    // The backup contains no keys or secrets in plain text.
     let bytes = fs::read(&file).unwrap();
     for secret in ["PRIVATE KEY", "BEGIN", "s3cr3t-w0rd"] {
         assert!(!bytes.windows(secret.len()).any(|w| w == secret.as_bytes()), "{secret}");
@@ -61,7 +61,8 @@ fn a_cluster_is_saved_looked_at_and_begun_again_from_what_was_saved() {
     a_damaged_folder_is_named_and_no_node_starts_with_it(&mut cluster);
 }
 
-/// Another cluster begins to count at 1 again, and has its own key that lets nodes in.
+/// Adds and removes two nodes and installs an issuing key. A cluster restored from the backup must number its nodes
+/// from 1 again and use its own issuing key.
 fn numbers_were_given_to_nodes_that_are_gone(cluster: &Cluster) {
     for (name, port) in [("gone-2", 1), ("gone-3", 2)] {
         let [out, raft, api] = [
@@ -164,13 +165,13 @@ fn a_new_cluster_begins_with_it(cluster: &Cluster, file: &Path) {
     www.until(node.dns(), |answer| answer.data() == www.ask(cluster.nodes[0].dns()).data());
 }
 
-/// After the loss of all machines: three new ones go on, and let others in.
+/// Checks that, after the loss of all machines, three new founders start from the backup and can admit further nodes.
 fn all_founders_of_a_new_cluster_come_into_it(old: &Cluster, file: &Path) {
     let mut new = Cluster::init(&["m1", "m2", "m3"], &Setup::default());
     let config = shown(&new.nodes[0].config());
     let key = shown(&old.nodes[0].folder.join("cluster.key"));
     let restore = ["snapshot", "restore", &shown(file), "--config", &config, "--cluster-key", &key];
-    // Again, as after a mistake: nothing has begun yet.
+    // Restore twice, as after a mistake. This is allowed because no node has started yet.
     for _ in 0..2 {
         let done = gslbctl(&[&restore[..], &["--reason", "new machines"]].concat());
         assert_eq!(done.code, 0, "{done:?}");

@@ -1,4 +1,4 @@
-//! A restored cluster steers by the rolled-out GeoIP files, or reports that it lacks them.
+//! Tests that a restored cluster steers by the rolled-out GeoIP files, or reports that it lacks them.
 
 use crate::traffic::{self, REGIONS, gives};
 use gslb_test_geoip::Database;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 
-/// The nodes' own data is the built-in table, which has no location for the clients of these tests.
+/// Returns a setup whose nodes have only the built-in GeoIP table, which has no location for the test clients.
 fn setup() -> Setup {
     Setup { nodes: 1, places: Vec::new(), ..Setup::default() }
 }

@@ -1,4 +1,4 @@
-//! Certificates are replaced while the nodes run, and nobody notices.
+//! Tests that certificates can be replaced on running nodes without disruption.
 
 use crate::failures::crashes::Load;
 use crate::traffic;
@@ -10,13 +10,14 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-/// What each node says of its certificate, by the status of the cluster.
+/// Returns each node's certificate report from the cluster status.
 fn reports(cluster: &Cluster) -> Vec<Value> {
     let status = cluster.operator.json("status");
     list(&status["nodes"]).iter().map(|node| node["report"]["certificate"].clone()).collect()
 }
 
-/// The same, once a new second has begun: certificates end at whole seconds, and new ones are to end later.
+/// Waits for the next second, then returns the certificate reports. Expiry times have a resolution of one second, and
+/// new certificates must expire later than the old ones.
 fn reports_before(cluster: &Cluster) -> Vec<Value> {
     let second = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let began = second();
@@ -31,7 +32,7 @@ fn renewed(cluster: &Cluster, node: usize) -> PathBuf {
     out
 }
 
-/// Brings files into the folder of a node, in this order.
+/// Copies the named files into a node's directory, in the given order.
 fn bring(cluster: &Cluster, node: usize, from: &std::path::Path, names: &[&str]) {
     for name in names {
         fs::copy(from.join(name), cluster.nodes[node].folder.join(name)).unwrap();
@@ -42,7 +43,7 @@ fn term(cluster: &Cluster) -> Value {
     cluster.operator.json("status")["nodes"][0]["report"]["term"].clone()
 }
 
-/// Waits until every node uses a certificate that ends later by this field than it did before.
+/// Waits until every node reports a later expiry time in `field` than it did in `before`.
 fn wait_until_later(cluster: &Cluster, field: &str, before: &[Value]) {
     let is_later = |(now, before): (&Value, &Value)| {
         now["refused"].is_null() && now[field].as_i64() > before[field].as_i64()
@@ -58,7 +59,7 @@ fn certificates_are_replaced_under_load_and_nobody_is_cut_off() {
     let (term_before, before) = (term(&cluster), reports_before(&cluster));
     let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
 
-    // Half of a pair is refused, with its reason, and changes nothing.
+    // A new key without its certificate is rejected with a reason, and the node keeps working.
     let new = renewed(&cluster, 1);
     bring(&cluster, 1, &new, &["node.key"]);
     let told = cluster.operator.wait_for("status", "rejected its new certificate files");
@@ -66,7 +67,7 @@ fn certificates_are_replaced_under_load_and_nobody_is_cut_off() {
     assert!(cluster.nodes[1].get("/metrics").1.contains("gslb_certificate_stuck 1"));
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
 
-    // The other half, and all of it on the others: one of them is told to look at once.
+    // Install the matching certificate, and new pairs on the other nodes. SIGHUP makes one node reload immediately.
     bring(&cluster, 1, &new, &["node.pem"]);
     for node in [0, 2] {
         let new = renewed(&cluster, node);
@@ -96,7 +97,7 @@ fn a_new_authority_takes_over_and_what_the_old_one_signed_is_refused_afterwards(
     let twice = cluster.operator.attempt("cluster rotate-ca", &[]);
     assert!(twice.code != 0 && twice.err.contains("already in progress"), "{twice:?}");
     fs::copy(folder.join("ca.pem"), old.context().with_file_name("ca.pem")).unwrap();
-    // Both are trusted everywhere before anybody shows a certificate of the new one.
+    // All nodes must trust both CAs before any node presents a certificate from the new CA.
     for node in [0, 1] {
         bring(&cluster, node, &folder, &["ca.pem"]);
     }

@@ -1,4 +1,4 @@
-//! Nodes that join by a token, and a cluster that begins in one step.
+//! Tests joining with invite tokens, and founding a cluster in one step.
 
 use crate::cli::startup_errors::{gslb_node, run};
 use crate::traffic;
@@ -15,19 +15,19 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-/// A node that has a folder and nothing in it.
+/// Returns a node with an empty directory.
 fn new_node(cluster: &Cluster, name: &str) -> Node {
     Node::new(name, cluster.folder().join(name), loopback::fresh(), 5353)
 }
 
-/// Tries to join into a folder; how that ended.
+/// Runs `gslb-node --join` with a token and a target directory, and returns the output.
 fn attempt(cluster: &Cluster, token: &Path, folder: &Path) -> Said {
     let (at, token) = (cluster.nodes[0].api(), token.display().to_string());
     let dir = folder.display().to_string();
     gslb_node(&["--join", &at, "--token-file", &token, "--dir", &dir])
 }
 
-/// A copy of a token file with something else in it.
+/// Writes a modified copy of a token file, and returns its path.
 fn changed(token: &Path, name: &str, change: impl Fn(&str) -> String) -> PathBuf {
     let path = token.with_file_name(name);
     fs::write(&path, change(&fs::read_to_string(token).unwrap())).unwrap();
@@ -69,7 +69,8 @@ fn a_token_is_spent_once(cluster: &Cluster, token: &Path) {
     assert!(!cluster.folder().join("twice/identity.toml").exists());
 }
 
-/// Its first answer is lost before it is written whole: what lies there serves the next time.
+/// Checks that a node whose first join was interrupted before it stored its identity can join again with the same key
+/// and ID.
 fn a_node_that_was_cut_off_while_it_joined_gets_its_number(cluster: &mut Cluster) {
     let mut node = new_node(cluster, "n4");
     let token = cluster.token(&node, "1h");
@@ -77,7 +78,8 @@ fn a_node_that_was_cut_off_while_it_joined_gets_its_number(cluster: &mut Cluster
     node.write_config(&[]);
     node.joins = Some((cluster.nodes[1].api(), token));
     let complete = node.folder.join("identity.toml");
-    // It comes no further than to its identity: nobody knows its data folder yet.
+    // Occupy the Raft port, so that the node stops after writing its identity and before the cluster records its data
+    // directory.
     let taken = std::net::TcpListener::bind(node.raft()).unwrap();
     node.start();
     wait::until_true("the identity to be written", || complete.exists());
@@ -89,7 +91,7 @@ fn a_node_that_was_cut_off_while_it_joined_gets_its_number(cluster: &mut Cluster
     for lost in ["identity.toml", "node.pem", "ca.pem", "cluster.key"] {
         fs::remove_file(node.folder.join(lost)).unwrap();
     }
-    // It was cut off before it began any data.
+    // Simulate an interruption before the node created any data.
     let _ = fs::remove_dir_all(node.folder.join("data"));
     node.start();
     wait::until_true("the identity to be written again", || complete.exists());
@@ -97,7 +99,7 @@ fn a_node_that_was_cut_off_while_it_joined_gets_its_number(cluster: &mut Cluster
     assert_eq!(fs::read(node.folder.join("node.key")).unwrap(), key);
     cluster.nodes.push(node);
     cluster.wait_for_voters();
-    // Once it is in it just runs, with the token or without.
+    // Once the node has joined, it starts even without the token file.
     let node = cluster.nodes.last_mut().unwrap();
     node.kill();
     fs::remove_file(&node.joins.as_ref().unwrap().1).unwrap();
@@ -107,7 +109,7 @@ fn a_node_that_was_cut_off_while_it_joined_gets_its_number(cluster: &mut Cluster
     });
 }
 
-/// Its machine was lost, and its folder copied there again as it was at the beginning.
+/// Simulates the loss of the first node's machine, whose directory is then restored in its initial state.
 #[test]
 fn a_first_node_without_its_data_takes_the_others_into_no_new_cluster() {
     let mut cluster = traffic::cluster(3);
@@ -126,7 +128,7 @@ fn a_first_node_without_its_data_takes_the_others_into_no_new_cluster() {
     let said = run(&cluster.nodes[0].config());
     assert_eq!((said.code, said.err.contains("the log is missing")), (3, true), "{said:?}");
     others_answer(&cluster);
-    // With nobody to ask it begins, but the others stay what they are.
+    // With no peer reachable, the node founds a new cluster, but the other nodes stay in the old one.
     cluster.nodes[1..].iter_mut().for_each(Node::kill);
     cluster.nodes[0].start();
     let alone = only(&cluster, 0);
@@ -141,18 +143,18 @@ fn who_is_not_meant_stays_out(cluster: &Cluster) {
     let node = new_node(cluster, "n5");
     let token = cluster.token(&node, "1h");
     let folder = cluster.folder().join("n5");
-    // For another node.
+    // A token that was issued for another node is refused.
     let other = changed(&token, "other.token", |t| t.replace("node = \"n5\"", "node = \"n6\""));
     let said = attempt(cluster, &other, &folder);
     assert!(said.code == 2 && said.err.contains("not for node n6"), "{said:?}");
-    // A guess.
+    // A guessed token is refused.
     let guess = changed(&token, "guess.token", |text| {
         let at = text.find("gslb_n5_").unwrap() + 8;
         format!("{}{}{}", &text[..at], "0".repeat(64), &text[at + 64..])
     });
     let said = attempt(cluster, &guess, &folder);
     assert!(said.code == 1 && said.err.contains("not known here"), "{said:?}");
-    // A server that another authority signed is not told the secret.
+    // The secret is not sent to a server whose certificate comes from another CA.
     let foreign = Authority::create("lab").unwrap();
     let pin = changed(&token, "pin.token", |text| {
         let (begin, end) = ("-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----\n");
@@ -164,7 +166,7 @@ fn who_is_not_meant_stays_out(cluster: &Cluster) {
     let said = gslb_node(&["--join", "127.0.0.1:1", "--token-file", "none"]);
     assert!(said.code == 2 && said.err.contains("--dir"), "{said:?}");
     assert_eq!(number(cluster, "n5"), None);
-    // All that left the token as it was; and all of its files may lie in one folder.
+    // The failed attempts did not spend the token. The node may keep all its files in one directory.
     let said = cluster.operator.run("node invites", &[]);
     assert!(said.out.contains("n5") && said.out.contains("waits"), "{said:?}");
     let taken = std::net::TcpListener::bind(node.raft()).unwrap();
@@ -178,7 +180,7 @@ fn who_is_not_meant_stays_out(cluster: &Cluster) {
     assert!(starter.contains(&node.api()), "{starter}");
     assert_eq!(Identity::load(&folder).unwrap().name, "n5");
     cluster.operator.run("node remove n5", &[]);
-    // Its number is gone with it, and the token serves nobody any more.
+    // Removing the node retires its ID, and the token cannot be used again.
     fs::remove_file(folder.join("identity.toml")).unwrap();
     let said = attempt(cluster, &token, &folder);
     assert!(said.code == 1 && said.err.contains("has used this token already"), "{said:?}");
@@ -197,7 +199,7 @@ fn an_invite_ends_by_time(cluster: &Cluster) {
     assert!(gone.out.contains("invite of node n7 has expired"), "{gone:?}");
 }
 
-/// No secret is in a backup, an export, a log or anything that a node keeps of what was agreed.
+/// Checks that no secret appears in a backup, an export, a log or any node's stored state.
 fn no_secret_is_told(cluster: &Cluster) {
     let backup = cluster.folder().join("lab.gslb");
     cluster.operator.run("snapshot save", &[&backup.display().to_string()]);
@@ -246,7 +248,7 @@ fn ports_are_chosen_at_the_beginning_and_changed_in_node_toml_before_the_first_s
     let [one, other] = [loopback::fresh(), loopback::fresh()];
     let mut init = Command::new(programs::gslbctl());
     init.args(["cluster", "init", "--name", "lab", "--dir"]).arg(&dir);
-    // Two of them on one host.
+    // Put two of the nodes on the same host.
     for node in [
         format!("n1={one}:8101,dns=5301"),
         format!("n2={one}:8111,raft=8119,dns=5302"),
@@ -256,7 +258,7 @@ fn ports_are_chosen_at_the_beginning_and_changed_in_node_toml_before_the_first_s
     }
     let made = Said::of(&init.output().unwrap());
     assert_eq!(made.code, 0, "{made:?}");
-    // The ports for the other nodes of two of them are changed alike, and the API's of one.
+    // Change the Raft ports of two nodes to the same number, and the API port of one node.
     let change = |name: &str, changes: &[(&str, &str)]| {
         let file = dir.join(name).join("node.toml");
         let mut text = fs::read_to_string(&file).unwrap();
@@ -300,7 +302,8 @@ fn a_cluster_of_three_begins_in_one_step_and_renews_what_it_signed() {
     assert_eq!(number(&cluster, "n3"), Some(3));
     cluster.invite("n4");
     cluster.wait_for_voters();
-    // Its certificate is made to be 85 of its 90 days old, by a key as the nodes have one.
+    // Give the new node a certificate that is 85 of 90 days old, signed by an issuing key like the one that the nodes
+    // have.
     let folder = cluster.nodes[3].folder.clone();
     let identity = Identity::load(&folder).unwrap();
     let authority = Authority::load(cluster.operator.context().parent().unwrap()).unwrap();
@@ -344,7 +347,7 @@ fn a_cluster_of_three_begins_in_one_step_and_renews_what_it_signed() {
 fn the_key_of_the_nodes_and_the_cluster_key_are_changed_and_nodes_without_it_are_named() {
     let mut cluster = Cluster::form(&Setup { nodes: 2, places: Vec::new(), ..Setup::default() });
     let folder = cluster.operator.context().parent().unwrap().to_owned();
-    // The key that signs the certificates: of ca.key only, told, and as often as one likes.
+    // Creating an issuing key requires ca.key, is audited, and can be repeated.
     let hidden = folder.join("ca.hidden");
     fs::rename(folder.join("ca.key"), &hidden).unwrap();
     let said = cluster.operator.attempt("cluster issuer", &[]);
@@ -358,7 +361,7 @@ fn the_key_of_the_nodes_and_the_cluster_key_are_changed_and_nodes_without_it_are
     cluster.operator.run("cluster issuer --reason CHG-2", &[]);
     let told = cluster.operator.run("audit", &[]).out;
     assert_eq!(told.matches("new key that signs the certificates of nodes").count(), 2, "{told}");
-    // The cluster key.
+    // Rotate the cluster key.
     let old = fs::read(folder.join("cluster.key")).unwrap();
     cluster.operator.run("cluster rotate-key --reason INC-9", &[]);
     let new = fs::read(folder.join("cluster.key")).unwrap();
@@ -379,7 +382,7 @@ fn the_key_of_the_nodes_and_the_cluster_key_are_changed_and_nodes_without_it_are
         fs::write(cluster.nodes[node].folder.join("cluster.key"), &new).unwrap();
         names(&cluster, left);
     }
-    // Who was invited before joins, and gets the new one.
+    // A node that was invited before the rotation can still join, and receives the new key.
     cluster.start_with(waiting, token);
     cluster.wait_for_voters();
     assert_eq!(fs::read(cluster.nodes[2].folder.join("cluster.key")).unwrap(), new);

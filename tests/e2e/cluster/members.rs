@@ -1,4 +1,4 @@
-//! Nodes that come and go.
+//! Tests adding, removing, replacing and draining members.
 
 use crate::failures::crashes::wait_for_sync;
 use crate::traffic::{self, gives, www};
@@ -15,7 +15,7 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
     let gone = (0..3).find(|index| *index != cluster.leader()).unwrap();
     let name = cluster.nodes[gone].name.clone();
     cluster.operator.run(&format!("node remove {name}"), &[]);
-    // While it runs it says so itself, and the others tell of it.
+    // While the removed node still runs, both it and the other nodes warn about it.
     let others = only(&cluster, (gone + 1) % 3);
     for (asked, told) in
         [(&only(&cluster, gone), "was removed from the cluster"), (&others, "still runs")]
@@ -24,14 +24,14 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
             status["warnings"].to_string().contains(told)
         });
     }
-    // After a restart, too, and who asks it first hears another node.
+    // The warning persists after a restart. A client that contacts the removed node first moves on to another node.
     cluster.nodes[gone].kill();
     cluster.nodes[gone].start();
     let asked = only(&cluster, gone);
     asked.wait_for("status", "was removed from the cluster");
     let refused = asked.attempt("set-weight iad 9", &[]);
     assert!(refused.err.contains("this node was removed from the cluster"), "{refused:?}");
-    // Its old state answers nobody, and the log says why.
+    // The removed node does not answer DNS queries from its outdated state, and logs the reason.
     let www = www();
     wait::until("a node that was removed to close its DNS port", || {
         let (log, answer) = (cluster.nodes[gone].log(), www.send(cluster.nodes[gone].dns()));
@@ -48,14 +48,14 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
     let again = cluster.operator.retry(&format!("node remove {name}"), &[]);
     assert!(again.out.starts_with("no changes"), "{again:?}");
 
-    // The newcomer gets a number that was never given before, and all that was agreed so far.
+    // The new node gets an ID that was never used, and all committed state.
     cluster.add("n4", &setup);
     cluster.wait_for_voters();
     let listed = cluster.operator.json("node list");
     assert_eq!(find(&listed["nodes"], "name", "n4")["id"], 4, "{listed}");
     cluster.wait_for_answer(&[2], &www, gives(0));
     cluster.operator.run("force fra down --for 5m --reason test --wait --timeout 30s", &[]);
-    // Of what comes to iad a part goes on, as its weight was lowered.
+    // Because iad's weight was lowered, part of its traffic goes on to the next region.
     cluster.wait_for_answer(&[0, 1, 2], &www, |answer| gives(1)(answer) || gives(2)(answer));
     let twice = cluster.operator.attempt(
         "node add n4 --raft 127.0.0.1:1 --api 127.0.0.1:2 --out",
@@ -65,7 +65,7 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
     the_leader_is_replaced_by_a_voter(&cluster);
 }
 
-/// And `gslbctl` asks that one from then on, though it did not know it before.
+/// Checks that the leader can be replaced by another voter, and that `gslbctl` then adds that voter to its context.
 fn the_leader_is_replaced_by_a_voter(cluster: &Cluster) {
     let leader = cluster.leader();
     let [old, by, other] = [0, 1, 2].map(|next| &cluster.nodes[(leader + next) % 3]);
@@ -93,7 +93,7 @@ fn a_voter_is_replaced_stood_in_for_and_drained() {
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
     let operator = cluster.operator.clone();
-    // The leader hands over when it is drained, and tells that it is not ready.
+    // A drained leader hands over leadership and reports that it is not ready.
     let leader = cluster.leader();
     let name = cluster.nodes[leader].name.clone();
     operator.run(&format!("node drain {name} --reason test"), &[]);
@@ -103,7 +103,7 @@ fn a_voter_is_replaced_stood_in_for_and_drained() {
     assert!(told.contains(&format!("node {name} is drained")), "{told}");
     operator.run(&format!("node drain {name} --clear"), &[]);
 
-    // A fourth takes the place of the one that leads.
+    // A fourth node replaces the leader.
     cluster.add("n4", &setup);
     cluster.wait_for_voters();
     operator.run("node demote n4", &[]);
@@ -113,13 +113,13 @@ fn a_voter_is_replaced_stood_in_for_and_drained() {
     operator.run(&format!("node replace {old} --by n4 --reason test"), &[]);
     let left: Vec<&str> = ["n1", "n2", "n3", "n4"].into_iter().filter(|n| *n != old).collect();
     let wanted: Vec<(&str, &str)> = left.iter().map(|name| (*name, "voter")).collect();
-    // The one that is replaced may never hear of it.
+    // Query another node, because the replaced node may never learn of its removal.
     wait_for(&only(&cluster, (leader + 1) % 3), &wanted);
     let gone = cluster.nodes.iter().position(|node| node.name == old).unwrap();
     cluster.nodes[gone].kill();
     cluster.nodes.remove(gone);
 
-    // One stands by and takes the vote of one that dies.
+    // Autopilot promotes a standby when a voter dies.
     cluster.add("n5", &setup);
     cluster.wait_for_voters();
     operator.run("node demote n5", &[]);
@@ -143,19 +143,20 @@ fn a_vote_that_the_majority_needs_is_not_taken() {
     let mut cluster = Cluster::form(&Setup::default());
     let leader = cluster.leader();
     let others: Vec<usize> = (0..3).filter(|index| *index != leader).collect();
-    // Only who was heard falls silent.
+    // A node counts as silent only if the leader has had contact with it before.
     wait_for_sync(&cluster);
     cluster.nodes[others[0]].kill();
     let silent = cluster.nodes[others[0]].name.clone();
     let needed = cluster.nodes[others[1]].name.clone();
-    // The leader counts it for some seconds after its last word, which a heartbeat may have missed.
+    // The leader considers a node reachable for several seconds after its last message, and a heartbeat may have missed
+    // that message.
     cluster.operator.until("the silence to be noticed", "status", |status| {
         find(&status["nodes"], "name", &silent)["heard_ms_ago"].as_u64() > Some(9_000)
     });
     let refused = cluster.operator.attempt(&format!("node demote {needed}"), &[]);
     assert_eq!(refused.code, 1, "{refused:?}");
     assert!(refused.err.contains(&format!("unreachable: {silent}")), "{refused:?}");
-    // The silent one can be spared.
+    // The unreachable voter can be removed without losing the quorum.
     cluster.operator.run(&format!("node remove {silent}"), &[]);
     cluster
         .operator

@@ -1,4 +1,4 @@
-//! Nodes that all get new ports or addresses at once.
+//! Tests a cluster whose nodes all change their ports or addresses at the same time.
 
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::loopback;
@@ -9,7 +9,8 @@ use std::net::SocketAddr;
 fn nodes_that_get_new_ports_and_addresses_in_one_rollout_find_each_other() {
     let mut cluster = Cluster::form(&Setup::default());
     cluster.nodes.iter_mut().for_each(Node::kill);
-    // All have a new port, and one has a new address besides, which only the files of the others tell.
+    // All nodes get a new port. One also gets a new IP address, which the others learn only from their configuration
+    // files.
     let port = RAFT_PORT + 1_000;
     let moved = loopback::fresh();
     let hosts = [cluster.nodes[0].address(), cluster.nodes[1].address(), moved];

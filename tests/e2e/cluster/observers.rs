@@ -1,4 +1,4 @@
-//! Observers: they answer as the members do, move on when one dies, and start with nobody there.
+//! Tests that observers answer like members, switch upstream when a member dies, and start while no member is running.
 
 use crate::steering::geoip;
 use crate::traffic::{self, REGIONS};
@@ -11,12 +11,12 @@ use gslb_tests::wait;
 use serde_json::Value;
 use std::net::SocketAddr;
 
-/// What a node answers to many clients and names.
+/// Returns a node's answers for a range of clients, names and types.
 fn answers(server: SocketAddr) -> Vec<String> {
     let mut told = Vec::new();
     let mut ask = |query: Query| {
         let mut answer = query.ask(server);
-        // Who was held up for some seconds marks what it says as old, and says the same.
+        // A node that stalled for a few seconds marks its otherwise identical answers as stale. Ignore that mark.
         (answer.extended_error, answer.length) = (None, 0);
         answer.extended_text.clear();
         told.push(format!("{answer:?}"));
@@ -35,14 +35,14 @@ fn answers(server: SocketAddr) -> Vec<String> {
     told
 }
 
-/// Waits until what `status` says of a node `fits`.
+/// Waits until the node's entry in `status` satisfies `fits`, and returns the entry.
 fn wait_for(cluster: &Cluster, node: &Node, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
     let of = |status: &Value| find(&status["nodes"], "name", &node.name).clone();
     let what = format!("{} to {what}", node.name);
     of(&cluster.operator.until(&what, "status", |status| fits(&of(status))))
 }
 
-/// Waits until an observer follows one of these nodes, and gives the way that what it hears comes.
+/// Waits until an observer follows one of the nodes in `by`, and returns the path of its feed.
 fn wait_until_fed_by(cluster: &Cluster, observer: &Node, by: &[&str]) -> Vec<String> {
     let path = |node: &Value| -> Vec<String> {
         let names = list(&node["report"]["feed"]["path"]).iter();
@@ -67,13 +67,13 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     let (setup, mut cluster) = (Setup::default(), Cluster::form(&Setup::default()));
     cluster.apply(&traffic::file(&[]));
     let members: Vec<String> = cluster.nodes.iter().map(Node::raft).collect();
-    // One by the members' place files, one behind it, one with files of its own.
+    // `near` gets its GeoIP data from the members, `far` is chained behind `near`, and `edge` has its own GeoIP files.
     let near = cluster.add_observer("near", &setup, &members, &[]);
     let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
     let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.places);
-    // Members have it; nobody waits for observers.
+    // `audit verify` checks only the members and does not wait for observers.
     cluster.operator.run("audit verify", &[]);
-    // The first that it can reach, which is not always the first of its list.
+    // An observer follows the first member that it can reach, which is not always the first in its list.
     let fed_by = wait_until_fed_by(&cluster, &near, &["n1", "n2", "n3"]);
     let path = wait_until_fed_by(&cluster, &far, &["near"]);
     assert_eq!(path, [&fed_by[..], &["near".to_owned()]].concat());
@@ -89,7 +89,7 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     let listed = cluster.operator.json("node list").to_string();
     assert!(listed.contains("\"observer\""), "{listed}");
 
-    // A change with --wait is served by all of them when it returns, and the answers are the same.
+    // When a change with --wait returns, all observers serve it and give the same answers.
     let line_of = "force fra down --for 5m --reason test --wait --timeout 30s";
     let said = cluster.operator.run(line_of, &[]).out;
     for name in ["n1", "near", "far", "edge"] {
@@ -103,19 +103,19 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
 
     a_frozen_one_is_named_soon(&cluster, &mut edge);
 
-    // An observer leaves changes and users to the members.
+    // An observer refuses changes, which only members accept.
     let only = of_node(&cluster, &near);
     let refused = only.attempt("set-weight fra 3", &[]);
     assert!(refused.code == 1 && refused.err.contains("observer"), "{refused:?}");
     let status = only.json("status");
     assert_eq!(status["asked"], find(&status["nodes"], "name", "near")["id"]);
 
-    // The member that feeds it dies: it moves on.
+    // When its upstream member dies, the observer switches to another member.
     let dead = cluster.nodes.iter().position(|node| node.name == fed_by[0]).unwrap();
     cluster.nodes[dead].kill();
     let others = cluster.nodes.iter().map(|node| &*node.name).filter(|name| *name != fed_by[0]);
     wait_until_fed_by(&cluster, &near, &others.collect::<Vec<_>>());
-    // The others are asked from here on.
+    // Move the dead node to index 0, so that the following code queries live nodes.
     cluster.nodes.swap(0, dead);
     cluster.operator.run("clear fra --wait --timeout 30s", &[]);
     let wanted = answers(cluster.nodes[1].dns());
@@ -128,12 +128,12 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
         });
     }
 
-    // One that refuses queries once it is cut off answers from its first moment on.
+    // An observer that returns SERVFAIL while it is stale must still answer normally from the moment it starts.
     edge.restart_with_dns("when_stale = \"servfail\"");
     let first = Query::new("near.shop.example.", "A").until(edge.dns(), |_| true);
     assert_eq!((&*first.rcode, first.extended_error), ("NOERROR", None), "{first:?}");
 
-    // A removed one is refused from then on, and goes on answering.
+    // Members refuse a removed observer, but it keeps answering DNS queries.
     cluster.operator.run("node remove edge", &[]);
     let is_refused = |log: &String| log.contains("was removed");
     wait::until_fits("the removed one to be refused", || edge.log(), is_refused);
@@ -143,7 +143,7 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     they_go_on_alone(&mut cluster, [near, far]);
 }
 
-/// Nobody takes its last report for one of now.
+/// Checks that `status` soon warns about a frozen observer instead of treating its last report as current.
 fn a_frozen_one_is_named_soon(cluster: &Cluster, observer: &mut Node) {
     observer.process().signal("STOP");
     cluster.operator.until("status to name the frozen observer", "status", |status| {
@@ -152,7 +152,8 @@ fn a_frozen_one_is_named_soon(cluster: &Cluster, observer: &mut Node) {
     observer.process().signal("CONT");
 }
 
-/// Nobody is left: they go on, say that it is stale, and start again with what they have stored.
+/// Checks that, with all members down, observers keep answering, mark their answers as stale, and restart from their
+/// stored state.
 fn they_go_on_alone(cluster: &mut Cluster, mut observers: [Node; 2]) {
     let query = Query::new("near.shop.example.", "A").subnet("10.3.7.0/24");
     let before = query.ask(cluster.nodes[1].dns());
@@ -165,7 +166,7 @@ fn they_go_on_alone(cluster: &mut Cluster, mut observers: [Node; 2]) {
         observer.start();
     }
     for observer in &observers {
-        // By the stored state, and marked.
+        // The answer comes from the stored state and has the extended error "stale answer".
         let answer = query.until(observer.dns(), |answer| answer.extended_error == Some(3));
         assert_eq!(
             (answer.answers, answer.subnet),

@@ -1,4 +1,4 @@
-//! A cluster that is upgraded node by node, under a query load, and what cannot be put back then.
+//! Tests node-by-node upgrades under query load, and that a finished upgrade prevents downgrades.
 
 use crate::failures::crashes::{Load, wait_for_sync};
 use crate::traffic;
@@ -13,7 +13,7 @@ use serde_json::Value;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Records of the zone that makes a snapshot due at once, and the bytes of each: 9 MB.
+/// Record count and bytes per record of a 9 MB zone, which is large enough to trigger a snapshot immediately.
 const LARGE: (usize, usize) = (450, 20_000);
 
 /// A cluster whose nodes run two versions.
@@ -23,12 +23,12 @@ struct Mixed {
     new: Programs,
     /// The last weight that was acknowledged.
     weight: u16,
-    /// That of the old version.
+    /// The format generation of the old version.
     generation: Value,
 }
 
 impl Mixed {
-    /// Sets the next weight until that is acknowledged.
+    /// Sets the next weight, and retries until the change is acknowledged.
     fn write(&mut self) {
         self.weight += 1;
         let line = format!("set-weight iad {}", self.weight);
@@ -38,8 +38,8 @@ impl Mixed {
         });
     }
 
-    /// Applies so much that it leaves the log at once, and has a node lead that has purged it: who is
-    /// away gets it by that node's snapshot.
+    /// Applies a change so large that it is purged from the log immediately, then makes `next_leader`, which has purged
+    /// it, the leader. A stopped node must then catch up from that leader's snapshot.
     fn write_much(&mut self, next_leader: usize) {
         let (records, bytes) = LARGE;
         let mut zone =
@@ -55,7 +55,7 @@ impl Mixed {
         std::fs::write(&file, zone + &traffic::file(&[])).unwrap();
         let before = self.newest_snapshot(next_leader);
         assert_ne!(self.cluster.leader(), next_leader, "a leader keeps what it still has to send");
-        // On a machine that is busy the answer may be that the outcome is not known yet.
+        // On a busy machine, the command may report an unknown outcome.
         let file = file.display().to_string();
         let said = self.cluster.operator.attempt("apply --timeout 60s -f", &[&file]);
         wait::until("a snapshot of it", || {
@@ -65,7 +65,7 @@ impl Mixed {
         self.write();
     }
 
-    /// The name of a node's newest snapshot, which sorts by its log index.
+    /// Returns the file name of a node's newest snapshot. Snapshot names sort by log index.
     fn newest_snapshot(&self, index: usize) -> Option<String> {
         let folder = self.cluster.nodes[index].folder.join("data/snapshots");
         let names = std::fs::read_dir(folder).unwrap().flatten();
@@ -73,7 +73,7 @@ impl Mixed {
         names.filter(|name| name.ends_with(".snp")).max()
     }
 
-    /// Has a node run another version while the others answer, and changes go on.
+    /// Restarts a node with another version, while the other nodes answer queries and accept changes.
     fn replace(&mut self, index: usize, with: &Programs, much: Option<usize>) {
         let others = (0..3).filter(|other| *other != index);
         let load = Load::start(&others.map(|i| self.cluster.nodes[i].dns()).collect::<Vec<_>>());
@@ -96,7 +96,7 @@ impl Mixed {
         self.nothing_is_lost();
     }
 
-    /// The cluster has the last weight that was acknowledged.
+    /// Asserts that the cluster has the last acknowledged weight.
     fn nothing_is_lost(&self) {
         let status = self.cluster.operator.json("status --consistency linearizable");
         let regions = status["regions"].as_array().unwrap();
@@ -104,12 +104,13 @@ impl Mixed {
         assert_eq!(iad["weight"], self.weight, "{status}");
     }
 
-    /// What a node of the new version says of the cluster.
+    /// Returns the cluster status from the node at `index`, which runs the new version.
     fn status(&self, index: usize) -> Value {
         only(&self.cluster, index).json("status")
     }
 
-    /// The generation is that of the old version, and `status` names these nodes as those for which it is.
+    /// Asserts that the cluster still writes the old generation, and that `status` lists the nodes in `behind` as the
+    /// cause.
     fn is_unfinished(&self, asked: usize, behind: &[usize]) {
         if !self.raises_generation() {
             return;
@@ -129,19 +130,19 @@ impl Mixed {
         self.generation != Generation::NEWEST.number()
     }
 
-    /// Whether there is a change by which an operator meets the old format.
+    /// Returns whether the old version's format is too old for the change that `write_something_new` makes.
     fn knows_less(&self) -> bool {
         self.generation == 2
     }
 
-    /// What comes of a change that only the new version reads, asked of a node of that version.
+    /// Sends a change that needs a newer format to a node of the new version, and returns the output.
     fn write_something_new(&self, index: usize) -> String {
         let said = only(&self.cluster, index)
             .attempt("rule add wipes max-removal --json", &["--reason", "CHG-1"]);
         format!("{}{}", said.out, said.err)
     }
 
-    /// Has a node lead, by draining the two others for a moment.
+    /// Makes a node the leader by briefly draining the other two.
     fn make_lead(&self, index: usize) {
         let name = |i: usize| self.cluster.nodes[i].name.as_str();
         let leader = self.cluster.leader();
@@ -200,7 +201,8 @@ fn the_previous_gslbctl_saves_backups_until_they_need_the_new_format() {
     new.run("snapshot inspect", &[&file]);
 }
 
-/// What is new is written at the end.
+/// Upgrades a cluster from the release at `commit`, and checks that new formats are written only once all nodes are
+/// upgraded.
 fn upgrade_from(commit: &str) {
     let old = match old::release(commit) {
         Ok(programs) => programs,
@@ -217,7 +219,7 @@ fn upgrade_from(commit: &str) {
     let generation = cluster.operator.json("status")["generation"].clone();
     let mut mixed = Mixed { cluster, old, new: new.clone(), weight: 100, generation };
 
-    // A new node comes up from an old leader's snapshot, and may go back.
+    // A node of the new version catches up from an old leader's snapshot, and can still be downgraded.
     mixed.make_lead(leader);
     mixed.replace(first, &new, Some(second));
     assert!(mixed.logged(first, "installed a snapshot"));
@@ -225,12 +227,12 @@ fn upgrade_from(commit: &str) {
     let old = mixed.old.clone();
     mixed.replace(first, &old, None);
     mixed.replace(first, &new, None);
-    // An old node comes up from a new leader's.
+    // A node of the old version catches up from a new leader's snapshot.
     mixed.make_lead(leader);
     mixed.replace(second, &old, Some(first));
     assert!(mixed.logged(first, "sent a snapshot"));
     wait::until("a new leader to say why it refuses what is new", || {
-        // After what was written before another one may have come to lead.
+        // Another node may have become leader during the previous writes.
         mixed.make_lead(first);
         if !mixed.knows_less() {
             return Ok(());
@@ -249,7 +251,7 @@ fn upgrade_from(commit: &str) {
         let is_named = told.contains("observer edge runs an older version");
         if is_named == mixed.raises_generation() { Ok(()) } else { Err(told) }
     });
-    // Nobody says that it reads more before it has heard of the observers behind it.
+    // A member reports support for a newer generation only once it has reports from the observers that follow it.
     if mixed.knows_less() {
         let refused = mixed.write_something_new(first);
         assert!(refused.contains("upgrade_unfinished"), "{refused}");

@@ -1,4 +1,4 @@
-//! Every way into the cluster against a budget that no growth fits into.
+//! Tests every kind of large change against a budget that is too small for any growth.
 
 use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use crate::traffic::{self, gives};
@@ -85,7 +85,7 @@ fn the_smallest_member_limits_applies_and_previews_but_no_rollback_or_drain() {
 #[test]
 fn signing_a_zone_is_tried_and_a_rollover_that_costs_no_more_passes() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // A rollover can start only once caches have forgotten the unsigned zone.
+    // A rollover can start only once the unsigned zone has expired from caches.
     let short_lived = zone(1, &records(300)).replace(" 60", " 1");
     cluster
         .apply(&format!("[[zones]]\nname = \"shop.example\"\nrecords = '''\n{short_lived}'''\n"));
@@ -210,7 +210,8 @@ fn a_refused_scheduled_rollover_shows_in_status_and_an_admin_can_force_it() {
     cluster.operator.run("dnssec enable shop.example --wait --reason CHG-2", &[]);
     cluster.operator.retry("dnssec ds shop.example", &[]);
     cluster.operator.run("dnssec roll shop.example --every 30d --reason CHG-3", &[]);
-    // A rollover costs no more than the active state. Only a CPU budget that is too small to compare the two refuses it.
+    // A rollover costs no more than the active state, so it is refused only if the CPU budget is too small to compare
+    // the two.
     let clock = cluster.write("clock", "+31d");
     cluster.nodes[0].clock = Some(clock.into());
     cluster.nodes[0]

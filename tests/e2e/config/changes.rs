@@ -1,4 +1,4 @@
-//! What an operator changes is followed by all nodes.
+//! Tests that all nodes serve the changes that an operator makes.
 
 use crate::traffic::{self, REGIONS, gives, www};
 use gslb_test_traffic::TrafficFile;
@@ -11,12 +11,13 @@ use gslb_tests::wait;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// Every node answers so: the change said `--wait`, so only one that was silent then may take a moment.
+/// Waits until every node answers with `region`. The change used `--wait`, so only a node that was unreachable at the
+/// time may lag.
 fn assert_all(cluster: &Cluster, query: &Query, region: usize) {
     cluster.wait_for_answer(&[0, 1, 2], query, gives(region));
 }
 
-/// The regions that a name is answered with, over many clients.
+/// Returns the distinct addresses with which a node answers `name` across many clients.
 fn seen(node: &Node, name: &str) -> BTreeSet<String> {
     let clients = (0..240).map(|n| format!("10.{}.{n}.0/24", 1 + n % 36));
     let ask = |client: String| Query::new(name, "A").subnet(&client).ask(node.dns()).data();
@@ -37,7 +38,7 @@ fn three_nodes_follow_what_an_operator_changes() {
     metrics_and_readiness_are_told(&cluster);
 }
 
-/// So many names that only the parts of a file are sent which differ.
+/// Number of names at which `gslbctl` sends only the changed parts of a file.
 const LARGE: usize = 5_200;
 
 #[test]
@@ -169,7 +170,7 @@ fn overrides_of_one_pool_leave_the_others(cluster: &Cluster) {
         .out;
     assert!(said.contains("replaces the drain by admin ("), "{said}");
     assert_all(cluster, &www(), 0);
-    // What takes out more goes first: nothing that was forced up before goes on answering there.
+    // The more restrictive override wins: forcing the region down overrules an earlier force-up of its pool.
     operator.run("force fra down --for 30m --reason test --wait --timeout 30s", &[]);
     assert_all(cluster, &www(), 1);
     let said = operator.run("force web-fra-4 up --for 30m --reason test", &[]).out;
@@ -188,7 +189,7 @@ fn overrides_of_one_pool_leave_the_others(cluster: &Cluster) {
     assert!(endpoint.err.contains("is an endpoint"), "{endpoint:?}");
 }
 
-/// Who does not lead forwards.
+/// Checks that every node accepts changes, because followers forward them to the leader.
 fn every_node_takes_commands(cluster: &Cluster) {
     for (weight, node) in [31, 32, 30].into_iter().zip(0..) {
         let operator = only(cluster, node);
@@ -199,7 +200,7 @@ fn every_node_takes_commands(cluster: &Cluster) {
 }
 
 fn the_cluster_says_what_it_does(cluster: &Cluster) {
-    // How many different values the nodes report.
+    // Counts the distinct values of a field in the nodes' reports.
     let differ = |status: &Value, of: fn(&Value) -> &Value| {
         list(&status["nodes"])
             .iter()

@@ -1,4 +1,4 @@
-//! Another team's file, applied by mistake: it does not pass unasked, and all of it can be taken back.
+//! Tests that another team's file, applied by mistake, needs confirmation and can be undone completely.
 
 use crate::traffic;
 use gslb_tests::client::Query;
@@ -21,7 +21,7 @@ ns1 300 A 192.0.2.53
 """
 "#;
 
-/// Runs `gslbctl` at a terminal whose user answers the question so.
+/// Runs `gslbctl` in a pseudo-terminal, and responds to its confirmation prompt with `answer`.
 fn at_terminal(cluster: &Cluster, arguments: &[&str], answer: &str) -> Said {
     let terminal = openpty(None, None).unwrap();
     let (mut screen, theirs) = (File::from(terminal.master), terminal.slave);
@@ -35,7 +35,7 @@ fn at_terminal(cluster: &Cluster, arguments: &[&str], answer: &str) -> Said {
         .spawn()
         .unwrap();
     let (mut told, mut some) = (Vec::new(), [0; 1_024]);
-    // It ends with an error once nobody has the other end.
+    // The read fails once the child has closed its end of the terminal.
     while let Ok(length @ 1..) = screen.read(&mut some) {
         told.extend_from_slice(&some[..length]);
         if told.ends_with(b"Continue? [y/N] ") {
@@ -131,13 +131,13 @@ fn the_history_tells_it(cluster: &Cluster, first: &str, ours: &str) {
         diff.contains("- zones[shop.example.]") && diff.contains("+ zones[mail.example.]"),
         "{diff}"
     );
-    // That of a mistake is as much a removal as the file.
+    // Restoring the mistaken revision removes the same names as the file did, so it is refused too.
     let refused = operator.attempt("apply --from-revision", &[mistake]);
     assert!(refused.code == 1 && refused.err.contains("safety rule max-removal"), "{refused:?}");
     operator.run("apply --override-safety --reason test --from-revision", &[mistake]);
     operator.run("apply --from-revision", &[first]);
     assert_eq!(operator.export(), ours);
-    // Any other change is undone by its revision too.
+    // Other kinds of change can also be undone by revision.
     let weighed = operator.json("set-weight iad 7")["revision"].as_str().unwrap().to_owned();
     assert!(operator.run("history", &[]).out.contains("set-weight iad 7"));
     let plan = operator.run("undo --dry-run", &[&weighed]).out;

@@ -1,4 +1,4 @@
-//! What a change would do is told before it is made, and comes true.
+//! Tests that the preview of a change predicts its actual effect.
 
 use crate::steering::geoip::numbers_with_one_region;
 use crate::traffic::{self, REGIONS};
@@ -7,11 +7,11 @@ use gslb_tests::cluster::{Cluster, Setup};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// How far a forecast may be from what then happens, in points.
+/// Maximum difference between a forecast and the measured share, in percentage points.
 const POINTS: f64 = 5.0;
 
-/// Clients of many places ask for two names, some more often than others; gives the share of each region
-/// in the answers, percent, and how many there were.
+/// Queries two names from clients in many locations, some more often than others. Returns each region's share of the
+/// answers in percent, and the number of queries.
 fn ask(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
     let mut counts: BTreeMap<String, f64> = BTreeMap::new();
     let mut all = 0.0;
@@ -19,7 +19,8 @@ fn ask(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
         for n in 0..12 + 12 * (nth % 3) {
             let name = if n % 3 == 0 { "shares.shop.example." } else { "near.shop.example." };
             let query = Query::new(name, "A").subnet(&format!("10.{number}.{n}.0/24"));
-            // Both names at each node: what one tells is by the second, and some have run for a few only.
+            // Send both names to every node, because each node reports per-second rates and some have run for only a
+            // few seconds.
             let answer = query.ask(cluster.nodes[n / 3 % cluster.nodes.len()].dns());
             let region = REGIONS.iter().find(|r| answer.data() == [r.v4()]).unwrap();
             *counts.entry(region.id.to_owned()).or_default() += 1.0;
@@ -65,7 +66,7 @@ fn a_plan_tells_within_five_points_what_the_change_then_does() {
         "{said}"
     );
     assert_eq!(operator.json("overrides"), Value::Array(Vec::new()), "a plan changes nothing");
-    // Those who are led to Frankfurt are those who would move.
+    // Exactly the clients that are now routed to Frankfurt would move.
     let moved: f64 =
         plan["forecast"]["moved"].as_object().unwrap().values().filter_map(Value::as_f64).sum();
     let share = 100.0 * moved / plan["forecast"]["queries"].as_f64().unwrap();
@@ -86,7 +87,7 @@ fn a_plan_of_a_file_tells_what_would_change_and_who_would_move() {
     let file = traffic::file(&[]);
     let now = cluster.apply(&file)["revision"].clone();
     let (before, asked) = ask(&cluster);
-    // The name by distance then leads to Ashburn first, which can take all of it.
+    // In the new file, the proximity name prefers Ashburn, which has enough capacity for all its traffic.
     let other = file
         .replace("policy = \"nearest\"", "policy = \"first-iad\"")
         .replace("id = \"iad\"\n", "id = \"iad\"\ncapacity = 9000\n")

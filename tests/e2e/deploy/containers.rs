@@ -1,5 +1,5 @@
-//! The files in deploy/containers. No container engine is needed: namespaces give each node what they declare, which is a
-//! read-only root with nothing but the programs, a user without rights, a network, volumes and arguments.
+//! Tests the files in deploy/containers without a container engine. Namespaces give each node the environment that the
+//! files declare: a read-only root with only the binaries, an unprivileged user, a network, volumes and arguments.
 
 use crate::deploy::pipelines::assert_valid;
 use crate::traffic::{self, gives, www};
@@ -27,14 +27,14 @@ fn texts(value: &Value) -> Vec<String> {
     list(value).iter().map(|text| text.as_str().unwrap().to_owned()).collect()
 }
 
-/// The arguments of an instruction of the Dockerfile, in its JSON form.
+/// Returns the arguments of a Dockerfile instruction that is written in JSON (exec) form.
 fn instruction(word: &str) -> Vec<String> {
     let text = fs::read_to_string(sample("Dockerfile")).unwrap();
     let line = text.lines().find(|line| line.starts_with(word)).unwrap();
     serde_json::from_str(&line[line.find('[').unwrap()..]).unwrap()
 }
 
-/// What follows `gslbctl` in the line of the manual that has this text.
+/// Returns the `gslbctl` arguments from the line of docs/containers.md that contains `text`.
 fn of_the_manual(text: &str) -> String {
     let page = fs::read_to_string(tree::root().join("docs/containers.md")).unwrap();
     let line = page.lines().find(|line| line.contains(text)).unwrap();
@@ -63,7 +63,7 @@ fn the_files_follow_the_published_schemas() {
     assert!(read(sample("Dockerfile.dockerignore")).contains("deploy/containers/lab\n"));
 }
 
-/// The image, and hosts to run it on.
+/// A stand-in for a container engine: an image directory, and hosts to run it on.
 struct Engine {
     hosts: Hosts,
     folder: tempfile::TempDir,
@@ -73,9 +73,9 @@ struct Engine {
 struct Container {
     host: usize,
     user: u64,
-    /// Each as `name=value`.
+    /// The sysctls to set, each as `name=value`.
     sysctls: Vec<String>,
-    /// Each as `folder:place`.
+    /// The volumes to mount, each as `source:target`.
     volumes: Vec<String>,
     directory: String,
 }
@@ -84,7 +84,7 @@ impl Engine {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (root, program) = (folder.path().join("root"), programs::gslb_node());
-        // Unlike that of the image, the program of the tests needs the C library.
+        // Unlike the binary in the real image, the test binary needs the C library.
         sh(&format!(
             "umask 022; mkdir {root:?}; cd {root:?}; mkdir -p usr/bin etc proc project var/lib/gslb secrets/gslb-0 \
              secrets/gslb-1 secrets/gslb-2; touch usr/bin/gslb-node etc/hosts; ln -s gslb-node usr/bin/gslbctl; \
@@ -130,7 +130,7 @@ impl Engine {
         Process::start(&name, &mut self.command(container, &args), Path::new(&self.path(&name)))
     }
 
-    /// Waits until the nodes have formed a cluster and give the answer of a traffic file.
+    /// Waits until the nodes have formed a cluster, then applies a traffic file and checks their answers.
     fn assert_cluster(&self, operator: &Operator) {
         operator.until("three voters", "node list", |listed| {
             list(&listed["nodes"]).iter().filter(|node| node["member"] == "voter").count() == 3
@@ -145,7 +145,7 @@ impl Engine {
     }
 }
 
-/// The machine of a test may be slow.
+/// Configures a node with the `patient` Raft timers, because the test machine may be slow.
 fn be_patient(folder: &str) {
     sh(&format!("echo 'timers = \"patient\"' >> {folder}/node.toml"));
 }
@@ -181,7 +181,7 @@ fn the_services_of_the_compose_file_form_a_cluster() {
     });
     let context = services["gslbctl"]["environment"]["GSLBCTL_CONTEXT"].as_str().unwrap();
     let operator = Operator::new(Path::new(&context.replace("/project", &here)));
-    // `up --wait` returns before there is a traffic file.
+    // The health check must pass without a traffic file, because `up --wait` runs before one is applied.
     wait::until_fits("a healthy container", health, |said| said.code == 0);
     engine.assert_cluster(&operator);
     operator.retry("node drain n1", &[]);
@@ -196,7 +196,8 @@ fn the_services_of_the_compose_file_form_a_cluster() {
     assert!(nodes[2].stop().success());
 }
 
-/// Lays a node's folder out as the kubelet does a Secret: files of root that the group can read, behind links.
+/// Mounts a node's files the way the kubelet mounts a Secret: owned by root, readable by the group, and behind
+/// symlinks.
 fn mount_secret(folder: &str, at: &str) {
     sh(&format!(
         "install -d -m 755 {at} {at}/..data; find {folder} -maxdepth 1 -type f -exec install -m 440 -g 65532 -t {at}/..data {{}} +"
@@ -207,7 +208,8 @@ fn mount_secret(folder: &str, at: &str) {
     }
 }
 
-/// A container of a pod, and its arguments. Volumes are folders of their names; all but Secrets are the pod's own.
+/// Returns a container of a pod, and its arguments. Each Secret maps to a directory named after it, and other volumes
+/// map to a directory private to the pod.
 fn of_pod(
     engine: &Engine,
     host: usize,
@@ -236,7 +238,8 @@ fn of_pod(
     (Container { host, user, sysctls, volumes, ..Container::default() }, args)
 }
 
-/// Asks as the kubelet does: at the pod's address, without a certificate, and without checking that of the node.
+/// Runs the HTTP probes as the kubelet does: at the pod's address, without a client certificate, and without verifying
+/// the node's certificate.
 fn assert_probes_pass(engine: &Engine, host: usize, container: &Value) {
     for probe in
         ["startupProbe", "livenessProbe", "readinessProbe"].map(|of| &container[of]["httpGet"])
@@ -287,7 +290,7 @@ fn the_pods_of_the_manifests_form_a_cluster_with_an_observer() {
     let mut nodes = [0, 1, 2].map(start);
     let operator = Operator::new(&Path::new(&prod).join("ctl.toml"));
     engine.assert_cluster(&operator);
-    // A new pod finds its data, and the volume of another node is left alone.
+    // A recreated pod finds its data, and the init container refuses a volume that belongs to another node.
     assert!(nodes[1].stop().success());
     assert!(copy(1, 2).err.contains("belongs to another node (gslb-1"));
     nodes[1] = start(1);
@@ -305,6 +308,6 @@ fn the_pods_of_the_manifests_form_a_cluster_with_an_observer() {
     engine.assert_answers(3);
     let ready = engine.run(&container, &instruction("HEALTHCHECK"));
     assert_eq!(ready.code, 0, "{ready:?}");
-    // That takes cluster.key, which a node refuses if its group can read it.
+    // Signing needs cluster.key, which a node rejects if the file is readable by its group.
     operator.retry("dnssec enable shop.example --reason test", &[]);
 }

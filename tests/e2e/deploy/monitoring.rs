@@ -1,4 +1,5 @@
-//! A real Prometheus over a node: every alert fires for its fault and no other, and every panel has something to show.
+//! Tests the monitoring files with a real Prometheus: each alert fires only for its own failure, and each dashboard
+//! panel has data.
 
 use crate::traffic;
 use gslb_slowdown::scaled_count;
@@ -10,7 +11,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 
-/// What a cluster tells that is well, as series over an hour of minutes.
+/// The metric series of a healthy cluster, with one sample per minute for an hour.
 const WELL: [(&str, &str); 35] = [
     (r#"up{job="gslb",instance="n1"}"#, "1x60"),
     (r#"up{job="gslb",instance="n2"}"#, "1x60"),
@@ -49,8 +50,8 @@ const WELL: [(&str, &str); 35] = [
     (r#"gslb_anycast_session_up{instance="n1",router="10.0.0.254"}"#, "1x60"),
 ];
 
-/// Each alert, and the series that differs when it must fire; one that is not among those above is new. What it is about
-/// is well elsewhere: in another pool, region or node, and in a whole other cluster.
+/// Each alert, with the series and values that must make it fire. The series replaces its entry in `HEALTHY`, or is
+/// added. The same metric stays healthy in another pool, region or node, and in a second cluster.
 const FAULTS: [(&str, &str, &str); 24] = [
     ("GslbEveryRegionDown", r#"gslb_all_down_names{pool="web",all_down="nodata"}"#, "3x60"),
     ("GslbClientsGetFailing", r#"gslb_clients_ratio{instance="n1",get="failing"}"#, "0.3x60"),
@@ -90,7 +91,8 @@ const FAULTS: [(&str, &str, &str); 24] = [
     ),
 ];
 
-/// The same of nodes that have just started: their series begin anew, some with the fault and some not at all (`_`).
+/// Like `FAILURES`, but for nodes that have just started. Their series restart, some with the failure already present
+/// and some with missing samples (`_`).
 const STARTED: [(&str, &str, &str); 4] = [
     ("GslbNoQuorum", r#"gslb_raft_leader_known{instance="n1"}"#, "_x10 0x50"),
     ("GslbQueryFailed", r#"gslb_dns_panics_total{instance="n1"}"#, "_x25 1x35"),
@@ -98,14 +100,14 @@ const STARTED: [(&str, &str, &str); 4] = [
     ("GslbAnswersCut", r#"gslb_dns_rate_limited_total{instance="n1"}"#, "9999x10 0+600x50"),
 ];
 
-/// When the alerts are looked at, minutes; those that wait for an hour have it then.
+/// The times at which alerts are evaluated, in minutes. The later time is for alerts that wait an hour before firing.
 const LOOK: [u64; 2] = [30, 70];
 
 fn rules() -> String {
     fs::read_to_string(tree::root().join("deploy/monitoring/alerts.yml")).unwrap()
 }
 
-/// The values behind a key of the rules.
+/// Returns the values of all lines in the rules that start with `key`.
 fn lines<'r>(rules: &'r str, key: &str) -> Vec<&'r str> {
     rules.lines().filter_map(|line| line.trim().strip_prefix(key)).map(str::trim).collect()
 }
@@ -132,7 +134,7 @@ fn every_alert_fires_for_its_fault_and_no_other() {
         };
         let input = all.iter().map(|of| of_cluster("one", of));
         let input: Vec<Value> = input.chain(WELL.iter().map(|of| of_cluster("two", of))).collect();
-        // An alert fires if any line of it does: only their number counts here, so a query tells it.
+        // An alert fires if any of its series does, so a query that counts firing series by alert name is enough.
         let expr = r#"count by (alertname) (ALERTS{alertstate="firing"})"#;
         let samples: Vec<Value> = fault
             .map(|_| json!({"labels": format!("{{alertname={fires:?}}}"), "value": 1}))
@@ -155,7 +157,7 @@ fn every_alert_fires_for_its_fault_and_no_other() {
     assert!(out.status.success(), "{}", told.concat());
 }
 
-/// Panels that may show nothing: no capacity is declared in this test.
+/// Panels that may be empty, because this test declares no capacity.
 const EMPTY: [&str; 1] = ["Used capacity"];
 
 #[test]
@@ -167,7 +169,7 @@ fn prometheus_reads_a_node_and_every_panel_shows_something() {
     let sample = fs::read_to_string(tree::root().join("deploy/monitoring/prometheus.yml")).unwrap();
     let token = folder.path().join("gslb").display().to_string();
     cluster.operator.run("token add prometheus --role viewer --out", &[&token]);
-    // As the samples are, but quick.
+    // Use the sample configuration, with shorter intervals and no alert delays.
     let targets = r#""10.0.0.1:8053", "10.0.0.2:8053", "10.0.0.3:8053""#;
     assert!(sample.contains(targets), "{sample}");
     let config = sample.replace(targets, &format!("{:?}", node.api())).replace("15s", "1s");
@@ -198,7 +200,7 @@ fn prometheus_reads_a_node_and_every_panel_shows_something() {
         let result = reply["data"]["result"].as_array();
         result.cloned().ok_or_else(|| reply["error"].to_string())
     };
-    // The disk of the machine that tests may be slow indeed.
+    // Ignore the slow-disk alert, because the test machine's disk may really be slow.
     let firing = || -> BTreeSet<String> {
         let query = r#"ALERTS{alertstate="firing",alertname!="GslbDiskSlow"}"#;
         let alerts = ask(query).unwrap_or_default();
@@ -218,7 +220,7 @@ fn prometheus_reads_a_node_and_every_panel_shows_something() {
     assert_eq!(panels.len(), 18);
     for (title, query) in panels.iter().filter(|(title, _)| !EMPTY.contains(&title.as_str())) {
         wait::until(title, || {
-            // A rate needs queries.
+            // Send a query, because the rate panels need traffic.
             let _ = Query::new("www.shop.example.", "A").ask(node.dns());
             ask(query).and_then(|shown| if shown.is_empty() { Err(query.clone()) } else { Ok(()) })
         });

@@ -1,4 +1,4 @@
-//! The tarball and the Debian package, on a copy of the machine with a systemd of its own.
+//! Tests the tarball and the Debian package on a copy of the machine that runs its own systemd.
 
 use crate::failures::crashes::Load;
 use crate::traffic;
@@ -12,10 +12,10 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Where the packages lie on the copy, and what an operator has beside them.
+/// The directory on the machine copy that holds the packages and the operator's files.
 const HOME: &str = "/srv/desk";
 
-/// Packs a program by `cargo dist`, without the time that small files take.
+/// Packages a binary with `cargo dist`, with minimal compression to save time.
 fn pack(program: &Path, out: &Path) {
     let mut dist = Command::new(programs::gslb_node().with_file_name("dist"));
     dist.arg("--program").arg(program).arg("--out").arg(out).args(["--revision", "2"]);
@@ -25,7 +25,8 @@ fn pack(program: &Path, out: &Path) {
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
 }
 
-/// The same package with the next revision: packing it again takes as long as the rest of the test.
+/// Returns a copy of the package with the next Debian revision. Packaging again would take as long as the rest of the
+/// test.
 fn raise_revision(machine: &Machine, package: &str) -> String {
     let (folder, newer) = (format!("{HOME}/newer"), format!("{HOME}/newer.deb"));
     machine.run(&format!(
@@ -35,7 +36,7 @@ fn raise_revision(machine: &Machine, package: &str) -> String {
     newer
 }
 
-/// The packages in a folder whose names end so, in order.
+/// Returns the sorted paths of the packages in `out` that have the given suffix.
 fn packed(out: &Path, end: &str) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(out).unwrap().map(|entry| entry.unwrap().path());
     let mut packages: Vec<PathBuf> =
@@ -44,7 +45,7 @@ fn packed(out: &Path, end: &str) -> Vec<PathBuf> {
     packages
 }
 
-/// Runs lines of a page as they stand there, by their beginnings, in a folder of the operator.
+/// Runs the lines of a manual page that start with the given prefixes, unchanged, in one of the operator's directories.
 fn follow(machine: &Machine, page: &str, folder: &str, begins: &[&str]) {
     let text = std::fs::read_to_string(tree::root().join(page)).unwrap();
     for begin in begins {
@@ -62,12 +63,12 @@ fn the_package_is_installed_upgraded_and_removed() {
         Err(why) => return programs::skip(&programs::test(), &why),
     };
     let (out, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    // Its symbols are as large as the program.
+    // Strip the binary, because its symbols double its size.
     let program = folder.path().join("gslb-node");
     let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&program).status();
     assert!(strip.unwrap().success());
     pack(&program, out.path());
-    // Without it man-db reads all manual pages of the machine anew for each package.
+    // Otherwise man-db would reindex all manual pages of the machine for each package.
     machine.run(&format!("mkdir {HOME} && rm -f /var/lib/man-db/auto-update"));
     let bring = |file: &PathBuf| {
         let inside = format!("{HOME}/{}", file.file_name().unwrap().to_string_lossy());
@@ -104,7 +105,7 @@ fn the_package_is_installed_upgraded_and_removed() {
     a_node_joins_as_the_service(&machine);
 }
 
-/// By the lines of the manual, with the address of a cluster that runs.
+/// Joins a node to a running cluster with the commands from the manual, and runs it as the systemd service.
 fn a_node_joins_as_the_service(machine: &Machine) {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let node = Node::new("fra-2", cluster.folder().join("fra-2"), loopback::fresh(), 53);
@@ -138,7 +139,7 @@ fn what_goes_before_the_package_is_named(machine: &Machine, said: &str) {
     machine.run("systemctl daemon-reload");
     let command = machine.run("systemctl show --property=ExecStart gslb-node");
     assert!(command.contains("path=/usr/bin/gslb-node "), "{command}");
-    // Nothing is started that has no configuration.
+    // The package does not start a node that has no configuration.
     assert_eq!(machine.attempt("systemctl is-enabled gslb-node").out, "disabled\n");
     assert_eq!(machine.attempt("systemctl is-active gslb-node").out, "inactive\n");
     assert_eq!(machine.run("stat -c '%U %a' /etc/gslb /var/lib/gslb"), "gslb 700\ngslb 700\n");
@@ -147,7 +148,7 @@ fn what_goes_before_the_package_is_named(machine: &Machine, said: &str) {
     machine.run("grep 'RIR extended' /usr/share/doc/gslb/copyright");
 }
 
-/// Gives where the node answers.
+/// Configures and starts a node as the manual describes. Returns its DNS address.
 fn a_node_is_configured(machine: &Machine) -> SocketAddr {
     let address = loopback::fresh();
     machine.run(&format!(
@@ -169,7 +170,7 @@ fn a_node_is_configured(machine: &Machine) -> SocketAddr {
     server
 }
 
-/// By the lines of the manual.
+/// Checks that the GeoIP timer, set up with the commands from the manual, rolls out a new database.
 fn the_timer_hands_place_data_over(machine: &Machine) {
     let program = machine.path("/usr/local/bin/geoipupdate");
     crate::steering::geoip_updates::write_geoipupdate(&program, Path::new(HOME));
@@ -177,7 +178,7 @@ fn the_timer_hands_place_data_over(machine: &Machine) {
     std::fs::copy(tree::data("place/lab/lab-city.mmdb"), file).unwrap();
     let ctl = format!("GSLBCTL_CONTEXT={HOME}/prod/ctl.toml gslbctl");
     machine.run(&format!("{ctl} token add geoip --role operator --out /etc/gslb/geoip"));
-    // The lab's file has next to nothing of the Internet.
+    // The test database covers almost none of the Internet, so lift the limit on moved addresses.
     let wider = "[Service]\nEnvironment=MAX_MOVED=100%%\n";
     machine.run("mkdir /run/systemd/system/gslb-geoip.service.d");
     machine.run(&format!("echo '{wider}' > /run/systemd/system/gslb-geoip.service.d/wider.conf"));

@@ -1,4 +1,4 @@
-//! What scripts rely on, and the samples in deploy/pipelines against a node.
+//! Tests the behaviour that scripts rely on, and runs the samples in deploy/pipelines against a node.
 
 use crate::traffic::{self, gives, www};
 use gslb_test_traffic::TrafficFile;
@@ -15,7 +15,7 @@ fn sample(name: &str) -> PathBuf {
     tree::root().join("deploy/pipelines").join(name)
 }
 
-/// Holds files against a schema that check-jsonschema carries.
+/// Validates files against a schema that is built into check-jsonschema.
 pub(crate) fn assert_valid(schema: &str, files: &[PathBuf]) {
     let mut check = Command::new(programs::find("check-jsonschema").unwrap());
     let said = Said::of(&check.args(["--builtin-schema", schema]).args(files).output().unwrap());
@@ -43,7 +43,7 @@ fn scripts_can_run_twice_and_monitors_get_their_exit_codes() {
     check("status --check", 0, "GSLB OK - All well: 3 regions up, 1 node. | nodes_up=1;;;0;1");
     operator.run("drain fra --for 3h --reason x --wait", &[]);
     check("status --check", 1, "GSLB WARNING - ");
-    // Nothing listens there.
+    // Add an endpoint whose probe port is closed.
     let mut dead = TrafficFile::extending(traffic::file(&[]));
     dead.monitor("tcp", "tcp").value("port", 9).interval("400ms").fall(1);
     dead.pool("dead").monitor("tcp");
@@ -63,7 +63,8 @@ fn scripts_can_run_twice_and_monitors_get_their_exit_codes() {
 fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
     let operator = &cluster.operator;
     let at = cluster.nodes[0].address();
-    // What makes it and what removes it; NAME is another one for the name that never existed.
+    // Pairs of commands that create and remove an object. NAME is replaced by an existing name, and later by one that
+    // never existed.
     for (make, remove) in [
         ("token add NAME --role viewer --out OUT", "token remove NAME"),
         ("key add NAME --zone shop.example", "key remove NAME"),
@@ -116,7 +117,7 @@ fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
     }
 }
 
-/// The folder of a new token that has the name of its role.
+/// Creates a token named after its role, and returns its directory.
 fn token(cluster: &Cluster, role: &str) -> PathBuf {
     let out = cluster.folder().join(role);
     cluster
@@ -125,7 +126,7 @@ fn token(cluster: &Cluster, role: &str) -> PathBuf {
     out
 }
 
-/// A checkout on a runner, with the secrets that the runner knows.
+/// A checkout on a CI runner, with the tokens that the runner has as secrets.
 struct Runner {
     checkout: PathBuf,
     viewer: String,
@@ -146,7 +147,7 @@ impl Runner {
         Self { checkout, viewer, operator }
     }
 
-    /// Runs the script of a job with the variables of its file, and `more`.
+    /// Runs a job's script with the variables from its pipeline file, plus those in `more`.
     fn run(&self, file: &str, job: &str, more: &[(&str, &str)]) -> Said {
         let yaml: Value =
             serde_saphyr::from_str(&fs::read_to_string(sample(file)).unwrap()).unwrap();
@@ -250,11 +251,11 @@ fn a_deployment_ends_its_own_drain_only(cluster: &Cluster, runner: &Runner, file
     let said = deploy(&format!("dig +short -p {} @{} www.shop.example", dns.port(), dns.ip()));
     assert!(said.code == 0 && said.out.starts_with("198.51.100.2\n"), "{said:?}");
     assert!(gives(0)(&www().ask(dns)));
-    // The drain is over before the deployment, and somebody has set a weight.
+    // During the deployment, another user clears the drain and sets a weight.
     let said = deploy("gslbctl clear fra && gslbctl set-weight fra 7");
     assert!(said.code == 0 && said.out.contains("still has the weight 7"), "{said:?}");
     operator.run("set-weight fra --clear", &[]);
-    // Somebody drains the region for longer: neither this run nor the next one ends that.
+    // Another user drains the region for longer. Neither this run nor the next one clears that drain.
     assert_eq!(deploy("gslbctl drain fra --for 9h --reason incident").code, 1);
     assert_eq!(deploy("true").code, 1);
     assert_eq!(operator.json("overrides")[0]["reason"], "incident");

@@ -1,4 +1,4 @@
-//! Every file under deploy/ is what it says.
+//! Checks that the sample files under deploy/ are valid, listed and tested.
 
 use gslb_model::document;
 use gslb_tests::{programs, tree};
@@ -10,7 +10,7 @@ fn every_sample_is_in_the_index_and_named_by_a_test() {
     let index = std::fs::read_to_string(tree::root().join("deploy/README.md")).unwrap();
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
     let tests: String = tree::files("tests", ".rs").into_iter().map(read).collect();
-    // Those of the Debian package come as a folder, the zone with its traffic file.
+    // The Debian files are used as a whole directory, and the zone file is used through its traffic file.
     let is_used = |name: &str| {
         let file = name.rsplit('/').next().unwrap();
         name.starts_with("debian/") || name.ends_with(".zone") || tests.contains(file)
@@ -42,7 +42,7 @@ fn the_agent_says_how_much_of_a_server_is_free() {
     assert!(percent.is_some_and(|of| (10..=100).contains(&of.parse().unwrap_or(0))), "{said}");
 }
 
-/// Envoy itself is in no package here: that the nodes find its page where the monitor looks.
+/// Envoy is not packaged here, so this only checks that the sample serves its admin page on the port that monitors use.
 #[test]
 fn envoy_shows_its_page_where_monitors_look() {
     let sample = tree::root().join("deploy/balancers/envoy.yaml");
@@ -52,7 +52,7 @@ fn envoy_shows_its_page_where_monitors_look() {
     ));
 }
 
-/// The zone file of the page on installation, too.
+/// Checks the first traffic file in the manual, and the zone file on the installation page.
 #[test]
 fn what_the_manual_shows_to_begin_with_is_accepted() {
     let page = |name: &str| std::fs::read_to_string(tree::root().join("docs").join(name)).unwrap();
@@ -70,7 +70,7 @@ fn what_the_manual_shows_to_begin_with_is_accepted() {
     }
 }
 
-/// The fields of a TOML text, by section, set or only mentioned in a comment.
+/// Returns the fields that a TOML text sets, as `section.key`.
 fn fields(text: &str) -> Vec<String> {
     let table: toml::Table = text.parse().unwrap();
     let mut fields = Vec::new();
@@ -92,7 +92,7 @@ fn the_file_of_a_node_is_read_and_faults_of_this_machine_only_are_left() {
             Command::new(programs::gslb_node()).arg("check").arg("--config").arg(&sample).output();
         let out = out.unwrap();
         let said = String::from_utf8_lossy(&[out.stdout, out.stderr].concat()).into_owned();
-        // The addresses of the sample are nobody's: the file is read, and only this machine is not that one.
+        // The sample's addresses do not belong to this machine, and that must be the only error.
         assert!(said.contains("does not have this address"), "{said}");
         for word in ["unknown field", "expected", "is not within", "required"] {
             assert!(!said.contains(word), "{said}");
@@ -100,7 +100,7 @@ fn the_file_of_a_node_is_read_and_faults_of_this_machine_only_are_left() {
     }
 }
 
-/// The settings of a unit file: section, key, value.
+/// Parses a systemd unit file into tuples of section, key and value.
 fn settings(text: &str) -> Vec<(String, String, String)> {
     let mut section = String::new();
     let mut found = Vec::new();
@@ -124,7 +124,7 @@ fn the_unit_runs_the_node_as_nobody_special_and_may_bind_port_53() {
     };
     let command = value("Service", "ExecStart").unwrap();
     assert_eq!(command, "/usr/local/bin/gslb-node --config /etc/gslb/node.toml");
-    // A check before it would keep a node down that can start without its place data.
+    // A check before the start would keep down a node that can run without its GeoIP data.
     assert_eq!(value("Service", "ExecStartPre"), None);
     assert_eq!(value("Service", "User"), Some("gslb"));
     assert_eq!(value("Service", "AmbientCapabilities"), Some("CAP_NET_BIND_SERVICE"));
@@ -134,7 +134,7 @@ fn the_unit_runs_the_node_as_nobody_special_and_may_bind_port_53() {
     verify_by_systemd(&path);
 }
 
-/// Lets systemd read the unit too, where it is installed.
+/// Verifies a unit file with `systemd-analyze`, if that tool is installed.
 pub(crate) fn verify_by_systemd(path: &Path) {
     let Some(analyze) = programs::find("systemd-analyze") else { return };
     let out = Command::new(analyze).args(["verify", "--man=no"]).arg(path).output().unwrap();

@@ -1,4 +1,4 @@
-//! DNS cookies that nodes share with servers of other makers behind the same address.
+//! Tests that nodes share DNS cookies with third-party servers behind the same address.
 
 use gslb_slowdown::scaled_count;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -7,7 +7,7 @@ use gslb_tests::{loopback, programs, wait};
 use std::net::SocketAddr;
 use std::process::Command;
 
-/// The cookie that a server gives to somebody who sends this one.
+/// Sends a query with the cookie `sent`, and returns the cookie in the response.
 fn given(server: SocketAddr, sent: &str) -> Result<String, String> {
     let mut dig = Command::new("dig");
     dig.arg(format!("@{}", server.ip())).args(["-p", &server.port().to_string()]);

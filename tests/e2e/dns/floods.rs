@@ -1,4 +1,4 @@
-//! Forged queries: what a node sends to somebody who never asked.
+//! Tests response rate limiting, which bounds the traffic that spoofed queries can direct at a victim.
 
 use crate::traffic;
 use gslb_slowdown::{scaled, scaled_count};
@@ -11,14 +11,16 @@ use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 const QUERIES: usize = 2_000;
-/// Sockets hold so many.
+/// Queries per burst, few enough to fit into the socket buffers.
 const BURST: usize = 20;
 
-/// `shop.example. DNSKEY` with a large buffer and DO: the answer grows most.
+/// A query for `shop.example. DNSKEY` with a large buffer and the DO bit, which has the highest amplification.
 const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\x01\x04shop\x07example\0\0\x30\0\x01\0\0\x29\x04\xd0\0\0\x80\0\0\0";
 
-/// Answers in full, those that say to ask by TCP, and the bytes of all. Of each burst so many are waited for: then a
-/// node that stands still loses none.
+/// Sends `QUERIES` queries in bursts. Returns the number of full responses, the number of truncated responses, and
+/// their total size in bytes.
+///
+/// After each burst it waits for `waited_for` responses, so that a stalled node loses no queries.
 fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
     let socket = UdpSocket::bind((server.ip(), 0)).unwrap();
     let (mut whole, mut short, mut bytes) = (0, 0, 0);
@@ -54,7 +56,7 @@ fn limited(node: &Node, name: &str) -> usize {
     value.unwrap_or_else(|| panic!("{text}")) as usize
 }
 
-/// `shop.example. SOA` with a cookie; gives the cookie of the answer.
+/// Queries `shop.example. SOA` with a cookie, and returns the cookie in the response.
 fn exchange(socket: &UdpSocket, server: SocketAddr, cookie: &[u8]) -> Option<Vec<u8>> {
     let mut query = b"\0\x07\0\0\0\x01\0\0\0\0\0\x01\x04shop\x07example\0\0\x06\0\x01".to_vec();
     query.extend(*b"\0\0\x29\x04\xd0\0\0\0\0\0");
@@ -63,7 +65,7 @@ fn exchange(socket: &UdpSocket, server: SocketAddr, cookie: &[u8]) -> Option<Vec
     socket.send_to(&query, server).unwrap();
     let mut buffer = [0; 2_048];
     let length = socket.recv(&mut buffer).ok()?;
-    // The OPT record is the last, and has nothing else.
+    // The OPT record comes last and contains only the cookie.
     let (rest, cookie) = buffer[..length].split_last_chunk::<24>()?;
     rest.ends_with(&[0, 28, 0, 10, 0, 24]).then(|| cookie.to_vec())
 }
@@ -82,7 +84,7 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
     };
     let given = get(&cluster.nodes[0], b"12345678");
     assert!(given.starts_with(b"12345678"));
-    // One that is still good comes back as it is: each node knows it.
+    // Every node accepts the cookie, and echoes it unchanged while it is valid.
     for node in [&cluster.nodes[1], &edge] {
         wait::until_true("the node to know the cookie", || get(node, &given) == given);
     }
@@ -92,7 +94,7 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
     assert_eq!(limited(&cluster.nodes[1], "rate_limited"), 0);
     let text = cluster.nodes[1].get("/metrics").1;
     assert!(text.contains("gslb_dns_cookies_total{result=\"known\"} 20"), "{text}");
-    // What BIND's client says of it.
+    // Check that BIND's `dig` accepts the cookie too.
     let Some(dig) = programs::find("dig") else {
         return programs::skip("what dig says of a cookie", "not installed: dig");
     };
@@ -123,7 +125,7 @@ fn a_flood_of_one_network_gets_few_answers_once_there_is_a_limit() {
     println!("with 20 answers a second: {:.1}, {whole} whole, {short} cut short", factor(bytes));
     assert!(whole < QUERIES / 4 && short > QUERIES / 4 && short < QUERIES * 3 / 5);
     assert_eq!(limited(node, "rate_limited"), QUERIES - whole);
-    // Whoever loses answers is named, so that nobody looks elsewhere for why they are slow.
+    // `status` lists rate-limited networks, so that operators can find out why those clients are slow.
     let address = node.dns().ip().to_string();
     let network = format!("{}.0", address.rsplit_once('.').unwrap().0);
     cluster.operator.until("status to name the network", "status", |status| {

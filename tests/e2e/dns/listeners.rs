@@ -1,4 +1,4 @@
-//! What stands between clients and a node: dnsdist, and the limits of the machine.
+//! Tests the DNS listeners behind dnsdist, and when the process runs out of file descriptors.
 
 use crate::traffic;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 use std::time::Instant;
 
-/// Where the lab has Frankfurt, Ashburn and Singapore.
+/// Addresses that the test GeoIP database locates in Frankfurt, Ashburn and Singapore.
 const CLIENTS: [&str; 3] = ["127.1.0.1", "127.11.0.1", "127.27.0.1"];
 
 #[test]
@@ -24,7 +24,7 @@ fn clients_of_dnsdist_are_steered_by_their_own_addresses() {
         std::fs::read_to_string(tree::root().join("deploy/examples/dnsdist.conf")).unwrap();
     let config = sample.replace("192.0.2.10:53", &proxy.to_string());
     let config = config.replace("192.0.2.10", &proxy.ip().to_string());
-    // Without the last line it asks its makers for news.
+    // The appended line stops dnsdist from polling its vendor for security updates.
     let config =
         config.replace("192.0.2.53:53", &node.to_string()) + "setSecurityPollSuffix(\"\")\n";
     let mut command = Command::new(programs::find("dnsdist").unwrap());
@@ -36,7 +36,7 @@ fn clients_of_dnsdist_are_steered_by_their_own_addresses() {
     ]);
     let _dnsdist = Process::start("dnsdist", &mut command, &cluster.folder().join("dnsdist.log"));
 
-    // Its health check has to pass first.
+    // Wait until dnsdist's health check of the node passes.
     traffic::www().until(proxy, traffic::gives(0));
     let dig = |words: &str| {
         let mut dig = Command::new("dig");
@@ -77,6 +77,6 @@ fn a_node_without_file_descriptors_does_not_spin_and_accepts_again_once_it_has_s
     let failed =
         metrics.lines().find_map(|of| of.strip_prefix("gslb_dns_tcp_accepts_failed_total{} "));
     let failed: u128 = failed.unwrap().parse().unwrap();
-    // It rests 50 ms after each.
+    // The listener sleeps for 50 ms after each failed accept.
     assert!((1..=start.elapsed().as_millis() / 50 + 1).contains(&failed), "{failed}");
 }

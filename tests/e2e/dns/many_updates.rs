@@ -1,4 +1,5 @@
-//! DNS updates one after the other in a signed zone: each compiles a few names, and now and then all are compiled.
+//! Tests a series of DNS updates to a signed zone. Each update compiles a few names, and occasionally all names are
+//! recompiled.
 
 use crate::traffic;
 use crate::updates::update;
@@ -63,7 +64,7 @@ fn a_member_and_its_observer_give_valid_answers_before_and_after_all_names_are_c
     let denied = Query::new("alias.shop.example.", "AAAA").ask(cluster.nodes[0].dns());
     assert!(denied.authorities[0].contains(" 22 7200 "), "the serial of now: {denied:?}");
 
-    // More than the 1,024 names of an overlay, in steps that are small enough for it.
+    // Add more than the 1,024 names that an overlay holds, in batches that each fit into it.
     for round in 0..6 {
         send(&(0..200).map(|number| add(&format!("r{round}-{number}"))).collect::<String>());
         serves(&cluster.nodes[0], &format!("r{round}-0"));

@@ -1,4 +1,4 @@
-//! The query log, `gslbctl queries`, and dnstap with the readers of others.
+//! Tests the query log, `gslbctl queries`, and dnstap with third-party readers.
 
 use crate::traffic;
 use gslb_slowdown::scaled;
@@ -76,14 +76,15 @@ fn counted(node: &Node, metric: &str) -> u64 {
     text.lines().find_map(|line| line.strip_prefix(&start)).unwrap().parse().unwrap()
 }
 
-/// What BIND's reader makes of a file.
+/// Returns the output of BIND's `dnstap-read` for a file.
 fn read_by_bind(file: &Path, options: &[&str]) -> String {
     let said = Said::of(&Command::new("dnstap-read").args(options).arg(file).output().unwrap());
     assert_eq!((said.code, &*said.err), (0, ""), "{said:?}");
     said.out
 }
 
-/// 1.3 kB each, until the reader's socket and the node's ring are full. Each must be answered.
+/// Sends 1.3 kB queries until the reader's socket and the node's ring buffer are full. Every query must still be
+/// answered.
 fn ask_until_some_are_dropped(node: &Node) {
     let question = b"\0\x07\0\0\0\x01\0\0\0\0\0\x01\x04shop\x07example\0\0\x06\0\x01";
     let opt = b"\0\0\x29\x04\xd0\0\0\0\0\x05\x04\xfd\xe9\x05\0";

@@ -1,10 +1,10 @@
-//! Unbound follows a delegation from a parent zone to the nodes, and its clients see a failover.
+//! Tests that Unbound follows a delegation from a parent zone to the nodes, and that its clients see a failover.
 //!
 //! ```text
 //! client -> Unbound -> NSD (root and example.) -> referral -> three nodes, each at port 53 of an address
 //! ```
 //!
-//! The zone does not lie under `test.`, which resolvers answer themselves.
+//! The zone is not under `test.`, because resolvers answer that domain locally.
 
 use crate::traffic::{self, gives};
 use gslb_test_traffic::TrafficFile;
@@ -22,7 +22,7 @@ fn write(folder: &Path, name: &str, text: &str) {
     std::fs::write(folder.join(name), text).unwrap();
 }
 
-/// NSD with the root zone and `example.`, which delegates `shop.example.` to these name servers.
+/// Starts NSD with the root zone and `example.`, which delegates `shop.example.` to `nodes`.
 fn start_parent(folder: &Path, address: IpAddr, nodes: &[IpAddr]) -> Process {
     let root = format!(
         ". 3600 SOA a.root. host.root. 1 7200 900 86400 60\n. 3600 NS a.root.\na.root. 3600 A {address}\n\
@@ -53,7 +53,7 @@ fn start_parent(folder: &Path, address: IpAddr, nodes: &[IpAddr]) -> Process {
     Process::start("nsd", &mut command, &folder.join("nsd.log"))
 }
 
-/// Unbound, with more of its server's settings and with what stands behind them.
+/// Starts Unbound. `server` is appended to its `server:` section, and `zones` to the end of its configuration.
 pub(crate) fn unbound(folder: &Path, at: SocketAddr, server: &str, zones: &str) -> Process {
     let config = format!(
         "server:\n  interface: {}@{}\n  access-control: 127.0.0.0/8 allow\n  access-control: 10.77.0.0/24 allow\n\
@@ -70,7 +70,7 @@ pub(crate) fn unbound(folder: &Path, at: SocketAddr, server: &str, zones: &str) 
     Process::start("unbound", &mut command, &folder.join("unbound.log"))
 }
 
-/// The traffic file, with the nodes as name servers of the zone, a wildcard, and short TTLs.
+/// Returns the traffic file, with the nodes as the zone's name servers, a wildcard, and short TTLs.
 fn traffic(nodes: &[IpAddr], servers: &[Endpoint; 3]) -> String {
     let mut records = "@ 300 SOA ns1 host 1 7200 900 86400 60\n".to_owned();
     for (node, number) in nodes.iter().zip(1..) {
@@ -97,7 +97,7 @@ fn a_resolver_follows_the_delegation_and_its_clients_see_a_failover() {
     let (parent, resolver) = (loopback::fresh(), loopback::fresh());
     let _nsd = start_parent(folder.path(), parent, &nodes);
     let resolver = SocketAddr::new(resolver, 53);
-    // Its only hint is that parent.
+    // The parent server is the resolver's only root hint.
     write(folder.path(), "root.hints", &format!(". 3600 NS a.root.\na.root. 3600 A {parent}\n"));
     let hints = "  root-hints: \"root.hints\"\n  module-config: \"iterator\"\n";
     let _unbound = unbound(folder.path(), resolver, hints, "");
@@ -111,7 +111,7 @@ fn a_resolver_follows_the_delegation_and_its_clients_see_a_failover() {
     servers[0].answer_with(200);
     www.until(resolver, gives(0));
 
-    // A node dies: the resolver asks the others, and none of its clients notices more than a delay.
+    // When a node dies, the resolver queries the other nodes, and its clients notice only a delay.
     let leader = cluster.leader();
     cluster.nodes[leader].kill();
     for tenant in 0..20 {
@@ -129,7 +129,7 @@ fn the_delegation_is_judged(cluster: &Cluster, parent: IpAddr) {
     assert_eq!(good.code, 0, "{good:?}");
     let json = cluster.operator.attempt(line, &[&parent, "--json"]);
     assert!(json.json().is_object() || json.json().is_array(), "{json:?}");
-    // A zone that the parent does not know of.
+    // Add a zone that the parent does not delegate.
     let lost = "[[zones]]\nname = \"lost.example.\"\nrecords = \"\"\"\n@ 300 SOA ns1 host 1 7200 900 86400 60\n\
         @ 300 NS ns1\nns1 300 A 192.0.2.1\n\"\"\"\n";
     let with_both = lost.to_owned() + &cluster.operator.run("export", &[]).out;

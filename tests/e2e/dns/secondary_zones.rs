@@ -1,4 +1,4 @@
-//! Zones of hidden primaries, with steered names over them.
+//! Tests secondary zones from hidden primaries, with steered names on top of them.
 
 use crate::traffic;
 use gslb_tests::client::Query;
@@ -7,30 +7,30 @@ use gslb_tests::name_server::{KEY, MAKERS, Maker, NameServer, PROGRAMS, dig, key
 use gslb_tests::operator::{find, list};
 use gslb_tests::{programs, wait};
 
-/// So many nodes that have the key of the other servers.
+/// Forms a cluster of `nodes` nodes that has the TSIG key of the third-party servers.
 pub(crate) fn with_key(nodes: usize) -> Cluster {
     let cluster = Cluster::form(&Setup { nodes, ..Setup::default() });
     let file = cluster.write("xfr.key", key_file());
-    // It waits for the nodes to tell each other which formats they read.
+    // Retry until the nodes have exchanged the format generations that they support.
     cluster.operator.retry(&format!("key add {KEY} --import"), &[&file]);
     cluster
 }
 
-/// The table of a zone of this server in a traffic file.
+/// Returns the traffic file section for a secondary zone of `primary`.
 pub(crate) fn declared(zone: &str, primary: &NameServer) -> String {
     let key =
         if primary.maker == Maker::PowerDns { String::new() } else { format!("key = {KEY:?}\n") };
     format!("[[zones]]\nname = {zone:?}\nprimaries = [\"{}\"]\n{key}", primary.address)
 }
 
-/// A zone that is refreshed only on NOTIFY, and tells its serial in a text.
+/// Returns a zone file that is refreshed only on NOTIFY and has its serial in a TXT record.
 pub(crate) fn zone(serial: u32, lines: &str) -> String {
     format!(
         "$TTL 60\n@ SOA ns1 host {serial} 86400 86400 864000 60\n@ NS ns1\nns1 A 127.0.0.53\nserial TXT {serial}\n{lines}\n"
     )
 }
 
-/// Waits until all nodes serve that.
+/// Waits until all nodes serve the given serial of a zone.
 pub(crate) fn wait_for_serial(cluster: &Cluster, zone: &str, serial: u32) {
     let text = Query::new(&format!("serial.{zone}."), "TXT");
     for node in &cluster.nodes {
@@ -79,7 +79,8 @@ fn the_nodes_follow_bind_knot_nsd_and_powerdns_whichever_of_them_leads() {
     let listed = cluster.operator.json("zone list");
     assert!(list(&listed["zones"]).iter().all(|zone| zone["serial"] == 2), "{listed}");
 
-    // Whether or not its NOTIFY finds a leader, the next one takes it.
+    // After the leader dies, the next leader transfers the new serial, even if the NOTIFY arrives while there is no
+    // leader.
     cluster.nodes.remove(leader).kill();
     primaries[1].write_zone(zones[1], &zone(3, lines));
     wait_for_serial(&cluster, zones[1], 3);
@@ -120,7 +121,7 @@ fn a_zone_is_signed_here_expires_without_its_primary_and_comes_back() {
         assert!(String::from_utf8_lossy(&said.stdout).contains("fully validated"), "{said:?}");
     }
 
-    // No NOTIFY comes: the refresh of the SOA record finds it.
+    // The primary sends no NOTIFY, so the periodic SOA refresh must find the new serial.
     primary.write_zone(apex, &hasty(200));
     wait_for_serial(&cluster, apex, 200);
     primary.stop();

@@ -1,4 +1,4 @@
-//! A thread that answers asks the kernel for nothing but datagrams in and datagrams out.
+//! Tests that a DNS worker thread makes no system calls except to receive and send datagrams.
 
 use crate::traffic;
 use gslb_tests::client::Query;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-/// The id of the thread that answers UDP.
+/// Returns the ID of the thread that answers UDP queries.
 fn worker(process: u32) -> String {
     let tasks = std::fs::read_dir(format!("/proc/{process}/task")).unwrap();
     let mut tasks = tasks.map(|task| task.unwrap().path());
@@ -18,11 +18,11 @@ fn worker(process: u32) -> String {
     task.file_name().unwrap().to_str().unwrap().to_owned()
 }
 
-/// How often each system call was made, by the lines of strace.
+/// Counts the system calls in an strace log, by name.
 fn calls(log: &str) -> BTreeMap<String, usize> {
     let mut calls = BTreeMap::new();
     for (name, _) in log.lines().filter_map(|line| line.split_once('(')) {
-        // What a call that was interrupted goes on as.
+        // strace prints the continuation of an interrupted call with this prefix.
         let name = name.trim_start_matches("<... ").trim();
         *calls.entry(name.to_owned()).or_insert(0) += 1;
     }
@@ -33,7 +33,7 @@ fn calls(log: &str) -> BTreeMap<String, usize> {
 fn answering_takes_two_kinds_of_system_calls() {
     let Some(()) = programs::need(&["strace"]) else { return };
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
-    // Not even for logs of queries.
+    // Enable the query logs, which must not add system calls either.
     cluster.nodes[0].edit_config(|text| format!("{text}\n[query_log]\n[dnstap]\n"));
     cluster.start();
     cluster.apply(&traffic::file(&[]));
@@ -54,7 +54,7 @@ fn answering_takes_two_kinds_of_system_calls() {
         let query = if n % 2 == 0 { query.subnet("192.0.2.0/24") } else { query };
         let _ = query.ask(server);
     }
-    // Stands in the way of nobody: the log is complete once strace has ended.
+    // Killing strace does not affect the node, and its log is complete once it has exited.
     strace.kill();
     let calls = calls(&strace.log());
     assert!(calls.get("sendmmsg").is_some_and(|n| *n >= 300), "{calls:?}");

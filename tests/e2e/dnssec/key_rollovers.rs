@@ -1,4 +1,4 @@
-//! Keys of signed zones are replaced while a resolver with its cache on is asked all the time.
+//! Tests key rollovers while a caching resolver is queried continuously.
 
 use crate::dnssec::signed_zone::resolver_that_keeps;
 use crate::dnssec::signing::{family, signed_family};
@@ -15,7 +15,7 @@ use std::fs;
 use std::net::SocketAddr;
 use tempfile::TempDir;
 
-/// A client that asks a resolver all the time.
+/// Starts a client that queries a resolver continuously.
 fn ask(resolver: SocketAddr) -> Load {
     let query = |number: u64| {
         let name = match number % 3 {
@@ -30,7 +30,7 @@ fn ask(resolver: SocketAddr) -> Load {
     })
 }
 
-/// A zone and its parent, which has the DS record, and a resolver that trusts the parent.
+/// A signed zone, its parent with the DS record, and a resolver that trusts the parent.
 struct World {
     cluster: Cluster,
     node: SocketAddr,
@@ -59,19 +59,20 @@ impl World {
         www().recursive().dnssec().until(self.resolver, |answer| answer.rcode == wanted);
     }
 
-    /// The keys of the zone, as `dnssec status` has them.
+    /// Returns the zone's keys as `dnssec status` reports them.
     fn key(&self) -> Value {
         let zones = &self.cluster.operator.json("dnssec status")["zones"];
         find(zones, "zone", "shop.example.")["key"].clone()
     }
 
-    /// Waits until the other key is in this stage, or gone.
+    /// Waits until the second KSK of the rollover is in the wanted stage. `gone` means that the rollover has finished.
     fn stage(&self, wanted: &str) {
         let stage = || self.key()["rollover"]["stage"].as_str().unwrap_or("gone").to_owned();
         wait::until_fits(&format!("the other key to be {wanted}"), stage, |stage| stage == wanted);
     }
 
-    /// Waits until the node answers with so many records and signatures: it does so a moment after the cluster agreed.
+    /// Waits until the node's answer has the wanted numbers of records and signatures. The node serves a change shortly
+    /// after it is committed.
     fn answers(&self, name: &str, rtype: &str, wanted: (usize, usize)) {
         Query::new(name, rtype).dnssec().until(self.node, |answer| {
             let signatures = answer.answers.iter().filter(|of| of.contains("RRSIG")).count();
@@ -84,9 +85,9 @@ impl World {
     }
 }
 
-/// The DS record that is due at the parent.
+/// Returns the DS record that the parent should publish.
 fn ds(cluster: &Cluster) -> String {
-    // Caches keep that of the test for a second.
+    // Shorten the TTL, so that caches keep the record for only a second.
     cluster.operator.retry("dnssec ds shop.example", &[]).out.replace(" 3600 ", " 1 ")
 }
 
@@ -102,23 +103,23 @@ fn no_answer_is_bogus_while_a_key_is_replaced() {
     let early = operator.attempt("dnssec ds shop.example", &[]);
     assert!(early.code != 0 && early.err.contains("is about to replace"), "{early:?}");
     world.stage("previous");
-    // Its DS record is at the parent still, and the zone is not signed by it any more.
+    // The parent still has the DS record of the old key, which no longer signs the zone.
     let early = operator.attempt(&format!("{roll} --parent"), &[&parent]);
     assert!(early.code != 0 && early.err.contains("leave only this one there"), "{early:?}");
     assert_ne!(world.key()["tag"], old);
-    // The operator thinks better of it, and then begins anew.
+    // Abandon the rollover, then start it again.
     operator.run(&format!("{roll} --abandon --parent"), &[&parent]);
     assert_eq!(world.key()["tag"], old);
     world.stage("gone");
     operator.run(roll, &[]);
     world.stage("previous");
-    // The cluster sees the new record at the parent.
+    // The cluster detects the new DS record at the parent.
     world.parent_gets_new_ds();
     world.stage("gone");
     assert_ne!(world.key()["tag"], old);
     world.answers("shop.example.", "DNSKEY", (1, 1));
     load.all_answered(1_000);
-    // With the old DS record it would be: the resolver does look.
+    // With the old DS record the zone is bogus, which proves that the resolver validates.
     world.cluster.apply(&family(&world.first_ds));
     world.resolver_says("SERVFAIL");
 }
@@ -148,7 +149,7 @@ fn no_answer_is_bogus_while_the_records_get_keys_of_their_own_and_another_algori
     );
     operator.run("dnssec zone-key shop.example --off --reason done", &[]);
     zone_key(&Value::is_null);
-    // The new key signs before it is published, and the old one after.
+    // The new key signs before it is published, and the old key keeps signing after it is withdrawn.
     operator.run(change, &[]);
     world.answers("www.shop.example.", "A", (1, 2));
     world.answers("shop.example.", "DNSKEY", (1, 2));
@@ -180,7 +181,7 @@ fn no_answer_is_bogus_while_a_zone_is_disabled() {
     assert!(shown.contains("the zone is being disabled"), "{shown}");
     let ds = operator.attempt("dnssec ds shop.example", &[]);
     assert!(ds.code != 0 && ds.err.contains("is being disabled"), "{ds:?}");
-    // The operator thinks better of it, and then begins anew.
+    // Cancel the disabling, then start it again.
     let tag = world.key()["tag"].clone();
     let enabled = operator.json("dnssec enable shop.example --reason test");
     assert!(enabled["notes"].to_string().contains("dnssec roll"), "{enabled}");
@@ -188,7 +189,7 @@ fn no_answer_is_bogus_while_a_zone_is_disabled() {
     assert_eq!(world.key()["tag"], tag);
     operator.run("dnssec disable shop.example --reason test --parent", &[&world.node.to_string()]);
     assert!(operator.run("status", &[]).out.contains("waits for its parent to remove"));
-    // The cluster sees at the parent that the record is gone, and waits for the caches.
+    // The cluster detects that the parent has removed the DS record, and waits for caches to expire.
     world.cluster.apply(&family(""));
     wait::until_fits("the zone to be unsigned", || world.key(), Value::is_null);
     world.answers("www.shop.example.", "A", (1, 0));
@@ -208,7 +209,7 @@ fn a_key_is_replaced_by_plan() {
     cluster.operator.run("dnssec roll shop.example --every 30d --reason policy", &[]);
     let shown = cluster.operator.run("dnssec status", &[]).out;
     assert!(shown.contains("NEXT KEY") && !shown.contains("replace key"), "{shown}");
-    // A month later.
+    // Restart the node with its clock a month ahead.
     let node = &mut cluster.nodes[0];
     assert_eq!(node.stop(), Some(0));
     let clock = node.folder.join("clock");
@@ -244,7 +245,7 @@ fn signed_zones_keep_their_keys_when_the_cluster_key_is_replaced() {
     fs::write(&key, add).unwrap();
     let restart = |cluster: &mut Cluster, node: usize| {
         assert_eq!(cluster.nodes[node].stop(), Some(0));
-        // What was signed before does not help.
+        // Delete the stored signatures, so that the node must decrypt the key to sign again.
         let _ = fs::remove_file(cluster.nodes[node].folder.join("data/signatures"));
         cluster.nodes[node].start();
         signed(cluster, node);
@@ -256,7 +257,7 @@ fn signed_zones_keep_their_keys_when_the_cluster_key_is_replaced() {
     cluster.operator.run("cluster rotate-key --reason INC-9", &[]);
     let folder = cluster.operator.context().parent().unwrap().to_owned();
     let new = fs::read(folder.join("cluster.key")).unwrap();
-    // Nodes open the keys with the old file and with the new one.
+    // Nodes can decrypt the zone keys with either the old or the new cluster key.
     restart(&mut cluster, 0);
     let put = |cluster: &Cluster, node: usize| {
         fs::write(cluster.nodes[node].folder.join("cluster.key"), &new).unwrap();
@@ -274,7 +275,8 @@ fn signed_zones_keep_their_keys_when_the_cluster_key_is_replaced() {
     };
     assert_eq!(sealed(&cluster), 1);
     put(&cluster, 1);
-    // Once all have the new one, the old one opens nothing any more.
+    // Once all nodes have the new cluster key, the zone keys are re-encrypted so that the old key no longer decrypts
+    // them.
     wait::until_fits("the old key to be of no use", || sealed(&cluster), |count| *count == 2);
     restart(&mut cluster, 0);
     restart(&mut cluster, 1);

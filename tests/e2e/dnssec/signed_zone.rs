@@ -1,4 +1,4 @@
-//! A signed zone with all that can be at a name, and a resolver that judges its answers.
+//! A signed test zone that covers every kind of name, and a resolver that validates its answers.
 
 use crate::dns::resolver::unbound;
 use gslb_tests::client::Query;
@@ -7,7 +7,7 @@ use gslb_tests::{loopback, wait};
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// All that can be at a name.
+/// A zone with every kind of name: plain records, CNAMEs, DNAMEs, wildcards, an empty non-terminal and a delegation.
 pub(crate) const ZONE: &str = r#"
 [[zones]]
 name = "shop.example."
@@ -67,7 +67,7 @@ pool = "web"
 policy = "quiet"
 "#;
 
-/// A zone beside them.
+/// A second zone, which stays unsigned.
 pub(crate) const UNSIGNED: &str = r#"
 [[zones]]
 name = "other.example."
@@ -77,7 +77,7 @@ records = """
 """
 "#;
 
-/// Names and types with what they have to answer.
+/// The test queries: name, type and expected RCODE.
 pub(crate) const QUERIES: [(&str, &str, &str); 48] = [
     ("", "SOA", "NOERROR"),
     ("", "NS", "NOERROR"),
@@ -129,7 +129,7 @@ pub(crate) const QUERIES: [(&str, &str, &str); 48] = [
     ("quiet.", "TXT", "NOERROR"),
 ];
 
-/// Unbound, which asks a node for a zone and keeps no answers.
+/// Starts a validating Unbound that queries `node` for a zone and caches nothing.
 pub(crate) fn resolver(
     folder: &Path,
     zone: (&str, &str),
@@ -138,7 +138,7 @@ pub(crate) fn resolver(
     resolver_that_keeps(0, folder, zone, node)
 }
 
-/// The same; it keeps answers for so many seconds at most.
+/// Like `resolver`, but caches answers for up to `max_ttl_s` seconds.
 pub(crate) fn resolver_that_keeps(
     kept_s: u32,
     folder: &Path,
@@ -156,7 +156,7 @@ pub(crate) fn resolver_that_keeps(
     (unbound(folder, resolver, &server, &zones), resolver)
 }
 
-/// What the resolver says otherwise than it should.
+/// Sends all `QUERIES` to the resolver, and describes each response that has an unexpected RCODE.
 pub(crate) fn wrong(resolver: SocketAddr) -> Vec<String> {
     let ask = |(name, rtype, wanted): &(&str, &str, &str)| {
         let query = Query::new(&format!("{name}shop.example."), rtype).recursive().dnssec();
@@ -169,7 +169,7 @@ pub(crate) fn wrong(resolver: SocketAddr) -> Vec<String> {
     QUERIES.iter().filter_map(ask).collect()
 }
 
-/// Has a new resolver judge all answers of a node.
+/// Asserts that a fresh resolver validates a node's answers to all `QUERIES`.
 #[track_caller]
 pub(crate) fn validates(anchor: &str, node: SocketAddr) {
     let folder = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! Signed zones, as Unbound judges them: with the zone's key as its only trust anchor, whatever does not validate is
-//! SERVFAIL.
+//! Tests signed zones with Unbound. The zone's key is its only trust anchor, so any answer that does not validate
+//! becomes SERVFAIL.
 
 use crate::dnssec::signed_zone::{
     NAMES, QUERIES, UNSIGNED, ZONE, all_validate, resolver, validates, wrong,
@@ -36,7 +36,7 @@ fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes
             all_validate(resolver, &log);
             cluster.operator.run(&format!("clear {} --wait", region.id), &[]);
         }
-        // None is left: some names have no addresses then.
+        // With all regions down, some names have no addresses.
         for region in &REGIONS {
             let over =
                 format!("force {} down --for 5m --wait --override-safety --reason", region.id);
@@ -50,8 +50,8 @@ fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes
         for region in &REGIONS {
             cluster.operator.run(&format!("clear {} --wait", region.id), &[]);
         }
-        // A node that starts anew opens the key again. Without the signatures that it had, and with a wrong clock, it signs
-        // by the time of the others.
+        // A restarted node decrypts the key again. Without its stored signatures and with a wrong clock, it signs using
+        // the time of the other nodes.
         let clock = folder.path().join("clock");
         for by in ["+0", "+40d", "-40d"] {
             let node = &mut cluster.nodes[0];
@@ -66,7 +66,7 @@ fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes
         cluster.nodes[0].clock = None;
         cluster.nodes[0].start();
         all_validate(resolver, &log);
-        // What is signed by another key is none of the zone's: the resolver does look.
+        // With a different trust anchor every answer is bogus, which proves that the resolver validates.
         let other = anchor.trim().rsplit_once(' ').unwrap().0.to_owned()
             + " l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=";
         if algorithm == "ed25519" {
@@ -98,7 +98,7 @@ fn a_node_that_takes_the_place_of_another_signs_for_it() {
     cluster.nodes[2..].iter().for_each(|node| validates(&anchor, node.dns()));
 }
 
-/// A zone and its parent, both here, whose answers caches keep for a second.
+/// Returns a traffic file with a zone and its parent, both with a TTL of one second.
 pub(crate) fn family(ds: &str) -> String {
     let zone = |name: &str, more: &str| {
         format!(
@@ -110,7 +110,7 @@ pub(crate) fn family(ds: &str) -> String {
     zone("example.", &delegations) + &zone("shop.example.", "") + &zone("plain.example.", "")
 }
 
-/// A node that has both, signed, and watches the parent.
+/// Forms a one-node cluster that signs both the zone and its parent, and monitors the parent.
 pub(crate) fn signed_family() -> Cluster {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let parent = cluster.nodes[0].dns();
@@ -125,7 +125,7 @@ pub(crate) fn signed_family() -> Cluster {
 
 #[test]
 fn disable_and_enable_replace_the_key_of_a_zone_without_a_ds_record() {
-    // The nodes do not watch the parent: only `gslbctl` queries it.
+    // The nodes do not monitor the parent; only `gslbctl` queries it.
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&family(""));
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
@@ -148,7 +148,7 @@ fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let cluster = signed_family();
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
-    // Once every node has answered with signatures for longer than caches keep anything.
+    // The DS record is available once every node has served signatures for longer than any TTL.
     let ds = operator.retry("dnssec ds shop.example", &[]).out;
     let anchor = operator.run("dnssec ds example --dnskey", &[]).out;
     let folder = tempfile::tempdir().unwrap();
@@ -182,7 +182,7 @@ fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
     let cds = Query::new("shop.example.", "CDS").ask(node);
     assert_eq!(cds.answers.len(), 1, "{cds:?}");
 
-    // Without signatures the zone is bogus now, which is what the command keeps from happening.
+    // The zone would now be bogus without signatures, so `dnssec disable` keeps signing unless it is forced.
     let line = "dnssec disable shop.example --reason test --parent";
     operator.run(line, &[&parent]);
     let refused = operator.attempt(line, &[&parent]);
@@ -201,11 +201,11 @@ fn an_observer_answers_with_signatures_and_has_no_key() {
     let from = [cluster.nodes[0].raft()];
     let mut edge = cluster.add_observer("o1", &setup, &from, &[]);
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    // One that follows the observer gets them there.
+    // A second observer receives the signatures through the first one.
     let far = cluster.add_observer("o2", &setup, &[edge.raft()], &[]);
     let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
     let validate = |node: &Node| {
-        // A resolver remembers for a while that a zone had no keys.
+        // Wait for the DNSKEY records first, because a resolver would cache their absence.
         let keys = Query::new("shop.example.", "DNSKEY");
         keys.until(node.dns(), |answer| !answer.answers.is_empty());
         validates(&anchor, node.dns());
@@ -217,12 +217,13 @@ fn an_observer_answers_with_signatures_and_has_no_key() {
         validate(&edge);
         cluster.operator.run(&format!("clear {}", region.id), &[]);
     }
-    // Started while nobody can be followed, it answers from what it kept.
+    // An observer that restarts without a reachable upstream answers from its stored data.
     cluster.nodes[0].kill();
     assert_eq!(edge.stop(), Some(0));
     edge.start();
     validate(&edge);
-    // Without the signatures it does not answer the zone at all, and others as ever.
+    // Without the stored signatures, the observer returns SERVFAIL for the signed zone and answers other zones
+    // normally.
     assert_eq!(edge.stop(), Some(0));
     std::fs::remove_file(edge.config().with_file_name("data").join("signatures")).unwrap();
     edge.start();
@@ -278,12 +279,12 @@ fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
     // The leader resumes first: it still has its last readings of the other clocks.
     let leader = cluster.leader();
     cluster.nodes.swap(0, leader);
-    // Each has its own: ECDSA signs with a random number.
+    // Each node has its own signature, because ECDSA is randomized.
     let of_node = |node| wait::until("a signature", || signature(node));
     let old: Vec<String> = cluster.nodes.iter().map(of_node).collect();
     cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
     std::fs::write(&clock, "+20d").unwrap();
-    // They look at that file every second, by a clock of whole seconds.
+    // The nodes reread the fake clock file once per second, measured in whole seconds.
     wait::let_time_pass(Duration::from_secs(3));
     for (node, old) in cluster.nodes.iter_mut().zip(old) {
         node.process().signal("CONT");
@@ -309,7 +310,7 @@ fn a_zone_comes_from_another_signer_with_its_key() {
     };
     let ((key, anchor), (other, zone_signing)) = (keygen(&["-f", "KSK"]), keygen(&[]));
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // The key that signs the zone elsewhere is published here, too: caches may combine both.
+    // Publish the other signer's ZSK here too, because caches may combine data from both signers.
     let zone = ZONE.replace("@ 300 NS ns1\n", &format!("@ 300 NS ns1\n{zone_signing}\n"));
     cluster.apply(&(traffic::with_zone(&zone, &[]) + NAMES));
     let line = "dnssec enable shop.example --wait --reason CHG-1 --import";

@@ -1,4 +1,5 @@
-//! Signed zones as other makers' programs judge them: BIND's delv, Knot Resolver, and ldns on the zone as a client sees it.
+//! Tests signed zones with third-party validators: BIND's delv, Knot Resolver, and ldns on the whole zone as a client
+//! sees it.
 
 use crate::dnssec::signed_zone::{NAMES, QUERIES, ZONE, all_validate, validates};
 use crate::traffic::{self, REGIONS};
@@ -10,7 +11,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-/// Clients on three continents, as their resolvers tell them.
+/// The ECS subnets of clients on three continents.
 const CLIENTS: [&str; 3] = ["10.1.7.0/24", "10.3.7.0/24", "10.28.7.0/24"];
 
 fn said(command: &mut Command) -> String {
@@ -26,7 +27,7 @@ fn records(node: SocketAddr, client: &str, name: &str, rtype: &str) -> String {
     said(&mut dig)
 }
 
-/// The whole zone as a client sees it, walked by its NSEC records.
+/// Returns the whole zone as a client sees it, by walking its NSEC chain.
 fn zone_of(node: SocketAddr, client: &str) -> String {
     let apex = "shop.example.";
     let (mut name, mut zone) = (apex.to_owned(), String::new());
@@ -45,7 +46,7 @@ fn zone_of(node: SocketAddr, client: &str) -> String {
     }
 }
 
-/// What BIND's validator does not accept.
+/// Returns the queries whose answers BIND's delv does not validate.
 fn refused_by_delv(node: SocketAddr, anchors: &Path) -> Vec<String> {
     let ask = |(name, rtype, _): &(&str, &str, &str)| {
         let mut delv = Command::new(programs::find("delv").unwrap());
@@ -57,7 +58,7 @@ fn refused_by_delv(node: SocketAddr, anchors: &Path) -> Vec<String> {
     QUERIES.iter().filter_map(ask).collect()
 }
 
-/// Knot Resolver, which forwards the zone to a node.
+/// Starts Knot Resolver, which forwards the zone's queries to a node.
 fn knot_resolver(folder: &Path, anchor: &str, node: SocketAddr) -> (Process, SocketAddr) {
     let address = loopback::fresh();
     let config = format!(
@@ -111,7 +112,7 @@ fn all_validators_accept_every_answer_with_names_to_be_listed_and_hidden() {
         if hidden {
             operator.run("dnssec hide-names shop.example --wait --reason policy", &[]);
             assert_eq!(records(node, CLIENTS[0], "shop.example.", "NSEC"), "");
-            // With the SOA record and three hashes, each signed, NSD takes 765 octets for these names.
+            // With the SOA record and three NSEC3 records, each signed, NSD's response for these names has 765 octets.
             let ask = |n| Query::new(&format!("nothing{n}.shop.example."), "A").dnssec().ask(node);
             let longest = (0..10).map(ask).max_by_key(|answer| answer.length).unwrap();
             assert!(longest.authorities.len() == 8 && longest.length <= 765, "{longest:?}");
@@ -120,7 +121,7 @@ fn all_validators_accept_every_answer_with_names_to_be_listed_and_hidden() {
             let refused = refused_by_delv(node, &path("anchors"));
             if refused.is_empty() { Ok(()) } else { Err(refused) }
         });
-        // Each from nothing: what it has in its cache would answer for the zone as it was.
+        // Start fresh resolvers in each round, because their caches would still hold the previous zone.
         let folder = tempfile::tempdir().unwrap();
         let (_kresd, knot) = knot_resolver(folder.path(), &anchor, node);
         all_validate(knot, &folder.path().join("kresd.log"));

@@ -1,5 +1,5 @@
-//! The OpenAPI document of the API, made from the code: routes, the signatures of their handlers, and the types of
-//! `gslb-api` with what serde is told of them.
+//! Generates the OpenAPI document from the code: the routes, the signatures of their handlers, and the types of
+//! `gslb-api` with their serde attributes.
 
 use crate::docs::reference::{hold, routes, source_of, table_of_changes};
 use gslb_tests::tree;
@@ -10,7 +10,7 @@ use syn::{
     PathArguments, ReturnType, Type,
 };
 
-/// Where types lie that bodies and parameters are made of.
+/// The source paths that define the types of bodies and parameters.
 const SOURCES: [&str; 9] = [
     "gslb-consensus/state/src/revision.rs",
     "gslb-consensus/state/src/nodes/disk.rs",
@@ -23,7 +23,7 @@ const SOURCES: [&str; 9] = [
     "gslb-consensus/state/src/safety/stuck_names.rs",
 ];
 
-/// What is one text in JSON, though it is a type of its own in the code.
+/// The types that are serialized as JSON strings.
 const TEXTS: [&str; 16] = [
     "String",
     "str",
@@ -91,7 +91,7 @@ impl Told {
     }
 }
 
-/// The first paragraph of the documentation.
+/// Returns the first paragraph of an item's doc comment.
 pub(crate) fn words(attributes: &[Attribute]) -> Option<String> {
     let line = |attribute: &Attribute| match &attribute.meta {
         Meta::NameValue(of) if of.path.is_ident("doc") => match &of.value {
@@ -115,7 +115,7 @@ fn described(mut schema: Value, attributes: &[Attribute]) -> Value {
     schema
 }
 
-/// The last word of a type, and what stands in its brackets.
+/// Returns the last path segment of a type, and its generic arguments.
 fn parts(of: &Type) -> (String, Vec<&Type>) {
     match of {
         Type::Path(path) => {
@@ -136,7 +136,7 @@ fn parts(of: &Type) -> (String, Vec<&Type>) {
     }
 }
 
-/// The types that schemas are made of, and those that are needed.
+/// The type definitions found in the sources, and the names of the types that the document refers to.
 struct Types {
     items: BTreeMap<String, Item>,
     /// The enums defined with `string_enum!`. They are plain strings, because newer nodes may add values.
@@ -210,7 +210,7 @@ impl Types {
         }
     }
 
-    /// The properties of a struct or a variant, and those that must be there.
+    /// Returns the object schema of a struct or variant, with its properties and required fields.
     fn object(&mut self, fields: &Fields, is_closed: bool) -> Value {
         let (mut properties, mut required) = (Map::new(), Vec::new());
         for field in fields {
@@ -226,7 +226,7 @@ impl Types {
                 required.extend(inner["required"].as_array().into_iter().flatten().cloned());
                 continue;
             }
-            // What is written in its own way is written as text.
+            // Fields with a custom serializer are strings.
             let schema = match told.has("with") {
                 true => json!({"type": "string"}),
                 false => self.schema(&field.ty),
@@ -280,7 +280,7 @@ impl Types {
         }
     }
 
-    /// One path and method, by the signature of its handler.
+    /// Builds the operation for one path and method from the signature of its handler.
     fn operation(&mut self, path: &str, handler: &ItemFn) -> Value {
         let text = words(&handler.attrs).unwrap();
         let what = text.split_once("`: ").map_or(&*text, |(_, what)| what);
@@ -336,7 +336,7 @@ impl Types {
         operation
     }
 
-    /// What is sent to a path, without the fields that stand in it.
+    /// Returns the schema of a request body, without the fields that are path parameters.
     fn body(&mut self, path: &str, of: &Type) -> Value {
         let mut schema = self.schema(of);
         if let Some(Item::Struct(item)) = self.items.get(&parts(of).0).cloned() {
@@ -353,7 +353,7 @@ impl Types {
         schema
     }
 
-    /// The fields of a type as parameters behind the question mark.
+    /// Returns the fields of a struct as query parameters.
     fn parameters(&mut self, of: &Type) -> Vec<Value> {
         let Item::Struct(of) = self.items[&parts(of).0].clone() else { panic!("a struct") };
         let object = self.object(&of.fields, false);
@@ -375,7 +375,7 @@ fn is_in_path(path: &str, name: &Value) -> bool {
     path.contains(&format!("{{{}}}", name.as_str().unwrap()))
 }
 
-/// The type of the JSON body in what a handler gives, if it gives one.
+/// Returns the type of the JSON body in a handler's return type, if there is one.
 fn json_in(of: &Type) -> Option<&Type> {
     let (name, inner) = parts(of);
     match name.as_str() {
@@ -406,7 +406,7 @@ fn the_openapi_document_is_what_a_node_routes_and_answers() {
         entry[method.to_lowercase()] = operation;
     }
     let mut schemas = Map::new();
-    // What is needed needs more.
+    // Defining a schema can add further needed types.
     while let Some(name) = types.needed.iter().find(|name| !schemas.contains_key(*name)).cloned() {
         let definition = types.definition(&name);
         schemas.insert(name, definition);

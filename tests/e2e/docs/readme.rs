@@ -1,11 +1,11 @@
-//! The commands and links of the README and the manual.
+//! Checks the commands and links in the README and the manual.
 
 use gslb_tests::operator::Said;
 use gslb_tests::{programs, tree};
 use std::path::PathBuf;
 use std::process::Command;
 
-/// The README and every page of the manual, with their texts.
+/// Returns the path and text of the README and of every page of the manual.
 fn pages() -> Vec<(PathBuf, String)> {
     let mut pages = tree::files("docs", ".md");
     pages.push(tree::root().join("README.md"));
@@ -13,7 +13,7 @@ fn pages() -> Vec<(PathBuf, String)> {
     pages.into_iter().map(read).collect()
 }
 
-/// Lines of the shell blocks that run one of our programs, without their comments.
+/// Returns the lines in shell blocks that run `gslbctl` or `gslb-node`, without their comments.
 fn commands(text: &str) -> Vec<String> {
     let mut inside = false;
     let mut found = Vec::new();
@@ -21,7 +21,7 @@ fn commands(text: &str) -> Vec<String> {
         if line.starts_with("```") {
             inside = line == "```sh";
         } else if inside && (line.starts_with("gslbctl ") || line.starts_with("gslb-node ")) {
-            // What stands behind these writes files or explains.
+            // Remove trailing comments and output redirections.
             let command = line.split(" #").next().and_then(|line| line.split(" > ").next());
             found.push(command.unwrap_or_default().trim().to_owned());
         }
@@ -35,7 +35,7 @@ fn every_command_of_the_manual_is_understood() {
     let mut count = 0;
     for (page, text) in pages() {
         for command in commands(&text) {
-            // With --help behind it everything before is read, and nothing is done.
+            // With --help appended, the arguments are parsed but the command does not run.
             let line = format!("{}/{command} --help", folder.display());
             let said = Said::of(&Command::new("sh").args(["-c", &line]).output().unwrap());
             assert_eq!(said.code, 0, "{}: {command}\n{said:?}", tree::shown(&page));

@@ -1,6 +1,7 @@
-//! The pages under `docs/reference`: made from the programs and the code, and held against them.
+//! Generates the pages under `docs/reference` from the binaries and the code, and compares them with the committed
+//! files.
 //!
-//! `cargo fixup` writes them anew.
+//! `cargo fixup` regenerates the committed files.
 
 use crate::docs::openapi::words;
 use gslb_model::document;
@@ -16,10 +17,10 @@ use syn::{Attribute, Fields, Ident, Item, ItemEnum, LitStr, Token, Type, Variant
 /// The sources of the daemon, which contain the route table and its handlers.
 const DAEMON: &str = "gslb-node/src";
 
-/// Set while the pages are to be written, not checked.
+/// The environment variable that makes the tests write the pages instead of checking them.
 const WRITE: &str = "GSLB_WRITE_REFERENCE";
 
-/// Compares a file of the tree with what it should be, or writes it.
+/// Asserts that a committed file has the generated text, or overwrites the file if `WRITE` is set.
 pub(crate) fn hold(file: &str, text: &str) {
     let path = tree::root().join(file);
     if std::env::var_os(WRITE).is_some() {
@@ -31,10 +32,10 @@ pub(crate) fn hold(file: &str, text: &str) {
     assert!(stands == text, "{file} is outdated from line {differs:?}: cargo fixup");
 }
 
-/// What a program prints for a command with `-h`, in a block of its own; then the same for its subcommands.
+/// Appends the `-h` output of a command to `text` as a section, then recurses into its subcommands.
 fn help(program: &Path, words: &[&str], text: &mut String) {
     let mut command = Command::new(program);
-    // The width of the pages; nothing of who runs this test.
+    // Fix the page width, and ignore the context of the user who runs the test.
     let said = command.args(words).arg("-h").env("COLUMNS", "100").env_remove("GSLBCTL_CONTEXT");
     let said = String::from_utf8(said.output().unwrap().stdout).unwrap();
     assert!(said.contains("Usage:"), "{words:?}: {said}");
@@ -43,7 +44,7 @@ fn help(program: &Path, words: &[&str], text: &mut String) {
     let _ = write!(text, "\n## {heading}\n\n```\n{}\n```\n", said.trim_end());
     let commands = said.lines().skip_while(|line| *line != "Commands:").skip(1);
     let named = commands.take_while(|line| !line.is_empty()).filter_map(|line| {
-        // Further lines of a description stand deeper.
+        // Continuation lines of a description are indented further.
         line.strip_prefix("  ").filter(|rest| !rest.starts_with(' '))?.split(' ').next()
     });
     for word in named.filter(|word| !["help", "ctl"].contains(word)) {
@@ -68,7 +69,7 @@ fn the_page_of_commands_is_what_the_programs_say() {
 #[test]
 fn the_page_of_metrics_is_what_a_node_tells() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // DNS is opened last, and its connections are counted from then on.
+    // The DNS listeners open last, and their metrics appear only then.
     let metrics = || cluster.nodes[0].get("/metrics").1;
     let metrics = wait::until_fits("the node to answer DNS", metrics, |metrics| {
         metrics.contains("gslb_dns_tcp_connections")
@@ -86,7 +87,7 @@ fn the_page_of_metrics_is_what_a_node_tells() {
     hold("docs/reference/metrics.md", &format!("{head}{}\n", rows.join("\n")));
 }
 
-/// The first paragraph of documentation above a function, as one line.
+/// Returns the first paragraph of a function's doc comment as one line.
 fn documentation(source: &str, function: &str) -> Option<String> {
     let lines: Vec<&str> = source.lines().collect();
     let at = lines.iter().position(|line| line.contains(&format!(" fn {function}(")))?;
@@ -127,7 +128,7 @@ pub(crate) fn routes() -> Vec<(String, String, String)> {
     found
 }
 
-/// A change, as its row has it.
+/// One row of the table of changes.
 struct Change {
     variant: String,
     request: String,
@@ -166,7 +167,7 @@ fn changes() -> Vec<Change> {
             method,
             path,
             has_own_reply: route.path().is_ident("own"),
-            // In a table of what each path does.
+            // Start in lower case, like the summaries of the other handlers.
             words: words[..1].to_lowercase() + &words[1..],
         }
     };
@@ -178,10 +179,10 @@ fn change_routes() -> impl Iterator<Item = (String, String, String)> {
     common.map(|of| (of.path, of.method, format!("{CHANGE}{}", of.variant)))
 }
 
-/// What stands before a variant instead of the module of a handler.
+/// The pseudo module name that marks a handler as a variant of the table of changes.
 const CHANGE: &str = "change::";
 
-/// The handler that the row of a change stands for.
+/// Returns the source of a synthetic handler for a row of the table of changes.
 fn change_source(variant: &str) -> String {
     let Change { request, method, path, words, .. } =
         changes().into_iter().find(|of| of.variant == variant).unwrap();
@@ -191,7 +192,7 @@ fn change_source(variant: &str) -> String {
     )
 }
 
-/// The source in which a handler lies, and its name there.
+/// Returns the source text that contains a handler, and the handler's function name.
 pub(crate) fn source_of(handler: &str) -> (String, String) {
     if let Some(variant) = handler.strip_prefix(CHANGE) {
         return (change_source(variant), variant.to_owned());
@@ -218,7 +219,7 @@ fn the_page_of_the_api_is_what_a_node_routes() {
     for (path, method, handler) in all {
         let (source, function) = source_of(&handler);
         let what = documentation(&source, &function);
-        // The first words are the method and the path.
+        // The doc comment starts with the method and the path.
         let what = what.as_deref().and_then(|what| what.split_once("`: ")).map(|(_, what)| what);
         let what =
             what.unwrap_or_else(|| panic!("{handler}: say what it does")).trim_end_matches('.');
@@ -227,7 +228,7 @@ fn the_page_of_the_api_is_what_a_node_routes() {
     hold("docs/reference/api.md", &text);
 }
 
-/// The fields that the page has for each heading: what is quoted before the meaning.
+/// Returns the fields that the reference page lists under each heading, taken from the `field` column of its tables.
 fn fields_by_heading(page: &str) -> BTreeMap<String, BTreeSet<String>> {
     let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let (mut heading, mut column) = (String::new(), 1);
@@ -245,13 +246,13 @@ fn fields_by_heading(page: &str) -> BTreeMap<String, BTreeSet<String>> {
     all
 }
 
-/// The fields that a table may have, by what is said of one that is not known.
+/// Extracts the allowed fields from the error messages about an unknown field.
 fn allowed(faults: &str) -> BTreeSet<String> {
     let lists = faults.lines().filter_map(|line| line.split_once("; allowed here: "));
     lists.flat_map(|(_, list)| list.split(", ").map(|word| word.trim().to_owned())).collect()
 }
 
-/// The fields that a part of a traffic file may have; the text has one that nobody knows.
+/// Returns the fields that a table of the traffic file allows. `text` must contain that table with an unknown field.
 fn read_in_traffic(text: &str) -> BTreeSet<String> {
     let faults = document::read(text, None, &|_| Err("no files".to_owned())).unwrap_err();
     let fields = allowed(&faults.to_string());

@@ -1,4 +1,4 @@
-//! Nodes that die at bad moments lose no acknowledged change, and no query on the others.
+//! Tests that killing nodes at bad moments loses no acknowledged change, and no query to the other nodes.
 
 use crate::traffic;
 use gslb_tests::client::{Query, Response};
@@ -13,22 +13,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// Queries that never cease, to some servers, until the value is asked for its count.
+/// A continuous stream of queries to some servers, which runs until `finish` is called.
 pub(crate) struct Load {
     end: Arc<AtomicBool>,
     threads: Vec<JoinHandle<(u64, Vec<String>)>>,
 }
 
 impl Load {
-    /// Asks for an address, of which one is to come.
+    /// Starts querying an A record, and expects exactly one address in each answer.
     pub(crate) fn start(servers: &[SocketAddr]) -> Self {
         let is_right =
             |_, answer: &Response| answer.rcode == "NOERROR" && answer.answers.len() == 1;
-        // Once more, as every resolver does: a packet may be lost.
+        // Retry once, as every resolver does, because a packet may be lost.
         Self::asking(servers, 2, |_| Query::new("www.shop.example.", "A"), is_right)
     }
 
-    /// Asks what is given for the number of each query, so many times at most.
+    /// Starts sending the queries that `query` builds from a sequence number, with at most `attempts` attempts each.
     pub(crate) fn asking(
         servers: &[SocketAddr],
         times: u32,
@@ -48,7 +48,7 @@ impl Load {
                         Some(Ok(answer)) if is_right(asked, &answer) => {}
                         other => wrong.push(format!("{server}: {query:?}: {other:?}")),
                     }
-                    // Gentle: two processors run everything here.
+                    // Pause between queries, because the test machine may have only two CPUs.
                     std::thread::park_timeout(Duration::from_millis(3));
                 }
                 (asked, wrong)
@@ -58,7 +58,7 @@ impl Load {
         Self { end, threads }
     }
 
-    /// Ends it; how many were asked, and what went wrong.
+    /// Stops the load. Returns the number of queries sent, and a description of each failure.
     pub(crate) fn finish(self) -> (u64, Vec<String>) {
         self.end.store(true, Ordering::Relaxed);
         let of_each = self.threads.into_iter().map(|thread| thread.join().unwrap());
@@ -67,7 +67,7 @@ impl Load {
         })
     }
 
-    /// Ends it; there were many queries, and nothing went wrong.
+    /// Stops the load, and asserts that more than `minimum` queries were sent and that none failed.
     #[track_caller]
     pub(crate) fn all_answered(self, least: u64) {
         let (asked, wrong) = self.finish();
@@ -80,7 +80,8 @@ fn set_weight(cluster: &Cluster, weight: u16) {
     cluster.operator.retry(&format!("set-weight iad {weight}"), &[]);
 }
 
-/// The weight that the cluster has agreed on: a node that was just started may not know the last one.
+/// Returns the committed weight of iad. The read is linearizable, because a node that has just started may lack the
+/// last change.
 fn weight(cluster: &Cluster) -> u64 {
     let status = cluster.operator.retry("status --consistency linearizable --json", &[]).json();
     find(&status["regions"], "id", "iad")["weight"].as_u64().unwrap()
@@ -106,7 +107,7 @@ fn the_leader_is_killed_under_load_and_nothing_is_lost() {
     every_node_dies_and_the_state_is_still_there(&mut cluster);
 }
 
-/// Waits until every node is heard and serves the revision that the others do.
+/// Waits until all nodes are reachable and serve the same revision.
 pub(crate) fn wait_for_sync(cluster: &Cluster) {
     cluster.operator.until("all nodes to serve one revision", "status", |status| {
         let nodes = list(&status["nodes"]);
@@ -136,7 +137,7 @@ fn a_node_alone_answers_and_takes_no_change(cluster: &mut Cluster) {
     for _ in 0..20 {
         assert_eq!(www.ask(cluster.nodes[2].dns()).answers.len(), 1);
     }
-    // Cut off, it answers on, and says that what it answers may be old (RFC 8914 4.4).
+    // An isolated node keeps answering, and marks its answers as stale (RFC 8914 4.4).
     wait::until("answers to be marked as stale", || {
         let answer = www.ask(cluster.nodes[2].dns());
         assert_eq!(answer.answers.len(), 1, "{answer:?}");

@@ -1,4 +1,4 @@
-//! A disk that runs full, step by step, and has room again.
+//! Tests a node whose disk fills up step by step and is then freed.
 
 use crate::failures::crashes::Load;
 use crate::traffic;
@@ -10,10 +10,10 @@ use std::fs::{File, remove_file};
 use std::io::Write as _;
 use std::process::Command;
 
-/// Size of each node's disk, MiB; the steps are at 16, 10 and 5.
+/// Size of each node's disk, in MiB. The low-space thresholds are then 16, 10 and 5 MiB.
 const DISK_MIB: u32 = 32;
 
-/// Why no file system can be mounted here; none if it can.
+/// Returns the reason why this test cannot mount a file system, or `None` if it can.
 fn not_allowed() -> Option<String> {
     let probe = ["--mount", "mount", "-t", "tmpfs", "gslb", "/mnt"];
     match Command::new("unshare").args(probe).output() {
@@ -35,7 +35,7 @@ fn leave_free(cluster: &mut Cluster, node: usize, mib: u64) {
     }
 }
 
-/// Free bytes of a file system in another mount namespace, which `df` would not find.
+/// Returns the free bytes of a file system in another mount namespace, which `df` would not find.
 fn free_bytes(disk: &std::path::Path) -> u64 {
     let output = Command::new("stat").args(["-f", "-c", "%a %S"]).arg(disk).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -44,7 +44,7 @@ fn free_bytes(disk: &std::path::Path) -> u64 {
     numbers[0] * numbers[1]
 }
 
-/// Waits until `status` says something of a node that `fits`.
+/// Waits until the named node's entry and the warnings in `status` satisfy `fits`.
 fn wait_for_node(cluster: &Cluster, name: &str, fits: impl Fn(&Value, &[&str]) -> bool) {
     cluster.operator.until(&format!("{name} to be as expected"), "status", |status| {
         let warnings: Vec<&str> =
@@ -64,7 +64,7 @@ fn a_disk_that_runs_full_costs_configurations_then_the_lead_then_raft_and_never_
     }
     let mut cluster = Cluster::form(&Setup {
         disk_mib: Some(DISK_MIB),
-        // Nobody is to be elected for the machine being busy.
+        // Use long timers, so that a busy machine does not cause an election.
         timers: "global",
         ..Setup::default()
     });
@@ -81,7 +81,7 @@ fn a_disk_that_runs_full_costs_configurations_then_the_lead_then_raft_and_never_
     let refused = cluster.operator.attempt("apply --json -f", &[&file]);
     assert_eq!(refused.code, 1, "{refused:?}");
     assert!(refused.err.contains("\"no_space\""), "{refused:?}");
-    // What is small goes on.
+    // Small changes are still accepted.
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
 
     leave_free(&mut cluster, leader, 8);

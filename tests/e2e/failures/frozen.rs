@@ -1,20 +1,23 @@
-//! A voter that stands still, as a machine that swaps or a paused VM does.
+//! Tests a frozen voter, such as one on a swapping machine or in a paused VM.
 
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::registers::first;
 use std::fmt::Write as _;
 
-/// Rounds that fill the history of configurations, and those that must not take more memory.
+/// The number of rounds that fill the configuration history, and the number of further rounds that must not increase
+/// memory use.
 const ROUNDS: (u32, u32) = (15, 24);
 
-/// How many of the last rounds of each count.
+/// The number of final rounds of each phase whose memory use is compared.
 const COMPARED: usize = 7;
 
-/// What the leader may grow by while it keeps a frozen voter, MiB: about half of what it sends in the later rounds.
+/// Maximum growth of the leader's memory while a voter is frozen, in MiB. This is about half of the data sent in the
+/// second phase.
 const GROWTH_MIB: f64 = 18.0;
 
-/// A zone of about 1.4 MiB, every record of which differs from round to round. Few large ones take the least time.
+/// Returns a zone of about 1.4 MiB in which every record changes each round. A few large records are the fastest to
+/// process.
 fn zone(round: u32) -> String {
     let mut text = "[[zones]]\nname = \"shop.example\"\nrecords = '''\n".to_owned();
     let _ = writeln!(text, "@ 60 SOA ns1 host {round} 7200 900 86400 60\n@ 60 NS ns1");
@@ -47,7 +50,7 @@ fn a_frozen_voter_costs_the_leader_bounded_memory_and_catches_up() {
         operator.run("apply -f", &[&cluster.write("zone.toml", zone(round))]);
         round
     };
-    // A snapshot takes 20 MiB more for a moment, and may or may not be seen: so the median.
+    // Use the median, because a snapshot briefly takes 20 MiB more and may or may not be sampled.
     let mut after = |rounds: u32| {
         let mut seen: Vec<(u32, f64)> =
             (0..rounds).map(|_| (apply(), memory_mib(process))).collect();

@@ -1,4 +1,4 @@
-//! Failover during large changes, and the fallback after a change has killed a node.
+//! Tests failover during large changes, and the fallback after a change has crashed a node.
 
 use crate::traffic::{self, REGIONS, gives, www};
 use gslb_test_traffic::TrafficFile;
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
-/// Returns the usual traffic file, with names for one region whose endpoints do not fit into one answer.
+/// Returns the usual traffic file, plus names for a single-region pool whose endpoints do not fit into one answer.
 fn with_large_pool(names: usize, endpoints: usize) -> String {
     let mut file = TrafficFile::extending(traffic::file(&[]));
     file.pool("edge");
@@ -24,7 +24,7 @@ fn with_large_pool(names: usize, endpoints: usize) -> String {
     file.finish()
 }
 
-/// Returns the addresses in signed answers for the first names.
+/// Returns the addresses in the signed answers for the first `names` names.
 fn signed_addresses(node: &Node, names: usize) -> BTreeSet<String> {
     let mut addresses = BTreeSet::new();
     for n in 0..5 * names {
@@ -46,7 +46,8 @@ fn signed_endpoint_leaves_members_and_observers_at_once() {
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     Query::new("shop.example.", "DNSKEY").until(observer.dns(), |keys| !keys.answers.is_empty());
     let mut healthy: BTreeSet<String> = (1..=24).map(|n| format!("192.0.2.{n}")).collect();
-    // After the first drain, signed subsets are left. The second drain must not bring the first endpoint back.
+    // After the first drain, answers use the remaining signed subsets. The second drain must not bring the first
+    // endpoint back.
     for n in [1, 12] {
         cluster.operator.run(&format!("drain e{n} --for 1h --wait --reason test"), &[]);
         healthy.remove(&format!("192.0.2.{n}"));
@@ -81,7 +82,7 @@ fn observer_fetches_more_signatures_than_its_empty_store_holds() {
 #[test]
 fn drain_overtakes_a_build_and_two_deaths_end_it() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // Signing this takes 500,000 signatures: far longer than the test lets it run.
+    // Signing this configuration takes 500,000 signatures, far longer than the test lets the build run.
     cluster.apply(&with_large_pool(4_000, 125));
     let builds = |node: &Node| node.log().matches("building a large change parts=[Keys]").count();
     let is_unsigned =
@@ -174,7 +175,7 @@ fn in_a_fallback_explain_uses_the_served_state_and_undo_passes_max_removal() {
     www().until(cluster.nodes[0].dns(), gives(0));
     let builds = |node: &Node| node.log().matches("large change parts=[Configuration]").count();
     let before = builds(&cluster.nodes[0]);
-    // Signing this takes 500,000 signatures: far longer than the test lets it run.
+    // Signing this configuration takes 500,000 signatures, far longer than the test lets the build run.
     let large = cluster.write("large.toml", with_large_pool(4_000, 125));
     cluster.operator.retry("apply --override-safety --reason CHG-2 -f", &[&large]);
     for deaths in 1..=2 {

@@ -1,4 +1,4 @@
-//! What concurrent clients are told of weights is linearizable, whatever becomes of the nodes.
+//! Tests that concurrent reads and writes of weights are linearizable while nodes fail.
 
 use crate::traffic;
 use gslb_tests::cluster::Cluster;
@@ -8,9 +8,9 @@ use gslb_tests::wait;
 
 const REGISTERS: [Register; 2] = [Register::region("fra"), Register::region("iad")];
 const CLIENTS: usize = 3;
-/// What the clients do in all: who asks a node that is frozen does less of it.
+/// Total number of operations of all clients. A client of a frozen node performs fewer of them.
 const STEPS: usize = 210;
-/// Between two disturbances, over all clients.
+/// Number of operations, over all clients, between two disturbances.
 const APART: usize = 25;
 
 #[test]
@@ -26,7 +26,7 @@ fn weights_are_linearizable_while_leaders_die_and_freeze() {
             pass();
             node.start();
         } else {
-            // It finds others that lead when it wakes up, and must not answer by what it has.
+            // When the node resumes, another node is the leader, so it must not answer from its outdated state.
             node.process().signal("STOP");
             pass();
             node.process().signal("CONT");
@@ -34,8 +34,10 @@ fn weights_are_linearizable_while_leaders_die_and_freeze() {
     });
 }
 
-/// Has clients set and read weights while `disturb` does something and takes it back, again and again;
-/// what it is given waits until the clients have gone on meanwhile. Then judges what they were told.
+/// Runs clients that set and read weights, calls `disturb` repeatedly, and checks that the history is linearizable.
+///
+/// `disturb` injects a failure and repairs it. In between, it calls its second argument, which waits until the clients
+/// have made progress.
 pub(crate) fn judge(cluster: &mut Cluster, mut disturb: impl FnMut(&mut Cluster, &dyn Fn())) {
     let registers = Registers::new(&REGISTERS);
     let operators: Vec<_> = (0..CLIENTS).map(|number| first(cluster, number)).collect();
@@ -65,7 +67,7 @@ pub(crate) fn judge(cluster: &mut Cluster, mut disturb: impl FnMut(&mut Cluster,
         if let Err(why) = history::check(&history) {
             panic!("{register:?}: {why}\n{}", cluster.logs());
         }
-        // The check itself is no rubber stamp: the same history with one old read in it fails.
+        // Verify the checker: the same history with one stale read must fail.
         let reads = |o: &&mut Operation| matches!(o.ask, Ask::Read(Some(_)));
         let old = history.iter_mut().filter(reads).min_by_key(|o| o.from).unwrap().ask;
         let late = history.iter_mut().filter(reads).max_by_key(|o| o.from).unwrap();

@@ -1,4 +1,4 @@
-//! Nodes that are cut off from each other, or left alone.
+//! Tests nodes that are partitioned from each other or left without a quorum.
 
 use crate::failures::linearizability;
 use crate::traffic::{self, REGIONS};
@@ -34,12 +34,12 @@ fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: 
     alone.run("set-weight fra 1", &[]);
     hosts.cut(cut);
     other.retry("set-weight fra 2 --json", &[]);
-    // It knows that it is alone, says so, and refuses what needs the others.
+    // The node detects its isolation, reports it, and refuses requests that need a quorum.
     let status = alone.until("the node to notice", "status", |status| {
         status.to_string().contains("changes are refused")
     });
     assert_eq!(status["consistency"], "local");
-    // The others are asked next, so that only a node's own answer is looked at here.
+    // Use a context with only this node, because `gslbctl` would otherwise try the other nodes next.
     let only = only(cluster, cut);
     for line in ["weights --consistency linearizable --json", "set-weight fra 3 --json"] {
         let said = only.attempt(line, &[]);
@@ -47,10 +47,10 @@ fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: 
         let refused = ["no_quorum", "no_leader"].map(|code| format!("\"{code}\""));
         assert!(refused.iter().any(|code| said.err.contains(code)), "{said:?}");
     }
-    // It goes on answering from the last agreed state.
+    // The node keeps answering from the last committed state.
     let answer = Query::new("www.shop.example.", "A").send(cluster.nodes[cut].dns()).unwrap();
     assert_eq!((answer.rcode.as_str(), answer.answers.len()), ("NOERROR", 1), "{answer:?}");
-    // Its local reads are stale, and say how old: the checker must tell.
+    // Its local reads are stale and report their age. The linearizability checker must detect the stale read.
     let weights = only.run("weights --json", &[]).json();
     assert_eq!(weights["weights"][0]["weight"], 1, "{weights}");
     assert!(weights["age_ms"].as_u64().unwrap() > 0, "{weights}");
@@ -67,7 +67,8 @@ fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: 
     assert_eq!(history::check(&history), Ok(()));
 }
 
-/// Starts a node anew as its first file has it, and so that it is not stale before the test ends.
+/// Restarts a node with `when_stale = "failover"`, as in a newly generated configuration, and with a staleness limit
+/// that outlasts the test.
 fn fail_over(node: &mut Node) {
     node.restart_with(|text| {
         let text = text.replace("stale_after = \"3s\"", "stale_after = \"1d\"");
@@ -106,7 +107,7 @@ fn failover_goes_on_without_a_quorum_and_ends_without_a_flap() {
     servers[0].answer_with(500);
     all_give(1);
 
-    // The nodes agree on it as soon as they can, and until then it stays out.
+    // Once there is a quorum, the nodes commit the failure. Until then, the failed region must stay out of the answers.
     cluster.nodes[1].start();
     wait::until("the nodes to agree", || {
         for server in both {

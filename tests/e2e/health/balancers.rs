@@ -1,4 +1,4 @@
-//! Load balancers say themselves how many of their servers are up, and clients follow.
+//! Tests that clients are steered by the number of servers that load balancers report as up.
 
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
@@ -17,10 +17,11 @@ fn sample(name: &str) -> String {
     fs::read_to_string(tree::root().join("deploy/balancers").join(name)).unwrap()
 }
 
-/// HAProxy by the sample, in front of these servers.
+/// Starts HAProxy with the sample configuration, in front of `servers`.
 fn haproxy(folder: &Path, at: IpAddr, servers: &[Endpoint]) -> Process {
     let mut config = sample("haproxy.cfg")
-        // The statistics page, too: two of them would share a wildcard port (SO_REUSEPORT).
+        // Bind the statistics page to the address too, because two instances would share a wildcard port
+        // (SO_REUSEPORT).
         .replace("bind :", &format!("bind {at}:"))
         .replace("src 192.0.2.53", "src 127.0.0.0/8")
         .replace("inter 1s", "inter 200ms");
@@ -80,7 +81,7 @@ fn clients_follow_the_servers_that_load_balancers_have_up() {
         nginx(cluster.folder(), own),
     ];
     cluster.apply(&traffic(addresses));
-    // Of clients in 250 networks.
+    // Counts how many of 250 client networks are routed to fra.
     let to_fra = || {
         let asked = (0..250).map(|network| {
             let query =
@@ -96,7 +97,8 @@ fn clients_follow_the_servers_that_load_balancers_have_up() {
     let status = || cluster.operator.run("status", &[]).out;
     wait::until_true("all servers to be counted", || status().matches(" 3 of 3 ").count() == 2);
 
-    // A third of the servers has a third of the weight: a quarter of the clients beside a whole region.
+    // With a third of its servers, fra has a third of its weight, and gets a quarter of the clients next to a fully
+    // healthy region.
     in_fra[1..].iter().for_each(|server| server.answer_with(503));
     wait::until_true("clients to follow", || (35..=90).contains(&to_fra()));
     in_fra[0].answer_with(503);

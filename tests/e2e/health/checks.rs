@@ -1,4 +1,4 @@
-//! Every kind of check against a real server, and each way in which that can fail.
+//! Tests every kind of health check against a real server, including each way in which it can fail.
 
 use gslb_slowdown::scaled;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// A traffic file of monitors and of pools with one endpoint each.
+/// A builder for a traffic file with monitors and single-endpoint pools.
 struct Traffic(String);
 
 impl Traffic {
@@ -24,7 +24,7 @@ impl Traffic {
         Self(format!("{zone}[[regions]]\nid = \"fra\"\n"))
     }
 
-    /// An endpoint `name` with a monitor of its own, which `monitor` says.
+    /// Adds an endpoint `name` with its own monitor, whose settings are in `monitor`.
     fn add(&mut self, name: &str, at: SocketAddr, monitor: &str) {
         self.monitor(name, &format!("port = {}\n{monitor}", at.port()));
         self.endpoint(name, at.ip());
@@ -47,7 +47,7 @@ impl Traffic {
     }
 }
 
-/// A server that greets who connects, and can be switched to other words or to none.
+/// A TCP server that sends a greeting to each client. It can be switched to an error response or to silence.
 struct Greeter {
     at: SocketAddr,
     is_well: Arc<AtomicBool>,
@@ -59,7 +59,7 @@ impl Greeter {
         let (at, is_well) = (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(true)));
         let switch = Arc::clone(&is_well);
         std::thread::spawn(move || {
-            // Those that get no word are kept open: they hang until the other side gives up.
+            // Connections that get no reply stay open, so that they hang until the client times out.
             let mut hung: Vec<TcpStream> = Vec::new();
             for mut stream in listener.incoming().flatten() {
                 let word = if switch.load(Ordering::Relaxed) { Some(well) } else { ill };
@@ -81,11 +81,12 @@ impl Greeter {
     }
 }
 
-/// The verdict of the one probing node on an endpoint, and what it saw last.
+/// Returns the single probing node's verdict on an endpoint, and the result of its last probe.
 fn seen(cluster: &Cluster, endpoint: &str) -> Option<(bool, String)> {
     let health = cluster.operator.json("health");
     let up = list(&find(&health["endpoints"], "id", endpoint)["votes"]).first()?["up"] == true;
-    // A verdict keeps the words of the probe that changed it, which may only have been late.
+    // Use the last probe's result, because a verdict keeps the reason of the probe that changed it, which may have been
+    // a mere timeout.
     let reason = &find(&health["probes"], "endpoint", endpoint)["reason"];
     Some((up, reason.as_str()?.to_owned()))
 }
@@ -120,7 +121,7 @@ fn each_check_tells_a_server_that_is_well_from_one_that_is_not() {
     traffic.add("nodata", node.dns(), &dns.replace("ns1", "nobody"));
     traffic.monitor("both", "kind = \"calculated\"\nof = [\"web\", \"mail\"]\nneed = \"any\"");
     cluster.apply(&traffic.0.replace(
-        // What only a monitor that sees for itself has.
+        // Remove the settings that only monitors with their own probes accept.
         "id = \"both\"\ninterval = \"300ms\"\nrecheck = \"100ms\"\ntimeout = \"500ms\"\nfall = 2\n\
          rise = 2\ncooldown = \"0ms\"\n",
         "id = \"both\"\n",
@@ -181,7 +182,7 @@ fn openssl(folder: &Path, at: Option<&str>, line: &str) {
     assert!(made.status.success(), "{line}: {}", String::from_utf8_lossy(&made.stderr));
 }
 
-/// A certificate of the authority in `folder` for the shop, made at a time of the past or now.
+/// Creates a certificate for the shop, signed by the CA in `dir`. It is issued at `fake_time`, or now.
 fn certificate(folder: &Path, name: &str, at: Option<&str>, days: u32) {
     openssl(
         folder,
@@ -229,7 +230,7 @@ fn a_certificate_that_has_ended_ends_soon_or_is_of_others_is_told() {
         ("other", serve(&of("other"), "good")),
     ];
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // The system trusts the wrong one, for now.
+    // At first, the system trust store has the wrong CA.
     let (bundle, node) = (of("bundle.pem"), &mut cluster.nodes[0]);
     std::fs::copy(of("other/ca.pem"), &bundle).unwrap();
     node.environment.push(("SSL_CERT_FILE".to_owned(), bundle.display().to_string()));
@@ -252,7 +253,7 @@ fn a_certificate_that_has_ended_ends_soon_or_is_of_others_is_told() {
     wait_for(&cluster, "other", false, "certificate");
     wait_for(&cluster, "elsewhere", false, "certificate");
     wait_for(&cluster, "public", false, "certificate");
-    // The system's update brings the right one: no node has to be started anew.
+    // An update of the system trust store takes effect without restarting the node.
     std::fs::write(&bundle, &ca).unwrap();
     wait_for(&cluster, "public", true, "HTTP 200");
     cluster.operator.until("the warning of a certificate that ends soon", "health", |health| {
@@ -295,7 +296,7 @@ fn an_endpoint_that_reports_in_to_any_node_is_up_on_all_until_it_falls_silent() 
     let silent = wait::until("all to find it silent", || votes(false));
     assert!(silent[0]["reason"].as_str().unwrap().contains("no heartbeat"), "{silent:?}");
     wait::until("all to find it up again", || {
-        // Two are needed within two intervals.
+        // The endpoint needs two heartbeats within two intervals.
         beat(2, "push");
         beat(2, "push");
         votes(true)
@@ -310,12 +311,12 @@ fn a_flapping_endpoint_is_held_down_and_its_flaps_are_counted() {
     let mut traffic = Traffic::new();
     traffic.add("web", web.address(), "kind = \"http\"");
     traffic.0 = traffic.0.replace("cooldown = \"0ms\"", "cooldown = \"2s\"\nhold = \"1h\"");
-    // Nothing is to fail for the machine being busy.
+    // Use a long timeout, so that a busy machine does not fail a probe.
     traffic.0 = traffic.0.replace("timeout = \"500ms\"", "timeout = \"5s\"");
     cluster.apply(&traffic.0);
     wait_for(&cluster, "web", true, "HTTP 200");
     let of_probe = |key: &str| cluster.operator.json("health")["probes"][0][key].clone();
-    // Each time down it stays there for twice as long: 2, 4, 8 s.
+    // Each flap doubles the cooldown: 2, 4 and 8 s.
     for flaps in 1..=3 {
         web.answer_with(503);
         wait_for(&cluster, "web", false, "503");
@@ -328,9 +329,9 @@ fn a_flapping_endpoint_is_held_down_and_its_flaps_are_counted() {
     let history = cluster.operator.json("health --history");
     let transitions = list(&history["turns"]).iter().rev();
     let times: Vec<u64> = transitions.map(|of| of["at_ms"].as_u64().unwrap()).collect();
-    // up, then three times down and up.
+    // The transitions are up, then three times down and up.
     let [_, d1, u1, d2, u2, d3, u3] = times[..] else { panic!("{history}") };
     let held = [u1 - d1, u2 - d2, u3 - d3];
-    // By the times at which they were reported.
+    // The bounds allow 1 s of slack, because these are the times at which the transitions were reported.
     assert!(held[0] >= 1_000 && held[1] >= 3_000 && held[2] >= 7_000, "{held:?}");
 }

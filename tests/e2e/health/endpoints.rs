@@ -1,4 +1,4 @@
-//! Endpoints that die and come back.
+//! Tests failover and failback when endpoints fail and recover.
 
 use crate::traffic::{self, gives, www};
 use gslb_test_traffic::TrafficFile;
@@ -10,7 +10,8 @@ use std::time::Duration;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// Whether every probing node votes on all endpoints of a region in pool `web`, and all agree on that state.
+/// Returns whether a region has `count` endpoints in pool `web`, each with votes from all three nodes and in the given
+/// state.
 fn is_settled(health: &Value, region: &str, count: usize, state: &str) -> bool {
     let is_of_region = |e: &&Value| e["pool"] == "web" && e["region"] == region;
     let of_region: Vec<_> = list(&health["endpoints"]).iter().filter(is_of_region).collect();
@@ -18,14 +19,14 @@ fn is_settled(health: &Value, region: &str, count: usize, state: &str) -> bool {
     of_region.len() == count && of_region.iter().all(is_settled)
 }
 
-/// Waits until every probing node votes on both endpoints of a region, and all agree on that state.
+/// Waits until both endpoints of a region have votes from all nodes and are in the given state.
 #[track_caller]
 pub(crate) fn wait_for_all(cluster: &Cluster, region: &str, state: &str) {
     let what = format!("all nodes to find {region} {state}");
     cluster.operator.until(&what, "health", |health| is_settled(health, region, 2, state));
 }
 
-/// Waits until the brake holds all endpoints as they were.
+/// Waits until the mass-failure brake holds all six endpoints.
 pub(crate) fn wait_for_brake(cluster: &Cluster) {
     cluster.operator.until("the brake to hold", "health", |health| {
         list(&health["frozen"][0]["held"]).len() == 6
@@ -36,14 +37,14 @@ pub(crate) fn wait_for_brake(cluster: &Cluster) {
 fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
-    // By this timeout verdicts of one cause may lie two minutes apart.
+    // With this timeout, verdicts up to two minutes apart count as one mass failure.
     let file = traffic::file(&servers);
     cluster.apply(&file.replace("timeout = \"2s\"", "timeout = \"60s\""));
     let www = www();
     cluster.wait_for_answer(&ALL, &www, gives(0));
     wait_for_all(&cluster, "fra", "up");
 
-    // While its checks rest, it stays as it was.
+    // While a region's probes are paused, its health does not change.
     cluster.operator.run("pause-probes fra --for 1h --reason CHG-1 --wait --timeout 30s", &[]);
     servers[0].answer_with(500);
     let so_far = servers[1].requests();
@@ -58,7 +59,7 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
     servers[1].answer_with(0);
     cluster.wait_for_answer(&ALL, &www, gives(2));
 
-    // All that was left falls within that time: the brake holds it, and gives all out as before.
+    // The last region fails within that window, so the brake engages and serves all endpoints as before.
     servers[2].answer_with(404);
     cluster.wait_for_answer(&ALL, &www, gives(0));
     wait_for_brake(&cluster);
@@ -68,8 +69,8 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
     assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "failing"));
     assert_eq!(status["clients"]["healthy"], 0.0, "{status}");
 
-    // Once an operator says that it is so, nothing is up: everything is served, in the order of the
-    // policy; never an empty answer.
+    // Once an operator accepts the failures, no endpoint is up. All are then served in the order of the policy, and the
+    // answer is never empty.
     cluster.operator.run("accept web --reason test --wait --timeout 30s", &[]);
     wait_for_all(&cluster, "fra", "failing");
     wait_for_all(&cluster, "sin", "failing");
@@ -77,7 +78,7 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
         assert_eq!(www.ask(node.dns()).rcode, "NOERROR");
     }
 
-    // An operator's word goes before the probes.
+    // An override takes precedence over the probes.
     cluster.operator.run("force iad up --for 5m --wait --timeout 30s --reason test", &[]);
     cluster.wait_for_answer(&ALL, &www, gives(1));
     cluster.operator.run("clear iad --wait --timeout 30s", &[]);
@@ -125,19 +126,19 @@ fn a_region_with_most_of_the_endpoints_that_dies_is_followed_and_the_brake_stays
         cluster.operator.until(&what, "health", |health| is_settled(health, "fra", 14, state))
     };
     fra_is("up");
-    // 14 of 18 endpoints fall, all of them in one region.
+    // 14 of 18 endpoints fail, all of them in one region.
     servers[0].answer_with(500);
     let health = fra_is("down");
     assert_eq!(health["frozen"], Value::Array(Vec::new()), "{health}");
     cluster.wait_for_answer(&ALL, &www, gives(1));
-    // And all regions but one.
+    // The brake also stays off when all regions but one have failed.
     servers[1].answer_with(500);
     cluster.wait_for_answer(&ALL, &www, gives(2));
     let transitions = cluster.operator.json("health --history")["turns"].to_string();
     assert!(!transitions.contains("the brake"), "{transitions}");
 }
 
-/// The nodes that have a verdict on each endpoint.
+/// Returns, for each endpoint, the IDs of the nodes that vote on it.
 fn probing_nodes(operator: &Operator) -> Vec<Vec<u64>> {
     let health = operator.json("health");
     let votes = |endpoint: &Value| -> Vec<u64> {
@@ -165,12 +166,12 @@ fn as_many_nodes_probe_as_asked_of_every_site_and_another_takes_the_place_of_a_l
     let what = "two votes on each endpoint, one of them of the other site";
     let seen = wait::until_fits(what, || probing_nodes(&cluster.operator), two_with(3));
     let of_first = seen.iter().filter(|of| of.contains(&1)).count();
-    // Which of the two nodes of a site it is, a hash says.
+    // A hash decides which of a site's two nodes probes an endpoint.
     let lost = if of_first > 0 { 0 } else { 1 };
     let left = if lost == 0 { 2 } else { 1 };
     cluster.nodes[lost].kill();
     let others = gslb_tests::registers::only(&cluster, 2);
-    // Whoever leads notices the silence of a node after some seconds of its own.
+    // The leader needs several seconds to notice that a node is silent.
     let patience = Duration::from_secs(120);
     wait::until_within(patience, "the other node of the site to take its place", || {
         let seen = probing_nodes(&others);

@@ -1,4 +1,4 @@
-//! How a region comes back whose endpoints were down, on real nodes.
+//! Tests slow start on real nodes, after a region's endpoints have recovered.
 
 use crate::traffic::{self, REGIONS};
 use gslb_test_traffic::TrafficFile;
@@ -8,7 +8,7 @@ use gslb_tests::wait;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// The region that an answer leads to, and its TTL.
+/// Returns the region that an answer points to, and the answer's TTL.
 fn given(answer: &Response) -> (usize, u32) {
     let region = (0..3).find(|region| answer.data() == [REGIONS[*region].v4()]);
     let ttl = answer.answers[0].split_whitespace().nth(1).and_then(|ttl| ttl.parse().ok());
@@ -27,19 +27,19 @@ fn a_region_that_comes_back_gets_its_answers_step_by_step_and_for_a_shorter_time
     file.name("order.shop.example.", "web").policy("order").value("ttl_min", 5);
     cluster.apply(&file.finish());
     let asked = Query::new("order.shop.example.", "A");
-    // Each keeps its region for a while.
+    // Use many clients, because each one keeps its region for a while.
     let clients: Vec<Query> =
         (0..40).map(|n| asked.clone().subnet(&format!("10.9.{n}.0/24"))).collect();
     cluster.wait_for_answer(&ALL, &asked, |r| given(r) == (0, 30));
     servers[0].answer_with(500);
     cluster.wait_for_answer(&ALL, &asked, |r| given(r) == (1, 30));
-    // Its endpoint of the other family is probed on its own, and the region is out only without both.
+    // The IPv6 endpoint is probed separately, and the region is down only when both endpoints are.
     let other = Query::new("order.shop.example.", "AAAA");
     cluster.wait_for_answer(&ALL, &other, |r| r.data() == [REGIONS[1].v6()]);
 
     servers[0].answer_with(200);
     for node in &cluster.nodes {
-        // What it has not got back yet goes where it went while it was out.
+        // The traffic that has not returned yet still goes to the failover region.
         wait::until("the region to have a part of its answers", || {
             let got: Vec<_> = clients.iter().map(|client| given(&client.ask(node.dns()))).collect();
             if [(0, 5), (1, 5)].iter().all(|part| got.contains(part)) { Ok(()) } else { Err(got) }

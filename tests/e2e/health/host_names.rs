@@ -1,4 +1,5 @@
-//! Endpoints that are known by a host name, as cloud load balancers are: their addresses are looked up, answered and probed.
+//! Tests endpoints that are given by host name, such as cloud load balancers. The nodes resolve, serve and probe their
+//! addresses.
 
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::{Query, Response};
@@ -8,7 +9,7 @@ use gslb_tests::traffic::ZONE;
 use gslb_tests::{loopback, wait};
 use std::net::{IpAddr, SocketAddr};
 
-/// The zone of the provider, with these records of its load balancer.
+/// Returns the cloud provider's zone, with the given records for its load balancer.
 fn provider(serial: u32, records: &[String]) -> String {
     let records: String = records.iter().map(|of| format!("lb.fra 1 {of}\n")).collect();
     let mut file = TrafficFile::default();
@@ -18,7 +19,8 @@ fn provider(serial: u32, records: &[String]) -> String {
     file.finish()
 }
 
-/// At the apex, below it, and beside a region with an address.
+/// Returns a traffic file that uses the alias at the zone apex, below the apex, and in a pool with a second region that
+/// has an address.
 fn shop(port: u16, iad: SocketAddr) -> String {
     let mut file = TrafficFile::extending(ZONE);
     file.region("fra");
@@ -71,13 +73,13 @@ fn a_load_balancer_is_followed_by_its_name() {
     let app = ask("app.shop.example.", "A");
     cluster.wait_for_answer(&[0, 1, 2], &app, gives(old));
 
-    // Probes take its name to its address, and clients go elsewhere while it is down.
+    // Probes resolve the host name, and clients go to the other region while the balancer is down.
     balancer.answer_with(503);
     cluster.wait_for_answer(&[0, 1, 2], &app, gives("198.51.100.2".parse().unwrap()));
     balancer.answer_with(200);
     cluster.wait_for_answer(&[0, 1, 2], &app, gives(old));
 
-    // All of its addresses change at once.
+    // All of the balancer's addresses change at once.
     elsewhere.apply(&provider(2, &[format!("A {new}"), "AAAA 2001:db8::7".to_owned()]));
     wait::until_true("the new address to join", || {
         let answer = apex.ask(cluster.nodes[2].dns());
@@ -88,7 +90,7 @@ fn a_load_balancer_is_followed_by_its_name() {
     let v6 = ask("shop.example.", "AAAA");
     cluster.wait_for_answer(&[0, 1, 2], &v6, gives("2001:db8::7".parse().unwrap()));
 
-    // Without a name the old addresses may be somebody else's.
+    // Once the host name no longer exists, its old addresses are dropped, because they may have been reassigned.
     let without = elsewhere.write("without.toml", provider(3, &[]));
     elsewhere.operator.run("apply --override-safety --reason test --wait -f", &[&without]);
     cluster.wait_for_answer(&[0, 1, 2], &app, gives("198.51.100.2".parse().unwrap()));

@@ -1,4 +1,4 @@
-//! What is answered when much or all of a pool is down, on real nodes.
+//! Tests the answers of real nodes when most or all of a pool is down.
 
 use crate::health::endpoints::{wait_for_all, wait_for_brake};
 use crate::traffic::{self, REGIONS};
@@ -10,7 +10,7 @@ use gslb_tests::{loopback, registers, wait};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// A name over pool `web` for each of these policies: its id, and what stands in its table.
+/// Appends each policy, given as its ID and TOML body, and a name that uses it with pool `web`.
 fn with_policies(file: &str, policies: &[(&str, &str)]) -> String {
     let mut file = TrafficFile::extending(file);
     for (id, lines) in policies {
@@ -24,9 +24,9 @@ fn addresses(region: usize) -> Vec<String> {
     vec![REGIONS[region].v4()]
 }
 
-/// Waits until every node leads to one region alone, whichever type is asked for.
+/// Waits until every node answers both A and AAAA queries with the given region.
 ///
-/// The two endpoints of a region are probed apart and fall apart, and each serves one type.
+/// The two endpoints of a region each serve one record type, and they are probed and fail independently.
 fn wait_for_region(cluster: &Cluster, name: &str, region: usize) {
     for (kind, address) in [("A", REGIONS[region].v4()), ("AAAA", REGIONS[region].v6())] {
         let query = Query::new(&format!("{name}.shop.example."), kind);
@@ -34,7 +34,7 @@ fn wait_for_region(cluster: &Cluster, name: &str, region: usize) {
     }
 }
 
-/// The zone and pool of all cases with a policy of each kind, and the pool that one of them falls back to.
+/// Returns the traffic file with one policy for each `all_down` action, and the fallback pool that one of them uses.
 fn all_kinds(servers: &[Endpoint; 3], sorry: &Endpoint) -> String {
     let order = "filters = [{ kind = \"failover\", order = [\"fra\", \"iad\", \"sin\"] }]";
     let file = traffic::file(servers);
@@ -63,7 +63,8 @@ fn asked(name: &str) -> Query {
     Query::new(&format!("{name}.shop.example."), "A")
 }
 
-/// Names by policy; the answers and what is told of them while all is down, Ashburn having been the last.
+/// Returns each policy's name with the RCODE, data, extended error code and text expected while all regions are down.
+/// Ashburn was the last region up.
 fn expected() -> [(&'static str, &'static str, Vec<String>, u16, &'static str); 6] {
     let fallback = "all endpoints down: serving the fallback";
     [
@@ -76,7 +77,7 @@ fn expected() -> [(&'static str, &'static str, Vec<String>, u16, &'static str); 
     ]
 }
 
-/// Every node tells this to whoever scrapes it.
+/// Asserts that every node's metrics contain `line`.
 #[track_caller]
 fn assert_measured(cluster: &Cluster, line: &str) {
     for node in &cluster.nodes {
@@ -85,7 +86,7 @@ fn assert_measured(cluster: &Cluster, line: &str) {
     }
 }
 
-/// What `status`, `explain` and the metrics say of it.
+/// Asserts that `status`, `explain` and the metrics report that all regions are down.
 fn assert_told(cluster: &Cluster) {
     let status = cluster.operator.json("status");
     let warnings = status["warnings"].to_string();
@@ -99,7 +100,7 @@ fn assert_told(cluster: &Cluster) {
     assert!(why.contains("gets the endpoints of iad that were up last"), "{why}");
     let why = cluster.operator.run("explain pool.shop.example --client 192.0.2.1", &[]).out;
     assert!(why.contains("gets the fallback pool sorry, regions sin"), "{why}");
-    // Three names of the file have the pool too.
+    // The count includes three names of the base file that use the same pool.
     assert_measured(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"all\"} 4.0");
     assert_measured(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"fallback\"} 2.0");
 }
@@ -120,7 +121,7 @@ fn when_every_endpoint_dies_each_policy_answers_as_it_says_on_every_node() {
             });
         }
     };
-    // Frankfurt and Singapore die, then Ashburn: it is the last that was good.
+    // Frankfurt and Singapore fail first, so Ashburn is the last region that was up.
     servers[0].answer_with(500);
     servers[2].answer_with(500);
     assert_calm(&cluster, 1);
@@ -131,20 +132,20 @@ fn when_every_endpoint_dies_each_policy_answers_as_it_says_on_every_node() {
             let told = (r.extended_error, r.extended_text.as_str());
             r.rcode == *rcode && r.data() == *data && told == (Some(*code), *text)
         });
-        // Who cannot be told gets the same.
+        // A client without EDNS gets the same answer, without the extended error.
         for node in &cluster.nodes {
             let plain = asked(name).edns(None).ask(node.dns());
             assert_eq!((&*plain.rcode, plain.data(), plain.edns), (*rcode, data.clone(), None));
         }
     }
     let soa = asked("nodata").ask(cluster.nodes[0].dns()).authorities;
-    // The zone says 60 s, the name 30 s, or 10 s while it may change soon.
+    // The zone's negative TTL is 60 s, but the name's TTL applies: 30 s, or 10 s while the answer may change soon.
     let is_short =
         ["30", "10"].iter().any(|ttl| soa[0].starts_with(&format!("shop.example. {ttl} SOA")));
     assert!(soa.len() == 1 && is_short, "{soa:?}");
     assert_told(&cluster);
 
-    // A restart changes nothing: what was last good is agreed.
+    // A restart changes nothing, because the last good endpoints are part of the replicated state.
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
     cluster.wait_for_answer(&[0], &asked("last"), |r| {
@@ -166,7 +167,7 @@ fn when_every_region_dies_at_once_clients_get_the_fallback_if_the_nodes_confirm_
     let fallback = "all_down = \"fallback\"\nfallback = [\"192.0.2.9\", \"2001:db8::9\"]";
     cluster.apply(&with_policies(&file, &[("sorry", fallback)]));
     ["fra", "iad", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "up"));
-    // Only probes may be turned away: clients keep what they have.
+    // A 403 may affect only the probes, so the brake engages and clients keep their regions.
     servers.iter().for_each(|server| server.answer_with(403));
     wait_for_brake(&cluster);
     let given = asked("sorry").ask(cluster.nodes[0].dns());
@@ -175,13 +176,13 @@ fn when_every_region_dies_at_once_clients_get_the_fallback_if_the_nodes_confirm_
     cluster.wait_for_answer(&ALL, &asked("sorry"), |r| r.data() == ["192.0.2.9"]);
 }
 
-/// The part of the answers for a name that gives each region, of many queries to every node.
+/// Returns each region's share of the answers for a name, over many queries to every node.
 fn shares(cluster: &Cluster, name: &str) -> [f64; 3] {
     const EACH: usize = 500;
     let mut hits = [0_usize; 3];
     for (number, node) in cluster.nodes.iter().enumerate() {
         for n in 0..EACH {
-            // The nodes would make the same draws for the same client.
+            // Use different clients for each node, because all nodes make the same draw for the same client.
             let client = format!("10.{}.{}.0/24", 2 * number + n / 250, n % 250);
             let given = asked(name).subnet(&client).ask(node.dns()).data();
             let region = (0..3).find(|region| given == addresses(*region));
@@ -212,7 +213,7 @@ fn a_tier_that_is_up_in_part_hands_over_what_it_lacks_on_every_node() {
     let trickle =
         "[[policies.filters]]\nkind = \"failover\"\norder = [\"fra\", \"sin\"]\ntrickle = 100\n";
     let file = traffic::file(&servers);
-    // Equal weights, so that halves are halves.
+    // Equal weights make each of the two regions get half of the traffic.
     let file = file.replace("weight = 60\n", "weight = 30\n");
     let iad = "[[policies.filters]]\nkind = \"failover\"\norder = [\"iad\", \"sin\"]\n";
     let policies = [
@@ -232,7 +233,8 @@ fn a_tier_that_is_up_in_part_hands_over_what_it_lacks_on_every_node() {
 
     servers[1].answer_with(500);
     wait_for_region(&cluster, "iad", 2);
-    // Half of what the tier needs is up: it keeps half, and that leads to what is up of it.
+    // Half of the tier's required endpoints are up, so the tier keeps half of the traffic and routes it to its healthy
+    // region.
     assert_shares(&cluster, "part", [0.5, 0.0, 0.5]);
     assert_shares(&cluster, "whole", [0.0, 0.0, 1.0]);
     let warnings = cluster.operator.json("status")["warnings"].to_string();
@@ -277,7 +279,7 @@ fn a_region_that_was_left_comes_back_when_it_is_resumed_by_hand() {
     let refused = cluster.operator.attempt("resume fra --reason test", &[]);
     assert!(refused.code == 1 && refused.err.contains("is still down in pool web"), "{refused:?}");
 
-    // It is back, and only who does not wait for an operator is led there.
+    // The region has recovered, but only names with automatic failback are routed to it.
     servers[0].answer_with(200);
     cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
     for node in &cluster.nodes {
@@ -290,7 +292,7 @@ fn a_region_that_was_left_comes_back_when_it_is_resumed_by_hand() {
     let why = cluster.operator.run("explain manual.shop.example --client 192.0.2.1", &[]).out;
     assert!(why.contains("it failed over and awaits failback (gslbctl failback)"), "{why}");
 
-    // Nothing else is up: it is given out all the same.
+    // If no other region is available, the waiting region is served anyway.
     let operator = &cluster.operator;
     operator.run("drain iad --for 5m --reason test --wait --timeout 30s", &[]);
     operator.run("drain sin --for 5m --reason test --wait --timeout 30s", &[]);
@@ -304,13 +306,13 @@ fn a_region_that_was_left_comes_back_when_it_is_resumed_by_hand() {
     assert!(audit.contains("resume fra"), "{audit}");
 }
 
-/// Tells node 2 what to do while it is cut off, and starts it anew.
+/// Restarts the node at index 2 with the given `when_stale` action.
 fn tell_when_stale(cluster: &mut Cluster, does: &str) {
     cluster.nodes[2].restart_with_dns(&format!("when_stale = \"{does}\""));
     cluster.wait_for_voters();
 }
 
-/// Kills the others of node 2, which has all that was agreed until then.
+/// Kills the other two nodes, after making sure that the node at index 2 has all committed changes.
 fn leave_alone(cluster: &mut Cluster) {
     cluster.nodes[0].kill();
     registers::only(cluster, 2).retry("set-weight iad 31", &[]);
@@ -336,7 +338,7 @@ fn a_node_that_is_cut_off_serves_or_refuses_as_its_file_says() {
     cluster
         .wait_for_answer(&[1, 2], &www, |r| r.data() == addresses(0) && r.extended_error.is_none());
 
-    // One that serves, which is the default.
+    // With the default setting, an isolated node keeps serving.
     cluster.nodes[2].kill();
     cluster.wait_for_answer(&[1], &www, |r| r.data() == addresses(0) && told(r) == (Some(3), ""));
 }
@@ -345,7 +347,8 @@ fn a_node_that_is_cut_off_serves_or_refuses_as_its_file_says() {
 fn a_node_that_is_cut_off_leaves_out_what_its_own_probes_call_down_if_it_is_told_to() {
     let servers = traffic::servers();
     let mut cluster = Cluster::form(&Setup::default());
-    // The own verdict stays down to the end, so that it can be told from what is agreed.
+    // A long cooldown keeps the node's own verdict down until the end, so that it can be distinguished from the
+    // committed verdict.
     let file = traffic::file(&servers);
     let file = file.replace("cooldown = \"0ms\"", "cooldown = \"5m\"");
     let at = servers[0].address();
@@ -365,7 +368,7 @@ fn a_node_that_is_cut_off_leaves_out_what_its_own_probes_call_down_if_it_is_told
     cluster.wait_for_answer(&[2], &www, gives(0));
     servers[0].answer_with(500);
     cluster.wait_for_answer(&[2], &www, gives(1));
-    // Nothing else would be left there.
+    // The failed endpoint stays in answers if its pool would otherwise be empty.
     let lone = asked("lone").ask(cluster.nodes[2].dns());
     assert_eq!((lone.data(), told(&lone)), (vec!["192.0.2.9".to_owned()], (Some(3), "")));
     let alone = registers::only(&cluster, 2);
@@ -375,7 +378,7 @@ fn a_node_that_is_cut_off_leaves_out_what_its_own_probes_call_down_if_it_is_told
     let why = alone.run("explain www.shop.example --client 192.0.2.1", &[]).out;
     assert!(why.contains("this client is sent to iad"), "{why}");
 
-    // The others hold it for up, and so does this node once it hears them.
+    // The committed verdict is up, and the node serves it again once it has a quorum.
     servers[0].answer_with(200);
     cluster.nodes[1].start();
     cluster

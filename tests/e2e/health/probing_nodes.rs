@@ -1,4 +1,4 @@
-//! What one node alone sees, and what nodes see that no leader hears.
+//! Tests failures that only one node observes, and probe results obtained while there is no leader.
 
 use crate::traffic::{self, gives, www};
 use gslb_tests::cluster::{Cluster, Setup};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// Waits until the endpoints of a region are in that state, with so many votes for down on each.
+/// Waits until the endpoints of a region are in `state`, each with `downs` votes for down.
 fn wait_for(operator: &Operator, region: &str, state: &str, downs: usize) {
     let fits = |endpoint: &&Value| {
         let votes = list(&endpoint["votes"]);
@@ -35,13 +35,13 @@ fn an_endpoint_that_one_node_alone_cannot_reach_is_given_on() {
     let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
     cluster.apply(&traffic::file(&servers));
     wait_for(&cluster.operator, "fra", "up", 0);
-    // The network of one node: its vote changes, and nothing else.
+    // One node loses its route to the endpoint. Only that node's vote changes.
     hosts.set_blind(1, servers[0].address(), true);
     wait_for(&cluster.operator, "fra", "up", 1);
     for node in &cluster.nodes {
         assert!(gives(0)(&www().ask(node.dns())));
     }
-    // That of a second one: a majority calls it down.
+    // A second node loses its route, so a majority votes down.
     hosts.set_blind(2, servers[0].address(), true);
     wait_for(&cluster.operator, "fra", "down", 2);
     cluster.wait_for_answer(&ALL, &www(), gives(1));
@@ -58,7 +58,8 @@ fn transitions_of_fra(cluster: &Cluster) -> usize {
     list(&history["turns"]).iter().filter(|of| of["endpoint"] == "web-fra-4").count()
 }
 
-/// And then they look anew.
+/// Checks that nodes that cannot reach their reference servers abstain, and vote again once their network has
+/// recovered.
 fn nodes_whose_own_network_fails_abstain_until_it_is_well(
     cluster: &mut Cluster,
     hosts: &Hosts,
@@ -71,7 +72,7 @@ fn nodes_whose_own_network_fails_abstain_until_it_is_well(
         cluster.wait_for_voters();
     }
     wait_for(&cluster.operator, "fra", "up", 0);
-    // Two of three reach neither Frankfurt nor their reference: the one that is left decides.
+    // Two of three nodes reach neither Frankfurt nor their reference server, so the remaining node decides.
     for node in [1, 2] {
         hosts.set_blind(node, reference.address(), true);
         hosts.set_blind(node, server.address(), true);
@@ -89,7 +90,7 @@ fn nodes_whose_own_network_fails_abstain_until_it_is_well(
     let history = cluster.operator.json("health --history");
     let down = list(&history["turns"]).iter().filter(|of| of["up"] == false).count();
     assert_eq!(down, 2, "one of each family, and none more: {history}");
-    // Their network is well again, and Frankfurt still not to be reached: now that counts.
+    // Their network recovers but Frankfurt stays unreachable, so their votes count again.
     [1, 2].into_iter().for_each(|node| hosts.set_blind(node, reference.address(), false));
     wait_for(&cluster.operator, "fra", "down", 2);
     cluster.wait_for_answer(&ALL, &www(), gives(1));
@@ -104,7 +105,7 @@ fn probes_go_on_without_a_leader_and_what_they_saw_counts_once_there_is_one() {
     let left = only(&cluster, 2);
     let change = || left.attempt("set-weight iad 7", &[]);
     wait::until_fits("no change to be taken", change, |said| said.code == 1);
-    // Whoever probes now is the one that is left.
+    // From now on, all probes come from the surviving node.
     let before = servers[0].requests();
     wait::until_true("probes to go on", || servers[0].requests() > before + 10);
     servers[0].answer_with(500);
@@ -112,7 +113,7 @@ fn probes_go_on_without_a_leader_and_what_they_saw_counts_once_there_is_one() {
         let probe = find(&health["probes"], "endpoint", "web-fra-4");
         probe["phase"] == "down" && probe["node"] == 3
     });
-    // What was agreed last is what is answered.
+    // Answers still follow the last committed state.
     assert!(gives(0)(&www().ask(cluster.nodes[2].dns())));
     cluster.nodes[0].start();
     cluster.nodes[1].start();

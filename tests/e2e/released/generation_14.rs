@@ -1,4 +1,4 @@
-//! Checks the kinds of content that generation 14 added, in the stored cluster of b4a7068.
+//! Checks the kinds of content that generation 14 added, using the stored cluster of release b4a7068.
 
 use super::column;
 use crate::updates::message::Key;
@@ -26,7 +26,7 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     latency_table_is_kept(cluster.operator);
     geoip_files_are_loaded(cluster.operator);
     only_a_new_backup_has_the_geoip_files(cluster);
-    // These expire, or follow the probes, once the nodes run.
+    // Check these in the snapshot, because they expire or follow the probes once the nodes run.
     let paused = cluster.snapshot.probe_pauses.keys().map(ToString::to_string);
     assert_eq!(paused.collect::<Vec<_>>(), ["lab"]);
     assert!(!cluster.snapshot.server_shares.is_empty());

@@ -1,4 +1,4 @@
-//! What a released version stored opens whole, and what was set in it has the effect that it had.
+//! Tests that the data stored by each released version opens completely, and that its settings keep their effect.
 
 mod generation_14;
 
@@ -14,7 +14,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Its nodes, in the order of their addresses.
+/// The names and addresses of the stored cluster's nodes.
 const NODES: [(&str, [u8; 4]); 4] = [
     ("n1", [127, 0, 0, 11]),
     ("n2", [127, 0, 0, 12]),
@@ -23,19 +23,19 @@ const NODES: [(&str, [u8; 4]); 4] = [
 ];
 const DNS_PORT: u16 = 24053;
 
-/// Names of a pool that is never probed, each with another policy; runtime weights stand against it.
+/// Names with different policies for one pool. The pool is never probed, and runtime weights apply to it.
 const NAMES: [&str; 3] = ["both.shop.example", "usual.shop.example", "weight.shop.example"];
 
-/// What a released version stored.
+/// The expected content of the data that a released version stored.
 struct Release {
     commit: &'static str,
     snapshot: &'static str,
     /// Region, pool and value of each runtime weight.
     weights: &'static [(&'static str, Option<&'static str>, u16)],
     rules: &'static [&'static str],
-    /// Those without an end: the others have ended by now.
+    /// The targets of the permanent overrides. All other overrides have expired by now.
     overrides: &'static [&'static str],
-    /// What `status` says of the weight 30 once new formats may be written.
+    /// The warning that `status` shows about the weight 30 once the generation has risen.
     old_weight: &'static str,
     /// Checks the kinds of content that earlier releases could not store.
     check_new_content: Option<fn(&Reopened<'_>)>,
@@ -86,7 +86,7 @@ const SECOND: Release = Release {
     check_new_content: None,
 };
 
-/// The whole cluster, unpacked.
+/// Unpacks a release's stored cluster into a temporary directory.
 fn unpack(release: &Release) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let packed = tree::data(&format!("released/{}/data.tar.xz", release.commit));
@@ -96,7 +96,7 @@ fn unpack(release: &Release) -> TempDir {
     folder
 }
 
-/// The shares of the regions in the answers to some clients.
+/// Returns the regions' shares of the answers for a few names and clients.
 fn shares(operator: &Operator) -> Vec<Value> {
     let clients = ["198.51.100.7", "203.0.113.7"];
     let explained = NAMES.iter().flat_map(|name| {
@@ -109,7 +109,7 @@ fn shares(operator: &Operator) -> Vec<Value> {
     explained.map(shares).collect()
 }
 
-/// A field of every line of a list, sorted.
+/// Returns the sorted values of one field across the entries of a JSON list.
 fn column(told: &Value, list: &str, field: &str) -> Vec<String> {
     let lines = if list.is_empty() { told } else { &told[list] };
     let mut column: Vec<String> =
@@ -118,7 +118,7 @@ fn column(told: &Value, list: &str, field: &str) -> Vec<String> {
     column
 }
 
-/// The configuration is the one that the released program exported.
+/// Asserts that the configuration equals the one that the released version exported.
 fn the_configuration_is_whole(operator: &Operator, folder: &Path, release: &Release) {
     let exported = folder.join("export.toml");
     let packed = tree::data(&format!("released/{}/export.toml.xz", release.commit));
@@ -129,10 +129,10 @@ fn the_configuration_is_whole(operator: &Operator, folder: &Path, release: &Rele
     assert_eq!(planned.json()["changes"], Value::Array(Vec::new()), "{planned:?}");
 }
 
-/// Nodes of both versions must come to the same bytes.
+/// Asserts that the stored state re-encodes to the same bytes, as nodes of both versions require. Returns the state.
 fn the_state_keeps_its_bytes(folder: &Path, release: &Release) -> State {
     let file = std::fs::read(folder.join("n1/data/snapshots").join(release.snapshot)).unwrap();
-    // "GSLBSNP1", the length of the membership and the membership, the length of the state and the state, a checksum.
+    // The file has "GSLBSNP1", the length-prefixed membership, the length-prefixed state and a checksum.
     let (head, rest) = file.split_at(12);
     let membership = u32::from_le_bytes(head[8..].try_into().unwrap()) as usize;
     let body = &rest[membership + 8..rest.len() - 4];
@@ -147,7 +147,7 @@ fn clusters_of_released_versions_go_on_with_all_that_they_had() {
     if let Some(why) = programs::missing(&["xz"]) {
         return programs::skip(test, &why);
     }
-    // One after the other: they have the same addresses.
+    // Test the releases sequentially, because they use the same addresses.
     RELEASES.iter().for_each(goes_on);
 }
 
@@ -155,7 +155,7 @@ fn goes_on(release: &Release) {
     let folder = unpack(release);
     let snapshot = the_state_keeps_its_bytes(folder.path(), release);
     let file = std::fs::read_to_string(folder.path().join("n1/node.toml")).unwrap();
-    // Anycast addresses are asked at port 53, which needs a privilege.
+    // Nodes listen on their anycast addresses at port 53, which needs privileges.
     if file.contains(":53\"")
         && let Err(why) = UdpSocket::bind("127.0.0.11:53")
     {
@@ -194,7 +194,7 @@ fn goes_on(release: &Release) {
     }
     the_configuration_is_whole(&operator, folder.path(), release);
 
-    // Once what is new may be written the old weights still mean what they did.
+    // The old weights keep their meaning after the generation has risen.
     let before = shares(&operator);
     wait::until_within(Duration::from_secs(90), "the generation to rise", || {
         let status = operator.json("status");

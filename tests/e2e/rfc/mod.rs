@@ -1,4 +1,4 @@
-//! One file for each standard, with tests named by its sections.
+//! Conformance tests, with one file for each RFC. Tests are named after the sections that they cover.
 
 mod rfc1995;
 mod rfc1996;

@@ -16,7 +16,7 @@ fn section_2_a_client_gets_the_soa_record_alone_the_differences_or_the_whole_zon
     let cluster = with_key(1);
     cluster.apply(&traffic::base(traffic::ZONE));
     cluster.operator.run("secondary add ns2 --key xfr", &[]);
-    // A SOA record as its serial, any other by its first label.
+    // Abbreviates each SOA record to its serial, and every other record to its first label.
     let transfer = |words: &str| {
         let printed = dig(cluster.nodes[0].dns(), &format!("+key shop.example {words}"));
         let short = |record: &String| {
@@ -33,7 +33,7 @@ fn section_2_a_client_gets_the_soa_record_alone_the_differences_or_the_whole_zon
     assert_eq!(transfer("IXFR=1"), "2 1 2 one 2");
     cluster.operator.run("record set two TXT x", &[]);
     cluster.operator.run("record remove one TXT --wait", &[]);
-    // Section 6: versions in between are left out.
+    // Section 6: intermediate versions are condensed.
     assert_eq!(transfer("IXFR=2"), "4 2 one 4 two 4");
     assert_eq!(transfer("IXFR=3"), "4 shop ns1 two www-static 4");
 }
@@ -54,11 +54,11 @@ const SETS: [&str; 12] = [
     "NS ns.example.net.",
 ];
 
-/// Changes some names of a zone, and gives its lines.
+/// Randomly changes a few names of a zone, and returns its records in zone file syntax.
 fn changed(zone: &mut BTreeMap<&str, String>, random: &mut Random) -> String {
     for _ in 0..4 {
         let owner = OWNERS[random.below(OWNERS.len())];
-        // A wildcard is not delegated, and an alias leads to no other one.
+        // Never delegate a wildcard, and never point a CNAME at another CNAME.
         let sets = SETS.iter().filter(|set| match owner {
             "g" | "*.f" => !set.starts_with("CNAME") && !set.starts_with("NS "),
             _ => !set.starts_with("NS ") || owner == "e.d",
@@ -74,7 +74,7 @@ fn changed(zone: &mut BTreeMap<&str, String>, random: &mut Random) -> String {
     zone.values().cloned().collect()
 }
 
-/// Knot -> the node -> another Knot.
+/// Transfers random changes from a Knot primary through the node to a Knot secondary, and compares zones and answers.
 #[test]
 fn section_4_generated_changes_lead_to_the_zone_and_the_answers_that_knot_has() {
     let Some(()) = programs::need(&["knotd", "dig"]) else { return };

@@ -1,4 +1,4 @@
-//! NOTIFY. That real servers follow it is shown in `rfc5936.rs` and `dns/secondary_zones.rs`.
+//! NOTIFY (RFC 1996). `rfc5936.rs` and `dns/secondary_zones.rs` test it with real servers.
 
 use crate::dns::secondary_zones::with_key;
 use crate::traffic;
@@ -37,7 +37,7 @@ fn section_3_6_it_is_sent_again_until_it_is_answered_and_3_10_only_a_primary_is_
     (0..3).for_each(|_| drop(receive()));
     operator.wait_for("status", "secondary ns2 does not answer NOTIFY");
     wait::until_true("the warning to end", || {
-        // Nobody waits any more for an answer to those that came meanwhile.
+        // Discard the queued NOTIFY messages, because the node no longer waits for their responses.
         secondary.set_nonblocking(true).unwrap();
         while secondary.recv(&mut [0; 512]).is_ok() {}
         secondary.set_nonblocking(false).unwrap();

@@ -1,4 +1,4 @@
-//! Updates of a zone (RFC 2136), and who may send them (RFC 3007).
+//! Dynamic updates (RFC 2136) and their authorization (RFC 3007).
 
 use crate::traffic;
 use crate::updates::message::{Key, Message};
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 
 const SHOP: &str = "shop.example";
 
-/// What a node answers, each as `TTL TYPE DATA`.
+/// Returns the sorted records that a node serves for a name and type, each as `TTL TYPE DATA`.
 fn served(node: SocketAddr, name: &str, rtype: &str) -> Vec<String> {
     let answers = Query::new(&format!("{name}.{SHOP}."), rtype).ask(node).answers;
     let mut served: Vec<_> =
@@ -35,7 +35,7 @@ fn section_2_4_prerequisites_of_all_five_forms_go_by_what_is_served() {
         (&["a.pre 0 NONE TXT"], "YXRRSET"),
         (&["a.pre 0 ANY ANY"], "NOERROR"),
         (&["a.pre 0 NONE ANY"], "YXDOMAIN"),
-        // Neither a name with only others below it, nor one that a wildcard stands for (1.1.3).
+        // Neither an empty non-terminal nor a name that only matches a wildcard is in use (section 1.1.3).
         (&["pre 0 ANY ANY"], "NXDOMAIN"),
         (&["b.pre 0 NONE ANY"], "NOERROR"),
         (&["www 0 ANY AAAA"], "NOERROR"),
@@ -53,7 +53,7 @@ fn section_2_5_updates_of_all_four_forms_are_served_when_they_are_answered() {
     let (one, two) = ("forms 60 IN A 192.0.2.1", "forms 60 IN A 192.0.2.2");
     for (edits, addresses, texts) in [
         (&[one, one, "forms 60 IN TXT x"][..], &["60 A 192.0.2.1"][..], 1),
-        // All records of a type have the TTL of the last one (RFC 2181 5.2).
+        // All records of an RRset get the TTL of the last one added (RFC 2181 5.2).
         (&["forms 90 IN A 192.0.2.2"], &["90 A 192.0.2.1", "90 A 192.0.2.2"], 1),
         (&["forms 0 NONE A 192.0.2.1", "forms 0 NONE A 192.0.2.9"], &["90 A 192.0.2.2"], 1),
         (&["forms 0 ANY A"], &[], 1),
@@ -72,7 +72,7 @@ fn section_3_1_the_zone_is_one_of_this_server() {
     for zone in ["other.example", "www.shop.example", "example"] {
         assert_eq!(key.update(node, zone, &[]), "NOTAUTH", "{zone}");
     }
-    // No zone, the type A, the class CH.
+    // Corrupt the zone section: no entry, type A instead of SOA, and class CH.
     for (length, at, byte, code) in
         [(12, 5, 0, "FORMERR"), (30, 27, 1, "FORMERR"), (30, 29, 3, "NOTAUTH")]
     {
@@ -169,7 +169,7 @@ fn section_3_6_the_serial_rises_with_each_change_and_soa_and_ns_stay() {
         assert_eq!(Query::new(zone, "SOA").ask(node).data(), [soa(serial)], "{edits:?}");
     }
     assert_eq!(Query::new(zone, "NS").ask(node).answers.len(), 2);
-    // Of two clients that have read the same serial, one gets its way (5.7).
+    // If two clients have read the same serial, only the first update succeeds (section 5.7).
     let read = format!("@ 0 IN SOA {}", soa(9));
     let codes = ["a", "b"].map(|name| {
         let update = Message::update(zone, &[&read], &[&format!("{name} 60 IN TXT x")]);
@@ -231,7 +231,7 @@ fn sections_5_and_6_any_node_takes_an_update_and_it_counts_once() {
         assert_eq!(served(*node, "any", "TXT"), [format!("60 TXT {number}")]);
         sent.push(update);
     }
-    // The first one again, late, elsewhere, and with the ID of a server that passed it on.
+    // Replay the first update later to every node, with a different ID, as a forwarding server would.
     sent[0].bytes[0] ^= 0x80;
     for node in &nodes {
         assert_eq!(sent[0].over_tcp(*node).valid().code, "NOERROR");
@@ -240,7 +240,7 @@ fn sections_5_and_6_any_node_takes_an_update_and_it_counts_once() {
     cluster.operator.until("five updates in the audit trail", "audit", |audit| {
         list(&audit["entries"]).iter().filter(|of| of["actor"] == "key anywhere.").count() == 5
     });
-    // Nothing is acknowledged that a quorum does not have (3.5).
+    // An update is not acknowledged without a quorum (section 3.5).
     cluster.nodes[0].kill();
     cluster.nodes[2].kill();
     assert_eq!(key.update(nodes[1], SHOP, &["alone 60 IN TXT x"]), "SERVFAIL");

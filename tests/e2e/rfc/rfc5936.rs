@@ -1,4 +1,4 @@
-//! Transfers of whole zones (AXFR).
+//! Full zone transfers (AXFR, RFC 5936).
 
 use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
 use crate::traffic::{self, REGIONS};
@@ -63,7 +63,8 @@ fn section_3_bind_knot_nsd_and_powerdns_take_a_signed_zone_with_its_steered_name
         }
     };
     verify(" IN NSEC ");
-    // What operators set counts, and reaches them by NOTIFY: the SOA record asks for two hours.
+    // Operator changes appear in transfers. They must arrive through NOTIFY, because the SOA refresh interval is two
+    // hours.
     operator.run("drain fra --for 1h --reason CHG-2", &[]);
     all_give("www", "A", &[iad]);
     operator.run("record set new TXT text", &[]);
@@ -106,7 +107,7 @@ fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
     ] {
         assert_eq!(status(&format!("{words} AXFR")), code, "{words}");
     }
-    // Section 4.2.
+    // Section 4.2: AXFR over UDP is refused.
     assert_eq!(
         Query::new("shop.example.", "AXFR").source([127, 0, 1, 7].into()).ask(node).rcode,
         "REFUSED"
@@ -116,7 +117,7 @@ fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
 
     servers[0].answer_with(503);
     cluster.wait_for_answer(&[0], &traffic::www(), traffic::gives(1));
-    // A copy is made once for each revision.
+    // Make a change, because the transferred copy of a zone is built only once per revision.
     operator.run("record set new TXT text --wait", &[]);
     let steered = records(&dig(node, "-b 127.0.0.2 +key shop.example AXFR"));
     assert!(steered.contains(&"www.shop.example. 30 IN A 198.51.100.1".to_owned()), "{steered:?}");
@@ -124,7 +125,8 @@ fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
     assert_eq!(status("-b 127.0.0.2 +key shop.example AXFR"), "REFUSED");
 }
 
-/// Passes connections on to a server, and breaks the first one over which that has sent a megabyte.
+/// Starts a TCP proxy to `server` that cuts the first connection on which the server has sent 1 MiB. Returns its
+/// address, and a flag that is set by the cut.
 fn breaking_once(server: SocketAddr) -> (SocketAddr, Arc<AtomicBool>) {
     let listener = TcpListener::bind((loopback::fresh(), 5300)).unwrap();
     let (address, is_broken) = (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));

@@ -1,4 +1,4 @@
-//! DNS over TLS, with `dig` as the client. What needs no node is in `gslb-node/serve/tests/sockets`.
+//! DNS over TLS (RFC 7858), with `dig` as the client. Tests that need no node are in `gslb-node/serve/tests/sockets`.
 
 use crate::traffic;
 use gslb_slowdown::scaled_count;
@@ -7,7 +7,7 @@ use gslb_tests::operator::Said;
 use gslb_tests::{programs, wait};
 use std::process::Command;
 
-/// A certificate for `ns1.shop.example` that signs itself, and its key.
+/// Returns a self-signed certificate for `ns1.shop.example`, and its key.
 fn certificate() -> [String; 2] {
     let made = rcgen::generate_simple_self_signed(["ns1.shop.example".to_owned()]).unwrap();
     [made.cert.pem(), made.signing_key.serialize_pem()]

@@ -1,4 +1,4 @@
-//! Signatures by shared keys (TSIG, RFC 8945), of updates, queries and transfers alike.
+//! TSIG signatures (RFC 8945) on updates, queries and transfers.
 
 use crate::updates::message::{Answer, Key, Message, Signed, Signing, now_s, seconds};
 use crate::updates::shared;
@@ -10,7 +10,7 @@ const BADKEY: u16 = 17;
 const BADTIME: u16 = 18;
 const BADTRUNC: u16 = 22;
 
-/// The answers to an update, a query and a transfer whose signatures are at fault.
+/// Sends an update, a query and a transfer request with invalid signatures, and returns the responses.
 fn refusals(node: SocketAddr, sign: impl Fn(Message) -> Signed) -> [Answer; 3] {
     let update = Message::update("shop.example", &[], &["forged 60 IN TXT x"]);
     let answers = [
@@ -25,7 +25,7 @@ fn refusals(node: SocketAddr, sign: impl Fn(Message) -> Signed) -> [Answer; 3] {
 
 #[track_caller]
 fn assert_error(answers: &[Answer], error: u16) {
-    // What was not signed with the key is not answered with it (5.3.2).
+    // The response is unsigned if the request was not signed with a valid key (section 5.3.2).
     let is_signed = ![BADKEY, BADSIG].contains(&error);
     for answer in answers {
         let signature = answer.signature.as_ref().unwrap();
@@ -49,7 +49,7 @@ fn section_5_2_the_record_is_the_last_of_the_additional_section_and_the_only_one
             bytes[11] += 1;
         },
         |bytes, _| (bytes[9], bytes[11]) = (bytes[9] + 1, 0),
-        // The class IN, and a TTL (4.2).
+        // Use class IN, and a nonzero TTL (section 4.2).
         |bytes, start| bytes[start + 9] = 1,
         |bytes, start| bytes[start + 13] = 1,
     ];
@@ -95,7 +95,7 @@ fn section_5_2_2_another_secret_or_message_is_badsig_whatever_the_time() {
 fn section_5_2_3_a_wrong_time_is_badtime_with_that_of_the_server() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "t5-2-3", "--zone shop.example"), cluster.nodes[0].dns());
-    // Also before a signature is found to be too short.
+    // The time is checked before the length of the MAC.
     for (time_s, length) in [(now_s() - 400, None), (now_s() + 900, None), (1, Some(16))] {
         let answers = refusals(node, |message| message.sign_so(&key, Signing { time_s, length }));
         assert_error(&answers, BADTIME);
@@ -121,7 +121,7 @@ fn section_5_2_4_a_signature_that_is_cut_is_badtrunc_or_malformed() {
     for length in [16, 31] {
         assert_error(&cut(length), BADTRUNC);
     }
-    // 5.2.2.1
+    // Section 5.2.2.1: a MAC that is too short or too long is a format error.
     for length in [0, 15, 33] {
         assert_eq!(cut(length).map(|answer| answer.code), ["FORMERR"; 3], "{length}");
     }

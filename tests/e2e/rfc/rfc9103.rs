@@ -1,4 +1,4 @@
-//! Zone transfers over TLS.
+//! Zone transfers over TLS (RFC 9103).
 
 use crate::dns::secondary_zones::{wait_for_serial, with_key, zone};
 use gslb_tests::client::Query;
@@ -9,7 +9,8 @@ use std::net::SocketAddr;
 
 const APEX: &str = "shop.example";
 
-/// The certificate of an authority of this name, one for `ns1.shop.example` that it signed, and the key of that.
+/// Returns a CA certificate with the given name, a certificate for `ns1.shop.example` that this CA signed, and that
+/// certificate's key.
 fn certificates(authority: &str) -> [String; 3] {
     let [signer, key] = [(); 2].map(|()| KeyPair::generate().unwrap());
     let mut params = CertificateParams::default();
@@ -21,7 +22,7 @@ fn certificates(authority: &str) -> [String; 3] {
     [ca.pem(), server.pem(), key.serialize_pem()]
 }
 
-/// BIND -> the node -> another BIND.
+/// Transfers a zone over TLS from a BIND primary through the node to a BIND secondary.
 #[test]
 fn section_7_a_zone_comes_from_a_primary_that_is_authenticated_and_goes_on_over_tls_only() {
     let Some(()) = programs::need(&["named", "dig"]) else { return };
@@ -48,7 +49,7 @@ fn section_7_a_zone_comes_from_a_primary_that_is_authenticated_and_goes_on_over_
         );
         cluster.operator.retry("apply --wait -f", &[&cluster.write("traffic.toml", text)]);
     };
-    // Section 7.5.
+    // Section 7.5: the primary is rejected if its name or its CA is wrong.
     apply("ns2.shop.example", &ca);
     cluster.operator.wait_for("status", "not valid for name");
     apply("ns1.shop.example", &other);

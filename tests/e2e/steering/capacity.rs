@@ -1,5 +1,5 @@
-//! What a region can take: a change by hand that asks for more is refused, a dead region is followed and
-//! what is too much for the next one is spread.
+//! Tests region capacities. A manual change that would overload a region is refused. If a region fails, traffic fails
+//! over, and the excess of the next region is shed.
 
 use crate::failures::crashes::Load;
 use crate::traffic::{self, REGIONS};
@@ -9,7 +9,7 @@ use gslb_tests::operator::find;
 use gslb_tests::wait;
 use serde_json::Value;
 
-/// The traffic file, in which a region can take so many answers a second.
+/// Returns the traffic file with the given region capacities, in answers per second.
 fn with_capacities(file: &str, capacities: &[(&str, u64)]) -> String {
     capacities.iter().fold(file.to_owned(), |file, (region, capacity)| {
         let id = format!("[[regions]]\nid = {region:?}\n");
@@ -18,14 +18,14 @@ fn with_capacities(file: &str, capacities: &[(&str, u64)]) -> String {
     })
 }
 
-/// What the nodes are asked for, queries a second, and how many queries that rests on.
+/// Returns the current demand in queries per second, and the number of queries that it is based on.
 fn demand(cluster: &Cluster) -> (f64, u64) {
     let plan = cluster.operator.json("set-weight fra 1 --plan");
     let forecast = &plan["forecast"];
     (forecast["queries"].as_f64().unwrap(), forecast["seen"].as_u64().unwrap())
 }
 
-/// The part of the answers that each region is given in, of many.
+/// Returns each region's share of the answers, over many queries.
 fn shares(cluster: &Cluster) -> [f64; 3] {
     const MANY: u16 = 200;
     let mut counts = [0.0; 3];
@@ -42,7 +42,7 @@ fn shed_load(cluster: &Cluster, region: &str) -> Option<u64> {
     find(&cluster.operator.json("status")["regions"], "id", region)["kept_per_mille"].as_u64()
 }
 
-/// The same as by a drain: the file gives Frankfurt no weight.
+/// Checks that a file that gives Frankfurt weight 0 is refused like a drain, unless safety is overridden.
 fn a_file_that_overloads_is_refused_unless_it_is_meant(cluster: &Cluster, file: &str) {
     let operator = &cluster.operator;
     let path = cluster.write("without-fra.toml", file.replace("weight = 60", "weight = 0"));
@@ -72,7 +72,7 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     cluster.apply(&file);
     let operator = &cluster.operator;
     let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
-    // Once the first seconds are no longer in it, the demand holds still.
+    // The demand stabilizes once the first seconds have left the measurement window.
     let mut last = 0.0;
     // On a slow machine 2,000 queries alone take half a minute.
     let asked = wait::until_within(3 * wait::PATIENCE, "the demand to hold still", || {
@@ -81,11 +81,11 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
         let is_still = seen > 2_000 && (now - before).abs() < now / 50.0;
         if is_still { Ok(now) } else { Err(now) }
     });
-    // Everybody asks for the one name that Frankfurt comes first for: what is asked for counts.
+    // All queries are for the name that prefers Frankfurt, and the drill's projection uses this measured demand.
     let drill = operator
         .attempt("drill start fra --for 10m --reason test", &["--abort-if", "share(iad)>90%"]);
     assert!(drill.err.contains("share(iad)>90%: it is 100.0%"), "{drill:?}");
-    // Ashburn can take four tenths of it, the others all.
+    // Ashburn can handle 40 % of the demand, and the other regions all of it.
     let (part, all) = ((asked * 0.4) as u64, (asked * 20.0) as u64);
     let file = with_capacities(&file, &[("fra", all), ("iad", part), ("sin", all)]);
     cluster.apply(&file);
@@ -114,7 +114,7 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     );
     a_file_that_overloads_is_refused_unless_it_is_meant(&cluster, &file);
 
-    // Frankfurt dies: that is followed, and Singapore takes what is too much for Ashburn.
+    // When Frankfurt fails, traffic fails over, and Singapore takes the excess over Ashburn's capacity.
     servers[0].answer_with(500);
     wait::until("the relief of Ashburn", || shed_load(&cluster, "iad").ok_or("none"));
     let is_spread = |now: &[f64; 3]| now[0] == 0.0 && now[1] > 0.03 && now[1] < 0.55;
@@ -129,7 +129,7 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     assert!(why.contains("but     fra is down (by probes)"), "{why}");
     assert!(why.contains("% of its traffic: its capacity"), "{why}");
 
-    // An admin may overrule; then nothing but Singapore is left, and nothing is taken from it.
+    // An admin can override the check. Only Singapore then remains, and it sheds no load.
     operator.run("drain iad --for 10m --reason test --override-safety --wait --timeout 30s", &[]);
     wait::until_fits("all to be answered by Singapore", || shares(&cluster), |now| now[2] == 1.0);
     load.all_answered(100);
@@ -156,7 +156,7 @@ fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
     let regions = &plan["forecast"]["regions"];
     assert_eq!(regions["fra"]["now"], plan["forecast"]["queries"], "{plan}");
     assert_eq!(regions["iad"]["after"], plan["forecast"]["queries"], "{plan}");
-    // What was gathered before is used for some seconds.
+    // Retry, because the nodes cache the collected demand for a few seconds.
     let refused = wait::until("a refusal", || {
         let said = operator.attempt("drain fra --for 10m --reason test", &[]);
         if said.code == 1 {
@@ -171,7 +171,7 @@ fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
     });
     load.all_answered(100);
 
-    // One that is gone may be cut off only, and answer on: its last word counts.
+    // An unreachable observer may only be partitioned and still answering, so its last report still counts.
     far.kill();
     let told = operator.attempt("drain fra --for 10m --reason test --plan", &[]).out;
     assert!(told.contains("n1, n2, n3 and 2 observers"), "{told}");

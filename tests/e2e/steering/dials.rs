@@ -1,4 +1,4 @@
-//! Weighted draws give every region its share, and `set-weight` moves traffic under every policy.
+//! Tests that weighted draws give every region its share, and that `set-weight` moves traffic under every policy.
 
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
@@ -8,9 +8,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// Shares of the answers to one client by region, as each node explains them.
+/// Returns each region's percentage of the answers to one client, according to `explain`.
 fn shares(cluster: &Cluster, name: &str) -> Vec<(String, f64)> {
-    // Frankfurt, by the place data of the tests.
+    // The test GeoIP database locates this client in Frankfurt.
     let told = cluster.operator.json(&format!("explain {name} --client 10.1.7.9"));
     let share = |region: &Value| {
         let id = region["id"].as_str().unwrap().to_owned();
@@ -19,7 +19,7 @@ fn shares(cluster: &Cluster, name: &str) -> Vec<(String, f64)> {
     list(&told["decision"]["regions"]).iter().map(share).collect()
 }
 
-/// How many of so many German clients are led to Frankfurt.
+/// Returns how many of `clients` German clients are routed to Frankfurt.
 fn from_frankfurt(cluster: &Cluster, node: usize, name: &str, of: u32) -> u32 {
     let server = cluster.nodes[node].dns();
     let fra = REGIONS[0].v4();
@@ -49,7 +49,7 @@ fn draws(server: SocketAddr, client: impl Fn(u32) -> u32) -> BTreeMap<String, u3
     counts
 }
 
-/// Each region's count lies within six standard deviations of its share.
+/// Asserts that each region's count is within six standard deviations of its expected share.
 fn assert_shares(counts: &BTreeMap<String, u32>, weights: [u32; 3]) {
     let (total, sum) = (counts.values().sum::<u32>(), weights.iter().sum::<u32>());
     for (region, weight) in REGIONS.iter().zip(weights) {
@@ -81,7 +81,7 @@ fn a_region_is_turned_down_under_every_policy_and_the_reply_tells_what_moves() {
     for name in ["near.shop.example.", "www.shop.example."] {
         assert_eq!(from_frankfurt(&cluster, 0, name, 50), 50);
     }
-    // 12 of 60 declared: a fifth.
+    // A weight of 12 is a fifth of the declared 60.
     let said = operator.run("set-weight fra 12 --wait --timeout 30s", &[]).out;
     let told = ["fra keeps ", " % of its traffic; ", " of all traffic moves, "];
     assert!(told.iter().all(|part| said.contains(part)), "{said}");
@@ -90,7 +90,7 @@ fn a_region_is_turned_down_under_every_policy_and_the_reply_tells_what_moves() {
         assert!(shares.contains(&("fra".to_owned(), 20.0)), "{name}: {shares:?}");
         assert!(shares.contains(&(next.to_owned(), 80.0)), "{name}: {shares:?}");
         for node in 0..cluster.nodes.len() {
-            // Six standard deviations about 200 of 1,000.
+            // Allow six standard deviations around the expected 200 of 1,000.
             let got = from_frankfurt(&cluster, node, name, 1_000);
             assert!((124..=276).contains(&got), "{name}: {got} of 1000 at node {node}");
         }

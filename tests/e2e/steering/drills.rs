@@ -1,4 +1,4 @@
-//! Drills and safety rules on real nodes.
+//! Tests drills and safety rules on real nodes.
 
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
@@ -12,7 +12,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 const NAMES: [&str; 3] = ["www.shop.example.", "shares.shop.example.", "near.shop.example."];
 
-/// Every address that a node gives for the names, over clients from everywhere.
+/// Returns every address that a node serves for `NAMES`, across clients from all locations.
 fn given(cluster: &Cluster, node: usize) -> Vec<String> {
     let clients = (0..36).map(|n| format!("10.{}.7.0/24", 1 + n));
     let ask = |(client, name): (String, &str)| {
@@ -35,7 +35,7 @@ fn is_over(drill: &Value) -> bool {
     !drill["ended"].is_null()
 }
 
-/// Waits until a node gives the region of the drills again.
+/// Waits until a node serves the drilled region again.
 fn wait_until_back(cluster: &Cluster, node: usize) {
     let is_back = |given: &Vec<String>| given.contains(&REGIONS[0].v4());
     wait::until_fits("the region to be back", || given(cluster, node), is_back);
@@ -50,7 +50,7 @@ fn how(drill: &Value) -> &str {
     drill["ended"]["how"].as_str().unwrap_or("runs")
 }
 
-/// By agreed time: never before its plan, and not long after it.
+/// Asserts that a drill lasted at least `for_ms` and at most `late_ms` longer, in cluster time.
 fn assert_on_time(drill: &Value, for_ms: u64, late_ms: u64) {
     let [start, end] =
         [&drill["started_ms"], &drill["ended"]["at_ms"]].map(|v| v.as_u64().unwrap());
@@ -62,13 +62,13 @@ fn a_drill_empties_its_region_and_reverts_whoever_leads() {
     let mut cluster = traffic::cluster(3);
     assert!(gives(&cluster, 0, 0));
     let id = start(&cluster, "fra --for 30s --ramp 4s");
-    // Also noted: the next leader notes only what is new.
+    // Also wait until the last step's shares are recorded, because the next leader records only new steps.
     let held = drill(&cluster, id, "holding", |d| {
         let last = d["steps"].as_array().and_then(|steps| steps.last());
         d["phase"] == "holding" && last.is_some_and(|step| step["shares"]["fra"] == 0)
     });
     let last = held["steps"].as_array().unwrap().last().unwrap()["revision"].clone();
-    // From the revision of the last step on no node gives the region out.
+    // No node serves the region from the revision of the last step onward.
     let served = |node: &Value| {
         node["report"]["served"].as_str().map(revision) >= Some(revision(last.as_str().unwrap()))
     };
@@ -87,7 +87,7 @@ fn a_drill_empties_its_region_and_reverts_whoever_leads() {
     }
     let ended = drill(&cluster, id, "over", is_over);
     assert_eq!(how(&ended), "completed", "{ended}");
-    // An election may stand between, the steps do not: they follow agreed time.
+    // An election may delay the end. The steps add no delay, because they follow cluster time.
     assert_on_time(&ended, 30_000, 15_000);
     survivors.iter().for_each(|node| wait_until_back(&cluster, *node));
     cluster.nodes[leader].start();
@@ -126,7 +126,7 @@ fn the_drill_stands_in_the_way(cluster: &Cluster, id: u64) {
 }
 
 fn the_report_tells_it_all(cluster: &Cluster, id: u64) {
-    // The node that was killed tells what it has, until it has caught up.
+    // Wait, because the restarted node reports outdated state until it has caught up.
     let report = drill(cluster, id, "over and noted", |d| {
         let noted = |steps: &Vec<Value>| {
             steps.iter().filter(|step| step["shares"]["fra"] == 0).count() == 1
@@ -135,10 +135,10 @@ fn the_report_tells_it_all(cluster: &Cluster, id: u64) {
     });
     assert_eq!(report["refused"].as_array().map(Vec::len), Some(4), "{report}");
     let steps = report["steps"].as_array().unwrap();
-    // A node that was busy at one step is missing there.
+    // A node that was busy during a step is missing from that step.
     let by_all = |step: &Value| step["served_ms"].as_object().is_some_and(|of| of.len() == 3);
     assert!(steps.iter().any(by_all), "{report}");
-    // Whichever node is asked.
+    // Wait again, because the command may reach any node.
     let shown = cluster.operator.wait_for(&format!("drill report {id}"), "completed");
     for word in ["who      ", "SERVED", "refused during the drill", "completed", "|####"] {
         assert!(shown.contains(word), "{word} in {shown}");
@@ -165,11 +165,11 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
     cluster.operator.until("all nodes to find the endpoints up", "health", |health| {
         list(&health["endpoints"]).iter().all(|of| list(&of["votes"]).len() == 3)
     });
-    // What would come true by the drill itself is refused before it begins.
+    // A drill whose abort condition the drill itself would trigger is refused before it starts.
     let line = "drill start fra --for 10m --reason test --abort-if";
     let refused = cluster.operator.attempt(line, &["share(iad)>1%"]);
     assert!(refused.err.contains("as soon as the region is out: share(iad)>1%"), "{refused:?}");
-    // A share that rises by something else: the leader sees it.
+    // The leader aborts the drill when a share rises for another reason.
     let started = cluster.operator.run(line, &["share(sin)>95%", "--json"]).json();
     let id = started["id"].as_u64().unwrap();
     cluster.operator.run("set-weight iad 0 --wait --timeout 30s", &[]);
@@ -180,7 +180,7 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
         "{ended}"
     );
     cluster.operator.run("set-weight iad --clear --wait --timeout 30s", &[]);
-    // A region that dies.
+    // The drill is aborted when another region fails.
     let id = start(&cluster, "fra --for 10m --wait --timeout 30s");
     assert!((0..3).all(|node| !gives(&cluster, node, 0)));
     servers[1].answer_with(500);
@@ -188,7 +188,7 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
     assert_eq!(how(&ended), "aborted", "{ended}");
     assert_eq!(ended["ended"]["why"], "region iad is down in pool web");
     (0..3).for_each(|node| wait_until_back(&cluster, node));
-    // While iad is down none begins, unless an admin wants it; and that is stopped by its region, too.
+    // While iad is down, a drill starts only with an admin's override. A drill can also be stopped by its region.
     let refused = cluster.operator.attempt("drill start fra --for 10m --reason test", &[]);
     assert!(refused.err.contains("region iad is down in pool web"), "{refused:?}");
     let id = start(&cluster, "fra --for 10m --override-safety");
@@ -222,7 +222,7 @@ fn a_safety_rule_bars_what_is_sent_to_any_node() {
     let rules = operator.retry("rule list --json", &[]).json().to_string();
     assert!(rules.contains("freeze 2099-12-20 00:00:00Z / 2100-01-02 00:00:00Z"), "{rules}");
     operator.run("rule remove xmas --reason done", &[]);
-    // An admin overrules it, which is kept; without a reason not.
+    // An admin can override the rule, but only with a reason, and the override is audited.
     let without = operator.attempt("set-weight iad 0 --override-safety", &[]);
     assert!(without.err.contains("needs a reason"), "{without:?}");
     operator.run("drain fra --for 1h --override-safety --reason INC-1 --wait --timeout 30s", &[]);
@@ -233,7 +233,7 @@ fn a_safety_rule_bars_what_is_sent_to_any_node() {
     operator.run("drain fra --for 1h --reason test --wait --timeout 30s", &[]);
 }
 
-/// A time of the week that comes in so many seconds, as `tue 10:00:30`.
+/// Returns the weekday and time that is `seconds` from now, such as `tue 10:00:30`.
 fn in_seconds(seconds: u64) -> String {
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() + seconds;
     // 1970 began on a Thursday.

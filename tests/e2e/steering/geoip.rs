@@ -1,4 +1,4 @@
-//! Who is sent where, by the place data, against the data itself.
+//! Tests GeoIP steering against the source data of the test database.
 
 use crate::traffic::{self, REGIONS, Region, gives};
 use gslb_test_geoip::{Database, LONDON, corrupt_files};
@@ -8,13 +8,13 @@ use gslb_tests::{tree, wait};
 use std::net::IpAddr;
 use std::path::Path;
 
-/// One row of the list that the lab's database was made from.
+/// One row of the CSV file from which the test GeoIP database was built.
 struct Row {
     city: String,
     country: String,
     at: Option<(f64, f64)>,
     radius_km: f64,
-    /// The second byte of its prefixes, 10.N.0.0/16 and 127.N.0.0/16.
+    /// The second byte of the location's prefixes, 10.N.0.0/16 and 127.N.0.0/16.
     number: u8,
 }
 
@@ -41,9 +41,10 @@ fn distance_km((lat_a, lon_a): (f64, f64), (lat_b, lon_b): (f64, f64)) -> f64 {
     2.0 * 6371.0 * (half(a, c) + a.cos() * c.cos() * half(b, d)).sqrt().asin()
 }
 
-/// The regions that a client there may be sent to: the nearest, and those as near within the data's radius.
+/// Returns the regions that a client at this location may be routed to: the nearest, and all that tie with it within
+/// the accuracy radius.
 fn nearest(row: &Row) -> Vec<&'static Region> {
-    // The data is too vague about a place of more than 500 km: every region ties.
+    // With an accuracy radius above 500 km, the location is too vague, and all regions tie.
     let Some(at) = row.at.filter(|_| row.radius_km <= 500.0) else {
         return REGIONS.iter().collect();
     };
@@ -52,7 +53,8 @@ fn nearest(row: &Row) -> Vec<&'static Region> {
     REGIONS.iter().filter(|r| far(r) - least < row.radius_km + 2.0).collect()
 }
 
-/// The second bytes of the lab's prefixes whose clients have one nearest region: no draw is made.
+/// Returns the second bytes of the test prefixes that have a single nearest region, so that their answers involve no
+/// random draw.
 pub(crate) fn numbers_with_one_region() -> Vec<u8> {
     rows().iter().filter(|row| nearest(row).len() == 1).map(|row| row.number).collect()
 }
@@ -115,7 +117,7 @@ fn a_scope_holds_for_every_client_within_it(cluster: &Cluster) {
     }
 }
 
-/// Puts a file in place of another in one step.
+/// Atomically replaces `file` with a copy of `by`.
 fn replace(file: &Path, by: &Path) {
     let beside = file.with_extension("new");
     std::fs::copy(by, &beside).unwrap();
@@ -144,10 +146,11 @@ fn place_data_is_replaced_while_the_node_answers_and_a_corrupt_file_is_refused(
         assert_eq!(edition(), first);
     }
 
-    // Data that knows nothing of the lab: the client is nowhere, and every region ties.
+    // Switch to a database that has no record for the test networks. Their clients have no location, and all regions
+    // tie.
     replace(file, &Database::City.write_to(cluster.folder()));
     wait::until_true("the node to use the new data", || edition() != first);
-    // All of it is there, so no other region ties.
+    // The whole subnet is in London, so no other region ties.
     let london = Query::new("near.shop.example.", "A").subnet(LONDON);
     cluster.wait_for_answer(&[0], &london, gives(0));
     replace(file, &tree::data("place/lab/lab-city.mmdb"));
@@ -157,7 +160,7 @@ fn place_data_is_replaced_while_the_node_answers_and_a_corrupt_file_is_refused(
 
 #[test]
 fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command() {
-    // Each has the built-in table, which knows nothing of the lab.
+    // Each node starts with the built-in table, which has no location for the test networks.
     let mut cluster = Cluster::form(&Setup { places: Vec::new(), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
     let folder = tempfile::tempdir().unwrap();
@@ -178,7 +181,7 @@ fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command(
     let status = cluster.operator.run("geo status", &[]).out;
     assert!(status.contains("all nodes use lab__1_.mmdb, by"), "{status}");
 
-    // A node that is away loads them before it answers again.
+    // A node that was down during the rollout loads the files before it answers again.
     cluster.nodes[2].kill();
     cluster.operator.run("geo rollout --wait --reason test", &[&other, &lab]);
     let status = cluster.operator.run("geo status", &[]).out;

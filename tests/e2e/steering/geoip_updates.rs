@@ -1,4 +1,4 @@
-//! New GeoIP files: who would move, and the service that fetches them and hands them over.
+//! Tests the preview of new GeoIP files, and the service that downloads them and rolls them out.
 
 use crate::deploy::samples::verify_by_systemd;
 use crate::traffic;
@@ -14,10 +14,12 @@ use std::process::Command;
 
 const LAB: &str = "place/lab/lab-city.mmdb";
 
-/// Stands in for geoipupdate, which is not in Debian's main archive: it fetches what lies in a folder.
+/// Writes a stand-in for geoipupdate, which is not in Debian's main archive. The script copies the databases from the
+/// directory `from`.
 pub(crate) fn write_geoipupdate(program: &Path, from: &Path) {
     let copy = format!("test \"$1\" = --database-directory && cp {}/*.mmdb \"$2\"", from.display());
-    // Written by another process: a file that a test holds open cannot be run by its children.
+    // Write the script from another process, because a file that the test holds open for writing cannot be executed by
+    // its children.
     let write = format!("printf '#!/bin/sh\\n%s\\n' \"$1\" > {}", program.display());
     assert!(Command::new("sh").args(["-c", &write, "sh", &copy]).status().unwrap().success());
     std::fs::set_permissions(program, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -38,7 +40,7 @@ fn new_files_are_judged_by_the_clients_of_all_nodes_and_handed_over_once() {
         pool = "web"
         policy = "by-country""#;
     cluster.apply(&(traffic::file(&[]) + more));
-    // This database has no record for the networks of the lab.
+    // This database has no record for the test networks.
     let other = Database::City.write_to(cluster.folder());
     addresses_are_looked_up_at_a_node_or_in_a_file(&cluster.operator, &other);
     the_diff_says_who_would_move_from_where_to_where(&cluster, &other);
@@ -58,7 +60,7 @@ fn addresses_are_looked_up_at_a_node_or_in_a_file(operator: &Operator, other: &P
 }
 
 fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster, other: &Path) {
-    // The first node is asked from Frankfurt, the second from where the traffic file places clients.
+    // The first node gets queries from Frankfurt, and the second from a network that the traffic file locates itself.
     let ask = || {
         for (node, subnet) in cluster.nodes.iter().zip(["10.1.1.0/24", "10.1.7.0/24"]) {
             Query::new("geo.shop.example.", "A").subnet(subnet).ask(node.dns());
@@ -86,7 +88,7 @@ fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster, other: &P
     assert!(refused.code == 1 && refused.err.contains("operator"), "{refused:?}");
 }
 
-/// The commands of the unit as a shell would have them; the test of the package has systemd run them.
+/// Runs the unit's commands in a shell. The package test runs them with systemd.
 fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster, other: &Path) {
     let units = ["gslb-geoip.service", "gslb-geoip.timer"];
     let [service, timer] = units.map(|unit| tree::root().join("deploy/systemd").join(unit));

@@ -1,4 +1,4 @@
-//! Load balancers report the round trips of their clients, and clients are led by them.
+//! Tests that load balancers report the RTTs of their clients, and that clients are steered by these RTTs.
 
 use crate::traffic::{self, gives};
 use gslb_tests::client::Query;
@@ -9,7 +9,7 @@ use gslb_tests::{loopback, programs, tree, wait};
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
-/// Nothing goes to second choices, so that each answer is known.
+/// A latency policy without exploration, so that every answer is predictable.
 const FAST: &str = r#"
 [[policies]]
 id = "fast"
@@ -30,12 +30,13 @@ fn clients_are_led_by_the_round_trips_that_load_balancers_measure() {
     cluster.wait_for_answer(&[0, 1, 2], &london, gives(0));
 
     let lb = a_reporter_may_report_of_its_region_and_nothing_else(&cluster);
-    // London is near fra, and its way there is congested.
+    // London is near fra, but its path to fra is congested.
     report(&cluster.operator, "fra", &"10.2.7.1 200000\n".repeat(40));
     report(&lb, "iad", &"10.2.7.1 80000\n".repeat(40));
     let _lb = real_load_balancers_report(&cluster);
     cluster.operator.until("a table", "latency status", |told| told["at_ms"].is_u64());
-    // The first table may have been made of less. The next one would come in ten minutes, or now.
+    // The first table may be based on only some of the reports. Rollback and resume produce the next table now instead
+    // of in ten minutes.
     cluster.operator.run("latency rollback --reason test", &[]);
     let held = cluster.operator.run("latency status", &[]).out;
     assert!(held.contains("rolled back by") && held.contains("test"), "{held}");
@@ -66,7 +67,7 @@ fn report(as_who: &Operator, region: &str, log: &str) {
     assert_eq!(said.code, 0, "{said:?}");
 }
 
-/// Reports what a log holds, from standard input to its end.
+/// Runs `latency report` with `log` as its standard input, and returns the output.
 fn sent(as_who: &Operator, region: &str, log: &str) -> Said {
     let file = as_who.context().with_file_name("rtt.log");
     fs::write(&file, log).unwrap();
@@ -76,7 +77,8 @@ fn sent(as_who: &Operator, region: &str, log: &str) -> Said {
     Said::of(&command.stderr(Stdio::piped()).output().unwrap())
 }
 
-/// HAProxy and NGINX by the samples, with clients in Frankfurt; NGINX as its systemd unit has it reported.
+/// Starts HAProxy and NGINX with the sample configurations, and sends them clients from Frankfurt. NGINX's log is
+/// reported by the command from the sample systemd unit.
 fn real_load_balancers_report(cluster: &Cluster) -> [Process; 3] {
     let folder = cluster.folder().join("balancers");
     fs::create_dir(&folder).unwrap();
@@ -85,7 +87,7 @@ fn real_load_balancers_report(cluster: &Cluster) -> [Process; 3] {
     let [one, other] = [loopback::fresh(), loopback::fresh()];
     let file = folder.join("haproxy.cfg");
     let config = sample("haproxy.cfg").replace("bind :80", &format!("bind {one}:8080"));
-    // Nobody listens there: HAProxy logs the connections all the same.
+    // The backend port is closed, but HAProxy still logs the connections.
     fs::write(&file, config.replace("192.0.2.80:80", &format!("{one}:9"))).unwrap();
     let mut command = Command::new(programs::find("haproxy").unwrap());
     let haproxy_log = folder.join("haproxy.log");

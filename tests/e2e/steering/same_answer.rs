@@ -1,4 +1,5 @@
-//! Every view tells what clients get, as the answers and the servers behind them show it.
+//! Tests that status, metrics, the console and `top` all agree with the actual DNS answers and the health of the
+//! servers.
 //!
 //! ```text
 //! DNS answer for www --> is the server of that address up? --+
@@ -31,7 +32,7 @@ impl World {
         self.servers[server].answer_with(if works { 200 } else { 503 });
     }
 
-    /// What clients of www get from the first node, who should get fra.
+    /// Classifies the first node's answer for www, whose clients normally get fra.
     fn clients_get(&self) -> &'static str {
         let query = Query::new("www.shop.example.", "A").within(Duration::from_secs(1));
         let answer = query.send(self.cluster.nodes[0].dns()).map(|answer| answer.data());
@@ -60,12 +61,12 @@ impl World {
         }
     }
 
-    /// Waits until clients get what is `wanted`, and everybody says so.
+    /// Waits until the DNS answer has the `wanted` state and all views report that state.
     fn all_tell(&self, moment: &str, wanted: &str) {
         wait::until_within(Duration::from_secs(60), &format!("{moment}: {wanted}"), || {
             let status = self.cluster.operator.json("status");
             let summary = status["summary"].as_str().unwrap_or_default();
-            // Names and causes, without how long it has been so.
+            // Compare only the start of the summary, which has names and causes but no durations.
             let start = summary.split([':', ';']).next().unwrap_or_default();
             let start = start.split(" for ").next().unwrap_or_default();
             let (page, screen) = (self.browser.text("#state"), self.terminal.screen());
@@ -84,7 +85,7 @@ impl World {
         });
     }
 
-    /// Nobody shows an old answer as one of now.
+    /// Checks that the console and `top` mark their data as unknown while all nodes are frozen.
     fn none_is_calm(&mut self) {
         self.cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
         self.browser.wait_for("#state", "Unknown since");
@@ -123,6 +124,7 @@ fn status_metrics_console_and_top_tell_what_clients_get() {
     world.cluster.nodes[2].kill();
     world.browser.wait_for("#state", "No quorum");
     world.set(0, false);
-    // As new files have it, the node goes by its own health checks; this one serves what was agreed.
+    // With a newly generated configuration, the node would use its own health checks. This node serves the committed
+    // state.
     world.all_tell("fra fails while nothing can be agreed", "failing");
 }

@@ -1,10 +1,10 @@
-//! Knot and a node get the same generated zones and updates, and have to give the same codes, zones and answers.
+//! Sends the same random zones and updates to Knot and to a node, and checks that RCODEs, zones and answers are equal.
 //!
-//! Where they differ on purpose:
-//! - what the traffic file declares is not changed by an update: the node refuses it as a whole, and Knot is not asked
-//! - a record with another TTL gives it to its whole set, where Knot 3.2 keeps that of the set: each name has one TTL
-//! - of aliases that form a loop, a node may leave out the one that closes it
-//! - SOA, DNAME and the records of DNSSEC cannot be set: none are generated
+//! The intended differences are:
+//! - The node refuses updates to records of the traffic file, so these are not sent to Knot.
+//! - A new TTL applies to the whole RRset, unlike in Knot 3.2, so each name has a fixed TTL.
+//! - If CNAMEs form a loop, a node may omit the CNAME that closes the loop.
+//! - SOA, DNAME and DNSSEC records cannot be set by an update, so the test generates none.
 
 use super::message::{Key, Message};
 use gslb_tests::client::Query;
@@ -20,9 +20,9 @@ use std::process::Command;
 const SEEDS: [u64; 2] = [1, 3];
 const UPDATES: usize = 80;
 
-/// Few, so that updates meet each other's records.
+/// The names to update. They are few, so that updates affect each other's records.
 const NAMES: [&str; 8] = ["a", "B", "a.b", "c.a.b", "*", "*.b", "_x._y", "sub"];
-/// Only the file has records here.
+/// The names that have records only in the traffic file.
 const DECLARED: [&str; 3] = ["f", "g.f", "*.h"];
 const TYPES: [&str; 6] = ["A", "A", "TXT", "MX", "CNAME", "SRV"];
 
@@ -41,7 +41,7 @@ impl Generator {
         self.pick(all)
     }
 
-    /// `TYPE DATA`
+    /// Returns a random record as `TYPE DATA`.
     fn data(&mut self, name: &str) -> String {
         let (number, target) = (self.random.below(2), self.pick(&["a", "b", "x.b", "f", "gone"]));
         let target = format!("{target}.{}.", self.zone);
@@ -87,10 +87,10 @@ impl Generator {
         }
     }
 
-    /// Prerequisites and edits.
+    /// Returns the prerequisites and edits of a random update.
     fn update(&mut self) -> [Vec<String>; 2] {
         let edits: Vec<_> = (0..=self.random.below(4)).map(|_| self.edit()).collect();
-        // Which of two faults is told first is the server's choice.
+        // Give invalid updates no prerequisites, because a server may report either of two errors first.
         let is_odd = edits.iter().any(|of| of.starts_with("outside") || of.contains("60 NONE"));
         let count = if is_odd { 0 } else { self.random.below(5).saturating_sub(2) };
         [(0..count).map(|_| self.prerequisite()).collect(), edits]

@@ -1,4 +1,4 @@
-//! Updates and queries byte by byte, signed by TSIG: also such as no program would send.
+//! Builds TSIG-signed updates and queries byte by byte, including malformed messages that no real client would send.
 
 use aws_lc_rs::hmac;
 use data_encoding::BASE64;
@@ -13,7 +13,7 @@ use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// By their numbers (RFC 2136 2.2).
+/// The names of the RCODEs, indexed by value (RFC 2136 2.2).
 const CODES: [&str; 11] = [
     "NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN", "YXRRSET",
     "NXRRSET", "NOTAUTH", "NOTZONE",
@@ -25,23 +25,23 @@ const TSIG: [u8; 8] = [0, 250, 0, 255, 0, 0, 0, 0];
 pub(crate) struct Key {
     pub(crate) name: String,
     pub(crate) algorithm: String,
-    /// In base 64.
+    /// The shared secret, in Base64.
     pub(crate) secret: String,
 }
 
-/// A message without a signature. Names are not compressed.
+/// An unsigned DNS message, without name compression.
 #[derive(Clone, Debug)]
 pub(crate) struct Message {
     pub(crate) bytes: Vec<u8>,
-    /// What names are relative to.
+    /// The origin for relative names.
     origin: String,
 }
 
-/// How a message is signed.
+/// The parameters with which a message is signed.
 #[derive(Clone, Copy)]
 pub(crate) struct Signing {
     pub(crate) time_s: u64,
-    /// The length that the signature is cut or filled to.
+    /// The length to which the MAC is truncated or padded. `None` keeps its full length.
     pub(crate) length: Option<usize>,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Signed {
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) code: &'static str,
-    /// Without the signature.
+    /// The response without its TSIG record.
     pub(crate) bytes: Vec<u8>,
     pub(crate) signature: Option<Signature>,
 }
@@ -73,7 +73,7 @@ pub(crate) fn now_s() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()
 }
 
-/// In wire form, with the letter case that it has.
+/// Encodes a name in wire format, preserving its case.
 fn wire(name: &str) -> Vec<u8> {
     let labels = name.split('.').filter(|label| !label.is_empty()).chain([""]);
     labels.flat_map(|label| [&[label.len() as u8], label.as_bytes()].concat()).collect()
@@ -92,7 +92,7 @@ fn number(rtype: &str) -> u16 {
 }
 
 impl Key {
-    /// Has a cluster make one: `gslbctl key add NAME OPTIONS`.
+    /// Creates a key in the cluster with `gslbctl key add NAME OPTIONS`.
     pub(crate) fn add(cluster: &Cluster, name: &str, options: &str) -> Self {
         Self::parse(name, &cluster.operator.run(&format!("key add {name} {options}"), &[]).out)
     }
@@ -117,18 +117,18 @@ impl Key {
         hmac::sign(&key, &parts.concat()).as_ref().to_vec()
     }
 
-    /// What a signature covers of its record before the times (RFC 8945 4.3.3).
+    /// Returns the TSIG variables that the MAC covers before the time fields (RFC 8945 4.3.3).
     fn variables(&self) -> Vec<u8> {
         let lower = |name: &str| name.parse::<DnsName>().unwrap().wire().to_vec();
         [lower(&self.name), TSIG[2..].to_vec(), lower(&self.algorithm)].concat()
     }
 
-    /// Sends an update of records, one a line, over TCP; gives the code of its signed answer.
+    /// Sends a signed update with the given records over TCP, and returns the RCODE of the verified response.
     pub(crate) fn update(&self, server: SocketAddr, zone: &str, edits: &[&str]) -> &'static str {
         Message::update(zone, &[], edits).sign(self).over_tcp(server).valid().code
     }
 
-    /// The records of a zone, sorted, with the SOA record once.
+    /// Transfers a zone, and returns its sorted records with the SOA record only once.
     pub(crate) fn transfer(&self, server: SocketAddr, zone: &str) -> Vec<String> {
         let signed = Message::query(zone, "AXFR").sign(self);
         let (mut stream, mut records) = (signed.connect(server), Vec::new());
@@ -158,7 +158,8 @@ impl Message {
         Self::new(0, name, rtype)
     }
 
-    /// Each record is `NAME TTL CLASS TYPE [DATA]`; a name without a final dot is within the zone.
+    /// Builds an update. Each record is `NAME TTL CLASS TYPE [DATA]`, and a name without a final dot is relative to the
+    /// zone.
     pub(crate) fn update(zone: &str, prerequisites: &[&str], edits: &[&str]) -> Self {
         let mut message = Self::new(5 << 3, zone, "SOA");
         prerequisites.iter().for_each(|record| message.push(7, record));
@@ -172,7 +173,7 @@ impl Message {
         self
     }
 
-    /// Appends a record to the section whose count ends at this byte.
+    /// Appends a record, and increments the section count whose low byte is at offset `count`.
     fn push(&mut self, count: usize, record: &str) {
         let fields: Vec<&str> = record.splitn(5, ' ').collect();
         let [name, ttl, class, rtype, data @ ..] = &fields[..] else { panic!("{record}") };
@@ -237,7 +238,8 @@ impl Signed {
         self.read(bytes[..length].to_vec(), None)
     }
 
-    /// `last` is the signature of the message before, in an answer that takes several (RFC 8945 5.3.1).
+    /// Parses a response and verifies its signature. In a multi-message response, `last` is the MAC of the previous
+    /// message (RFC 8945 5.3.1).
     fn read(&self, mut bytes: Vec<u8>, last: Option<&[u8]>) -> Answer {
         assert_eq!((&bytes[..2], bytes[2] & 0xf8), (&self.bytes[..2], 0x80 | self.bytes[2] & 0x78));
         let code = CODES[usize::from(bytes[3] & 0x0f)];
@@ -270,7 +272,7 @@ pub(crate) fn seconds(bytes: &[u8]) -> u64 {
 }
 
 impl Answer {
-    /// Asserts that it is signed, and that nothing was wrong with the signature of the request.
+    /// Asserts that the response has a valid signature and reports no TSIG error.
     #[track_caller]
     pub(crate) fn valid(self) -> Self {
         assert!(self.signature.as_ref().is_some_and(|of| of.is_valid && of.error == 0), "{self:?}");
@@ -286,7 +288,7 @@ impl Answer {
     }
 }
 
-/// `OWNER TTL TYPE DATA`
+/// Formats a record as `OWNER TTL TYPE DATA`.
 pub(crate) fn text(record: &Record) -> String {
     format!("{} {} {} {}", record.name, record.ttl, record.record_type(), record.data)
 }

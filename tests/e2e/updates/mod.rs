@@ -1,4 +1,4 @@
-//! DNS updates and single records beside a traffic file: here by `nsupdate` and `gslbctl`.
+//! Tests of DNS updates and dynamic records. The tests in this file use `nsupdate` and `gslbctl`.
 
 mod against_knot;
 pub(crate) mod message;
@@ -20,8 +20,8 @@ use std::sync::{Arc, Mutex, Weak};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// One node for all tests that run at the same time; each has keys and names of its own. `quiet.example` is for the one
-/// that looks at serials.
+/// Returns a one-node cluster that concurrent tests share. Each test uses its own keys and names. `quiet.example` is
+/// reserved for the test that checks serials.
 pub(crate) fn shared() -> Arc<Cluster> {
     const MORE: &str = r#"
 [[zones]]
@@ -47,7 +47,7 @@ policy = "first-fra"
     })
 }
 
-/// A sample of `deploy/updates`, for a node and a key of a test.
+/// Returns a sample from `deploy/updates`, adapted to the test's node and key.
 fn sample(file: &str, node: SocketAddr, key: &Key) -> String {
     let text = std::fs::read_to_string(tree::root().join("deploy/updates").join(file)).unwrap();
     assert!(text.contains(&key.name) && text.contains(&key.algorithm), "{file}");
@@ -56,7 +56,7 @@ fn sample(file: &str, node: SocketAddr, key: &Key) -> String {
     parts.collect::<Vec<_>>().join(&address).replace("THE-SECRET", &key.secret)
 }
 
-/// Sends an update to a node; gives whether it was accepted, and what the program printed.
+/// Sends an update to a node with `nsupdate`. Returns whether it was accepted, and the tool's output.
 pub(crate) fn update(cluster: &Cluster, node: usize, key: &Path, lines: &str) -> (bool, String) {
     let server = cluster.nodes[node].dns();
     type_into(Command::new("nsupdate").arg("-k").arg(key), server, lines)
@@ -106,7 +106,7 @@ fn an_acme_client_proves_a_steered_name_and_changes_nothing_else() {
     let (done, told) = update(&cluster, 0, &forged, &format!("update delete {name} TXT"));
     assert!(!done && told.contains("BADKEY"), "{told}");
 
-    // The file of the next apply has no say over it.
+    // Applying a traffic file does not affect the dynamic record.
     cluster.apply(&traffic::file(&[]).replace("ttl = 10", "ttl = 11"));
     let list = cluster.operator.run("record list", &[]).out;
     assert!(
@@ -245,7 +245,7 @@ fn a_program_reads_a_large_zone_with_its_key_and_signed_queries_are_answered() {
     let zone = dig(&reads, "shop.example AXFR");
     let records = zone.lines().filter(|line| !(line.starts_with(';') || line.is_empty()));
     let records: Vec<&str> = records.filter(|line| !line.contains("TSIG")).collect();
-    // SOA twice, NS, two addresses, the text and the hosts.
+    // The transfer has the SOA record twice, the NS record, two addresses, the TXT record and 5,000 hosts.
     assert_eq!(records.len(), 5_006, "{}", &zone[..zone.len().min(2_000)]);
     assert_eq!(records.first(), records.last());
     assert!(!zone.contains("rror") && zone.contains("\"single\""), "{}", &zone[zone.len() - 900..]);

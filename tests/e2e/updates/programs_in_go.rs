@@ -1,8 +1,9 @@
-//! external-dns, dnscontrol and the DNS provider of Terraform are in no package here. These are the messages that their
-//! sources build, in their order, sent as their samples in `deploy/updates` say.
+//! Simulates external-dns, dnscontrol and Terraform's DNS provider, which are not packaged here. The tests send the
+//! messages that their sources build, in the same order, configured by their samples in `deploy/updates`.
 //!
-//! All three use miekg/dns: no name is compressed, there is no EDNS, and a signature holds for 300 s. Its `Insert` gives
-//! the class IN, `Remove` NONE without a TTL, `RemoveRRset` ANY without data, and `RemoveName` the type ANY, too.
+//! All three use miekg/dns, so names are not compressed, there is no EDNS, and signatures are valid for 300 s. Its
+//! `Insert` uses class IN, `Remove` class NONE with TTL 0, and `RemoveRRset` class ANY without data. `RemoveName` also
+//! uses type ANY.
 
 use super::message::{Key, Message, text};
 use super::{sample, shared};
@@ -10,7 +11,7 @@ use std::net::SocketAddr;
 
 const ZONE: &str = "shop.example.";
 
-/// What follows a word in a sample, up to the end of its line, without punctuation.
+/// Returns the rest of the line after `keyword` in a sample, without surrounding punctuation.
 fn setting<'t>(sample: &'t str, word: &str) -> &'t str {
     let line = sample.split_once(word).unwrap_or_else(|| panic!("no {word}")).1.lines().next();
     line.unwrap().trim_start_matches([' ', '=', '"']).trim_end_matches([',', '"'])
@@ -20,13 +21,14 @@ fn key_of([name, algorithm, secret]: [&str; 3]) -> Key {
     Key { name: name.into(), algorithm: algorithm.into(), secret: secret.into() }
 }
 
-/// The records of a transfer whose owners have this in them.
+/// Transfers the zone, and returns the records whose owner name contains `part`.
 fn listed(key: &Key, server: SocketAddr, part: &str) -> Vec<String> {
     let has = |record: &String| record.split(' ').next().unwrap().contains(part);
     key.transfer(server, ZONE).into_iter().filter(has).collect()
 }
 
-/// `provider/rfc2136/rfc2136.go`: a transfer, then one update each for what is created, changed and deleted, over TCP.
+/// Follows `provider/rfc2136/rfc2136.go`: a transfer, then one update each for created, changed and deleted records,
+/// over TCP.
 #[test]
 fn external_dns_creates_changes_and_deletes_names_with_their_owner_records() {
     let cluster = shared();
@@ -51,7 +53,8 @@ fn external_dns_creates_changes_and_deletes_names_with_their_owner_records() {
         ("lb", "CNAME lb.example.net."),
         ("a-app", owner),
         ("cname-lb", owner),
-        // Versions before 0.18 name the owner at the name itself, too: beside an alias that is left out.
+        // Versions before 0.18 also put an ownership record at the name itself. The node ignores that record next to a
+        // CNAME.
         ("app", owner),
         ("lb", owner),
     ];
@@ -71,8 +74,8 @@ fn external_dns_creates_changes_and_deletes_names_with_their_owner_records() {
     assert_eq!(listed(&key, server, "k8s"), [""; 0]);
 }
 
-/// `providers/axfrddns/axfrddnsProvider.go`: a transfer, then all changes in one update. Around a CNAME it removes the
-/// whole name, and it adds a name server for the time in which it changes those of the apex.
+/// Follows `providers/axfrddns/axfrddnsProvider.go`: a transfer, then all changes in one update. When a CNAME is
+/// involved, dnscontrol removes the whole name. While it changes the apex NS records, it adds a temporary name server.
 #[test]
 fn dnscontrol_pushes_its_changes_and_finds_none_afterwards() {
     let cluster = shared();
@@ -85,7 +88,7 @@ fn dnscontrol_pushes_its_changes_and_finds_none_afterwards() {
     };
     let (server, key) = (field("master").parse().unwrap(), key_of([name, algorithm, secret]));
     assert_eq!((field("update-mode"), field("transfer-key")), ("tcp", field("update-key")));
-    // What it does not know it would remove.
+    // Without NO_PURGE, dnscontrol would remove the records that it does not manage.
     let script =
         std::fs::read_to_string(gslb_tests::tree::root().join("deploy/updates/dnsconfig.js"));
     assert!(
@@ -128,8 +131,8 @@ fn dnscontrol_pushes_its_changes_and_finds_none_afterwards() {
     assert_eq!(key.update(server, ZONE, &servers), "REFUSED", "they belong to the traffic file");
 }
 
-/// `internal/provider/provider.go` and its resources: each update is followed at once by a signed query, and a resource
-/// whose records are not in the answer is forgotten.
+/// Follows `internal/provider/provider.go` and its resources: each update is followed immediately by a signed query.
+/// Terraform forgets a resource whose records are missing from the answer.
 #[test]
 fn terraform_finds_its_records_right_after_it_has_set_them() {
     let cluster = shared();
@@ -159,14 +162,14 @@ fn terraform_finds_its_records_right_after_it_has_set_them() {
     ] {
         assert_eq!(key.update(server, ZONE, edits), "NOERROR", "{edits:?}");
         let answer = ask(name, rtype);
-        // It takes name servers from the referral.
+        // The provider reads NS records from the referral.
         let records = if rtype == "NS" { answer.authorities } else { answer.answers };
         let last =
             edits.last().unwrap().replacen(" 3600 IN", ".shop.example. 3600", 1).replace('"', "");
         assert_eq!(records.len(), expected, "{edits:?}");
         assert!(expected == 0 || records.iter().any(|record| text(record) == last), "{records:?}");
     }
-    // An import looks for the zone label by label.
+    // An import searches for the zone apex label by label.
     let has_soa = ["t.tf.", "tf.", ""].map(|name| !ask(name, "SOA").answers.is_empty());
     assert_eq!(has_soa, [false, false, true]);
 }

@@ -1,4 +1,4 @@
-//! certbot and octoDNS themselves, with their samples in `deploy/updates`.
+//! Runs the real certbot and octoDNS with their samples in `deploy/updates`.
 
 use super::message::Key;
 use super::{sample, shared};
@@ -11,7 +11,7 @@ use serde_json::json;
 use std::net::TcpStream;
 use std::process::Command;
 
-/// Without the settings of this machine, such as a proxy.
+/// Returns a command that does not inherit this machine's environment, such as proxy settings.
 fn program(name: &str) -> Command {
     let mut command = Command::new(programs::find(name).unwrap());
     command.env_clear().env("PATH", "/usr/bin:/bin");
@@ -33,7 +33,7 @@ fn certbot_gets_a_certificate_for_steered_names_from_an_authority_that_asks_the_
     let mut pebble = program("pebble");
     pebble.args(["-config", &cluster.write("pebble.json", config.to_string())]);
     pebble.args(["-dnsserver", &node.to_string()]);
-    // It would rest and refuse at random, to try clients.
+    // By default, Pebble sleeps and rejects nonces at random to test its clients.
     pebble.env("PEBBLE_VA_NOSLEEP", "1").env("PEBBLE_WFE_NONCEREJECT", "0");
     let _pebble = Process::start("pebble", &mut pebble, &folder.join("pebble.log"));
     wait::until("pebble to listen", || TcpStream::connect((address, 14_000)));
@@ -96,7 +96,7 @@ fn octodns_plans_applies_and_finds_no_difference_afterwards() {
     assert!(plan.contains("Creates=8, Updates=0, Deletes=0") && addresses().is_empty(), "{plan}");
     sync(&["--doit"]);
     assert_eq!(addresses(), ["192.0.2.1", "192.0.2.2"]);
-    // What the first run set is found as it was, or more would change.
+    // The counts below show that the records of the first run are read back unchanged.
     let changed = RECORDS.replace("192.0.2.2", "192.0.2.3").replace("blog:", "help:");
     cluster.write("zones/shop.example.yaml", changed);
     let applied = sync(&["--doit"]);

@@ -1,4 +1,5 @@
-//! Files that the loader must reject. Most are assembled byte by byte, because the writer only produces valid files.
+//! Corrupt GeoIP databases that the loader must reject. Most are assembled byte by byte, because the writer only
+//! produces valid files.
 //!
 //! A value starts with a control byte: three bits of type and five bits of size. Type 0 means that the next byte holds
 //! the type minus 7, and size 31 means that the next three bytes hold the size.
@@ -18,7 +19,7 @@ const EXTENDED_UINT64: u8 = 2;
 const EXTENDED_UINT128: u8 = 3;
 const EXTENDED_ARRAY: u8 = 4;
 
-/// The tree has one node, so this record value means "no data".
+/// The record value that means "no data". It equals the number of tree nodes, which is one.
 const NO_DATA: u32 = 1;
 /// The record value of the first byte of the data section, which follows a separator of 16 bytes.
 const FIRST_DATA: u32 = NO_DATA + 16;
@@ -114,7 +115,7 @@ fn corrupt_records() -> Vec<(&'static str, Vec<u8>)> {
 
 fn corrupt_metadata() -> Vec<(&'static str, Vec<u8>)> {
     let field = |key, value: &[u8]| Parts::valid().ending_with(key, value).bytes();
-    // These values are valid edge cases for the decoder. The files are rejected because they have no records.
+    // These metadata values are valid edge cases for the decoder. The files are rejected because they have no records.
     let empty = |key, value: &[u8]| {
         Parts { node: [NO_DATA; 2], ..Parts::valid() }.ending_with(key, value).bytes()
     };

@@ -25,7 +25,7 @@ pub const LONDON: &str = "198.51.100.0/24";
 /// A fixed build time, so that a database has the same bytes in every run.
 const BUILD_EPOCH_S: u64 = 1_780_000_000;
 
-/// Continent, country, subdivision, name, latitude and longitude.
+/// The continent, country, subdivision, name, latitude and longitude of each city in the generated databases.
 const CITIES: [(&str, &str, &str, &str, f64, f64); 7] = [
     ("EU", "GB", "ENG", "London", 51.51, -0.13),
     ("EU", "SE", "M", "Malmö", 55.6, 13.0),
@@ -94,7 +94,7 @@ impl Database {
     fn network(self, index: u16) -> Network {
         let mut network = Network { prefix: prefix(index), ..Network::default() };
         if matches!(self, Self::Enterprise | Self::Asn | Self::Isp) {
-            // Half of the numbers need more than 16 bits.
+            // Half of the AS numbers need more than 16 bits.
             let first = if index % 4 < 2 { 1_000 } else { 4_200_000_000 };
             network.asn = Some(first + u32::from(index));
         }

@@ -1,8 +1,7 @@
-//! No acknowledged write is lost or doubled, and what clients were told could have happened one at a
-//! time.
+//! Checks that no acknowledged write is lost or applied twice, and that the clients' history is linearizable.
 //!
-//! Every write has a name that no other has; the audit trail, which is agreed state, tells which took
-//! effect, where, and how often. What was not acknowledged may have happened once or not at all.
+//! Every write has a unique name. The audit trail, which is replicated state, shows which writes took effect, at which
+//! index and how often. An unacknowledged write may take effect once or not at all.
 
 use super::Invariant;
 use crate::lab::{Lab, REGIONS};

@@ -1,8 +1,8 @@
-//! Agreed health follows the quorum rule at every revision, and nothing changes without a reason.
+//! Checks that the committed health follows the quorum rule at every revision, and never changes without a cause.
 //!
-//! The rule is written here once more, apart from the product: of the live probing nodes that voted more than
-//! half decide, a tie and no vote keep what was; frozen verdicts never go down. Where some nodes are
-//! asked only, what was may stand until each of them has voted.
+//! The rule is implemented here independently of the product. A majority of the live probing nodes that voted decides.
+//! A tie or no vote keeps the previous verdict, and the mass-failure brake keeps verdicts from going down. If only some
+//! nodes probe an endpoint, the previous verdict may persist until all of them have voted.
 
 use super::Invariant;
 use crate::checker::Published;
@@ -28,7 +28,8 @@ impl Invariant for AgreedHealth {
         follows_the_rule(state).map_err(at)?;
         let before = self.last.insert(node, (start, state.clone()));
         match before {
-            // Of two states with others between only the later one can be judged.
+            // A transition can be checked only between consecutive states. Otherwise only the new state itself is
+            // checked.
             Some((known, before)) if known == start && before.index + 1 == state.index => {
                 changes_for_a_reason(&before, state).map_err(at)
             }
@@ -64,7 +65,8 @@ fn follows_the_rule(state: &State) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether something changed by which health may change, if it has.
+/// Checks that any change of health coincides with a change of the votes, the live probing nodes, the brake or the
+/// configuration.
 fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
     let changed = |id| {
         let of = |state: &State| state.health.agreed.get(id).map(|health| health.up);

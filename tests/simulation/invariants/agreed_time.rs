@@ -1,8 +1,8 @@
-//! Agreed time: it never goes back from one entry to a later one, and a clock that is alone does not
+//! Checks that cluster time never decreases from one log entry to a later one, and that a single wrong clock does not
 //! move it.
 //!
-//! Only a minority of the clocks is wrong at any time, so that the median is right: agreed time is never
-//! ahead of the true one by more than what clocks may be apart, and the error of reading them.
+//! Only a minority of the clocks is wrong at any time, so their median is correct. Cluster time is therefore never
+//! ahead of true time by more than the allowed clock skew plus the measurement error.
 
 use super::Invariant;
 use crate::checker::Published;
@@ -10,13 +10,13 @@ use crate::lab::Lab;
 use crate::node::EPOCH_MS;
 use std::collections::BTreeMap;
 
-/// How far ahead agreed time may be, ms: 2 s, and what the reading of clocks may be wrong by.
+/// How far cluster time may be ahead of true time, in ms: 2 s of allowed skew, plus the error of measuring the clocks.
 const AHEAD_MS: u64 = 3_000;
 
-/// How far behind it may be once all agree again, ms.
+/// How far cluster time may be behind true time after the nodes have converged, in ms.
 const BEHIND_MS: u64 = 5_000;
 
-/// Agreed time by log index, on whichever node it was seen.
+/// The cluster time at each log index, collected from all nodes.
 #[derive(Default)]
 pub(super) struct AgreedTime {
     at: BTreeMap<u64, u64>,

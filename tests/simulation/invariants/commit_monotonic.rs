@@ -1,4 +1,4 @@
-//! Commit and apply go forward: within a start of a node neither ever goes back.
+//! Checks that a node's commit index and applied index never decrease while the node runs.
 
 use super::Invariant;
 use crate::checker::{Moment, Published};
@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(super) struct CommitMonotonic {
-    /// How far each node whose Raft runs had committed and applied at the last look. Raft that starts again
-    /// in a running node knows again only what it wrote down.
+    /// The start number, commit index and applied index of each node at the last sample. Nodes whose Raft is stopped
+    /// are removed, because a restarted Raft remembers only the persisted indexes.
     looked: BTreeMap<u64, (u64, Option<u64>, Option<u64>)>,
     published: BTreeMap<(u64, u64), u64>,
 }

@@ -1,7 +1,7 @@
-//! Election safety: a leader leads once under its vote, and no vote is ever taken back.
+//! Checks election safety: each vote has at most one period of leadership, and a node's vote never decreases.
 //!
-//! openraft orders leaders by (term, node) and lets a term see more than one (Raft paper 3.6.3 has one a
-//! term); a node that starts again does not go on leading under the vote that it had.
+//! openraft orders leaders by (term, node) and allows several leaders in one term, whereas section 3.6.3 of the Raft
+//! paper allows one. A node that restarts must not resume leadership under its previous vote.
 
 use super::Invariant;
 use crate::checker::Moment;
@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 
 type Vote = (u64, u64);
 
-/// Which node leads under which vote, and the last vote of each node.
+/// Tracks the leader under each vote, and the last vote of each node.
 pub(super) struct ElectionSafety {
     liar: Option<u64>,
-    /// The node and the start of it that led under each vote.
+    /// For each vote, the leader's node ID and start number.
     leaders: BTreeMap<Vote, (u64, u64)>,
     votes: BTreeMap<u64, Vote>,
 }

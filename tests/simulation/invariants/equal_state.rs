@@ -1,4 +1,4 @@
-//! Equal state at equal index: two nodes that applied as much hold the same bytes.
+//! Checks that two nodes at the same applied index have byte-identical states.
 
 use super::Invariant;
 use crate::checker::Published;
@@ -7,10 +7,10 @@ use gslb_state::State;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Every so many entries a state is compared: to write one costs more than all else here.
+/// Number of log entries between two comparisons. Encoding a state costs more than all other checks.
 const EVERY: u64 = 5;
 
-/// The hash of the state after an entry, and who was the first to show it.
+/// Tracks the hash of the state at each log index, and the first node that published it.
 #[derive(Default)]
 pub(super) struct EqualState {
     seen: BTreeMap<u64, (u64, u64)>,
@@ -39,7 +39,7 @@ impl Invariant for EqualState {
     }
 
     fn published(&mut self, published: &Published) -> Result<(), String> {
-        // What an observer shows is judged by `observers`.
+        // The `observers` invariant checks the observer's state.
         if !published.is_observer && published.state.index.is_multiple_of(EVERY) {
             self.compare(published.node, published.state)?;
         }

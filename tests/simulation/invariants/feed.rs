@@ -1,11 +1,11 @@
-//! The feed: what a node publishes, and so what it serves, never goes back while it runs.
+//! Checks that the state that a node publishes and serves never goes back to an earlier revision while the node runs.
 
 use super::Invariant;
 use crate::checker::Published;
 use gslb_state::Revision;
 use std::collections::BTreeMap;
 
-/// The last revision and agreed time that each start of each node published.
+/// Tracks the last revision and cluster time that each start of each node published.
 #[derive(Default)]
 pub(super) struct Feed {
     last: BTreeMap<(u64, u64), (Revision, u64)>,

@@ -1,4 +1,5 @@
-//! An endpoint that flaps changes agreed health a few times only: it is held down longer each time.
+//! Checks that a flapping endpoint changes its committed health only a few times, because its hold-down grows with each
+//! flap.
 
 use super::Invariant;
 use crate::checker::Published;
@@ -6,10 +7,10 @@ use crate::lab::Lab;
 use gslb_model::EndpointId;
 use std::collections::BTreeMap;
 
-/// How often agreed health of an endpoint may change in a run.
+/// Maximum number of committed health changes of one endpoint in a run.
 const TRANSITIONS_MAX: usize = 16;
 
-/// How often agreed health changed, by endpoint, and the last entry that was judged.
+/// Tracks the number of committed health changes per endpoint, and the last log index that was checked.
 #[derive(Default)]
 pub(super) struct FlapStorm {
     transitions: BTreeMap<EndpointId, usize>,

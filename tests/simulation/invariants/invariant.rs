@@ -1,4 +1,4 @@
-//! Something that must hold, and the list of all.
+//! The `Invariant` trait, and the list of all invariants.
 
 use super::{
     acknowledged, agreed_health, agreed_time, commit_monotonic, election_safety, equal_state, feed,
@@ -8,9 +8,9 @@ use crate::checker::{Moment, Published};
 use crate::lab::Lab;
 use crate::plan::Plan;
 
-/// Something that must hold; it remembers what it needs of the run so far.
+/// A property that must hold throughout a run. Each implementation stores the history that it needs.
 pub(crate) trait Invariant: Send {
-    /// What it is called when it is broken.
+    /// Returns the name under which a violation is reported.
     fn name(&self) -> &'static str;
 
     fn look(&mut self, _moment: &Moment) -> Result<(), String> {
@@ -21,7 +21,7 @@ pub(crate) trait Invariant: Send {
         Ok(())
     }
 
-    /// Judges the whole run, once the nodes agree.
+    /// Checks the run as a whole, after the nodes have converged.
     fn finish(&mut self, _lab: &Lab) -> Result<(), String> {
         Ok(())
     }

@@ -1,27 +1,27 @@
-//! Leader completeness: who comes to lead has every entry that was committed before.
+//! Checks leader completeness: a new leader has every entry that was committed earlier.
 //!
-//! Raft paper 3.6.3. With it: what is committed at an index is one entry, for ever (state machine
-//! safety, 3.6.3).
+//! See section 3.6.3 of the Raft paper. This module also checks state machine safety from the same section: the entry
+//! committed at an index never changes.
 
 use super::Invariant;
 use crate::checker::{Moment, Seen};
 use gslb_consensus::raft::simulation::Line;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The committed log as far as it was seen, and who led at the last look.
+/// Tracks the committed log as observed so far, and the leaders at the last sample.
 #[derive(Default)]
 pub(super) struct LeaderCompleteness {
     committed: BTreeMap<u64, Line>,
-    /// How far it was known before this look.
+    /// The highest committed index that was known before the current sample.
     known: Option<u64>,
-    /// What leads, by node, at the last look: start and vote.
+    /// The start number and vote of each node that was leader at the last sample.
     led: BTreeMap<u64, (u64, (u64, u64))>,
-    /// Nodes whose Raft was seen to run at the last look, and that did not lead.
+    /// The nodes that were running Raft but were not leader at the last sample.
     idle: BTreeSet<u64>,
 }
 
 impl LeaderCompleteness {
-    /// Whether a new leader's log has all that was committed at the last look.
+    /// Checks that a new leader's log has every entry that was committed at the last sample.
     fn check_leader(&self, id: u64, seen: &Seen) -> Result<(), String> {
         let (Some(sight), Some(known)) = (&seen.sight, self.known) else { return Ok(()) };
         if sight.last.or(sight.purged.map(|line| line.index)) < Some(known) {
@@ -33,7 +33,7 @@ impl LeaderCompleteness {
         self.check_lines(id, &sight.log, known)
     }
 
-    /// Whether the entries of a node are those that are committed, up to an index.
+    /// Checks that a node's log entries up to index `upto` equal the committed entries.
     fn check_lines(&self, id: u64, log: &[Line], upto: u64) -> Result<(), String> {
         for line in log.iter().take_while(|line| line.index <= upto) {
             if let Some(wanted) = self.committed.get(&line.index)

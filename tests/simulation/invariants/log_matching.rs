@@ -1,17 +1,17 @@
-//! Log matching: two logs with the same entry hold the same, and agree on all before it.
+//! Checks log matching: if two logs have an entry with the same leader and index, they are identical up to that entry.
 //!
-//! Raft paper 3.5, by induction: an entry of one leader at one index has one content, and one entry
-//! before it, on every node and at every time.
+//! See section 3.5 of the Raft paper. The check is inductive: an entry with a given leader and index has the same
+//! content and the same predecessor on every node at all times.
 
 use super::Invariant;
 use crate::checker::Moment;
 use gslb_consensus::raft::simulation::Line;
 use std::collections::BTreeMap;
 
-/// The leader that wrote an entry, and its index.
+/// The ID of a log entry: the leader that wrote it, and its index.
 type Place = ((u64, u64), u64);
 
-/// What every entry held that any log was seen to have, and what was before it.
+/// Tracks the content and the predecessor of every entry that was seen in any log.
 #[derive(Default)]
 pub(super) struct LogMatching {
     content: BTreeMap<Place, (u32, u64)>,

@@ -1,10 +1,11 @@
-//! What one probing node alone misses is not agreed to be down, if there are three that look.
+//! Checks that an endpoint that only one node cannot reach is never marked down, provided that at least three nodes
+//! vote on it.
 
 use super::Invariant;
 use crate::checker::Published;
 use crate::endpoints::{Endpoints, Lot};
 
-/// The endpoint that one node alone misses, and the last entry that was judged.
+/// Tracks the endpoint that only one node cannot reach, and the last log index that was checked.
 pub(super) struct LoneProbingNode {
     endpoint: String,
     judged: u64,

@@ -1,4 +1,4 @@
-//! What must hold whatever fails, one file each.
+//! Invariants that must hold under all faults, one per file.
 //!
 //! ```text
 //! of Raft       election_safety  log_matching  leader_completeness  commit_monotonic

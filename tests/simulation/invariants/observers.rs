@@ -1,8 +1,7 @@
-//! Observers: what one shows is what the members agreed to at that revision, as far as answers follow from
-//! it.
+//! Checks that an observer's state equals the members' state at the same revision, in all parts that affect answers.
 //!
-//! That it never goes back while it runs is judged by `feed`. After a start it shows what it stored, which
-//! may be some seconds old.
+//! The `feed` invariant checks that an observer's revision never decreases while it runs. After a restart, an observer
+//! publishes its stored state, which may be a few seconds old.
 
 use super::Invariant;
 use crate::checker::Published;
@@ -11,12 +10,12 @@ use gslb_state::feed::Serving;
 use gslb_state::{Revision, State};
 use std::collections::BTreeMap;
 
-/// What answers follow from at each revision, as the first member had it that was seen there.
+/// Tracks the serving state at each revision, taken from the first member that published that revision.
 #[derive(Default)]
 pub(super) struct Observers {
     agreed: BTreeMap<Revision, State>,
-    /// What the observer showed before a member was seen there; of several states at once only the last is
-    /// seen, so that it may stay so.
+    /// States that the observer published before any member was seen at that revision. Some are never compared, because
+    /// the checker sees only the last of several states published in quick succession.
     early: BTreeMap<Revision, State>,
 }
 

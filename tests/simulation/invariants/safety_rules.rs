@@ -1,21 +1,22 @@
-//! The rules that hold for every state and every membership, whoever asked for what.
+//! Checks rules that must hold for every state and every membership, regardless of the commands that clients sent.
 
 use super::Invariant;
 use crate::checker::{Moment, Published};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long ago a voter may have been seen that counts as heard, ms: the leader takes no vote if what is
-/// left was not heard to be a majority, and a change may take as long as it waits for one.
+/// How recently a voter must have been seen running to count as reachable, in ms. The leader removes a voter only if a
+/// majority of the remaining voters is reachable, and a change may be delayed while it waits for that majority.
 const HEARD_MS: u64 = 15_000;
 
-/// The voters as the last leader had them, and when each node was last seen to run.
+/// Tracks the voters according to the latest leader, and the time at which each node was last seen running.
 ///
-/// They are judged when the leader begins to change them: a change that took too many votes may never come
-/// to its end, which is what the rule is for.
+/// A voter change is checked when the leader starts it. A change that removes too many voters may never complete, which
+/// is exactly what the rule must prevent.
 #[derive(Default)]
 pub(super) struct SafetyRules {
     voters: BTreeSet<u64>,
-    /// Under which vote they were last seen, so that a leader that is none any more is no change.
+    /// The vote of the leader that reported `voters`. It keeps the outdated view of a deposed leader from counting as a
+    /// change.
     vote: (u64, u64),
     seen_ms: BTreeMap<u64, u64>,
 }
@@ -57,14 +58,14 @@ impl Invariant for SafetyRules {
         for (id, seen) in moment.nodes {
             let Some(sight) = &seen.sight else { continue };
             self.seen_ms.insert(*id, moment.at_ms);
-            // Of the leader alone: it is the one that changes the members.
+            // Use only the latest leader's view, because only the leader changes the membership.
             if !sight.leads || sight.vote < self.vote {
                 continue;
             }
             leader = Some(sight);
             self.vote = sight.vote;
         }
-        // Of two sets the last one is what the change leads to.
+        // In a joint configuration, the last set of voters is the target of the change.
         if let Some(voters) = leader.and_then(|sight| sight.voters.last())
             && *voters != self.voters
         {

@@ -1,9 +1,10 @@
-//! The queries on one socket that were not answered yet.
+//! Tracks the outstanding queries on one socket.
 
-/// Slots of a flight; two queries in flight never share one, unless the older is long lost.
+/// Number of slots for outstanding queries. A slot is reused so late that an unanswered query in it can be counted as
+/// lost.
 const SLOTS: usize = 2048;
 
-/// The queries in flight on one socket, by message id.
+/// The outstanding queries on one socket, by message ID.
 #[derive(Clone, Debug)]
 pub struct Flight {
     slots: Vec<Slot>,
@@ -11,7 +12,7 @@ pub struct Flight {
     open: usize,
 }
 
-/// A query in flight; free if `sent_ns` is 0.
+/// One outstanding query. The slot is free if `sent_ns` is 0.
 #[derive(Clone, Copy, Debug, Default)]
 struct Slot {
     sent_ns: u64,
@@ -34,10 +35,10 @@ impl Flight {
         self.next
     }
 
-    /// Notes that the next query leaves at `now_ns`, which is not 0, with this mark of its
+    /// Records that the next query is sent at `now_ns`, which must not be 0. `fingerprint` identifies the query's
     /// question.
     ///
-    /// Gives how many queries are lost by that: 1 if its slot was still taken.
+    /// Returns the number of queries that now count as lost: 1 if the slot was still in use, otherwise 0.
     pub fn send(&mut self, now_ns: u64, mark: u64) -> u64 {
         let id = self.next;
         self.next = id.wrapping_add(1);
@@ -48,7 +49,7 @@ impl Flight {
         u64::from(lost)
     }
 
-    /// Takes back the last `count` queries, which the kernel did not take.
+    /// Removes the last `count` queries, because the kernel did not accept them.
     pub fn take_back(&mut self, count: usize) {
         for _ in 0..count {
             self.next = self.next.wrapping_sub(1);
@@ -57,7 +58,8 @@ impl Flight {
         }
     }
 
-    /// When the query was sent that this id and mark answer; none if there is no such query.
+    /// Removes the query that matches a response's ID and fingerprint, and returns its send time. Returns `None` if no
+    /// query matches.
     pub fn answer(&mut self, id: u16, mark: u64) -> Option<u64> {
         let slot = &mut self.slots[usize::from(id) % SLOTS];
         if slot.sent_ns == 0 || slot.id != id || slot.mark != mark {
@@ -69,7 +71,7 @@ impl Flight {
         Some(sent_ns)
     }
 
-    /// Gives up what was sent before `before_ns`, and gives how many.
+    /// Removes the queries that were sent before `before_ns`, and returns their number.
     pub fn expire(&mut self, before_ns: u64) -> u64 {
         let mut lost = 0;
         for slot in self.slots.iter_mut().filter(|s| (1..before_ns).contains(&s.sent_ns)) {

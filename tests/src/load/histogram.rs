@@ -1,12 +1,13 @@
-//! How long answers took.
+//! A histogram of response latencies.
 
-/// Sub-buckets of each power of two, as bits: 64 of them keep a value to 1.6 %.
+/// Base-2 logarithm of the number of buckets per power of two. 64 buckets give a precision of 1.6 %.
 const FINE_BITS: u32 = 6;
 const FINE: u64 = 1 << FINE_BITS;
-/// Buckets in all, for every value of 64 bits.
+/// Total number of buckets, enough for every `u64` value.
 const BUCKETS: usize = ((64 - FINE_BITS as usize) + 1) * FINE as usize;
 
-/// Counts of durations, in nanoseconds: exact below 64 ns, to 1.6 % above; the largest is exact.
+/// A histogram of durations in nanoseconds. Values below 64 ns and the maximum are exact; other values are accurate to
+/// 1.6 %.
 #[derive(Clone, Debug)]
 pub struct Histogram {
     counts: Vec<u64>,
@@ -43,7 +44,8 @@ impl Histogram {
         self.max
     }
 
-    /// The duration that `share` of all (0 to 1) do not exceed; 0 if none was counted.
+    /// Returns the duration that the fraction `share` (0 to 1) of all samples does not exceed, or 0 if there are no
+    /// samples.
     pub fn quantile(&self, share: f64) -> u64 {
         let wanted = ((self.total as f64 * share).ceil() as u64).clamp(1, self.total.max(1));
         let mut seen = 0;
@@ -65,7 +67,7 @@ fn bucket(value: u64) -> usize {
     (u64::from(shift) * FINE + (value >> shift)) as usize
 }
 
-/// The largest value of a bucket.
+/// Returns the largest value that falls into a bucket.
 fn top(number: u64) -> u64 {
     if number < 2 * FINE {
         return number;

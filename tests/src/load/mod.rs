@@ -1,4 +1,4 @@
-//! The pure parts of the load generator in `tests/bench`: what can be tested without a socket.
+//! The parts of the load generator in `tests/bench` that do no I/O, and so can be unit-tested.
 //!
 //! ```text
 //! random     --->  template  --->  flight  --->  verdict     a query, and what becomes of it

@@ -1,9 +1,9 @@
-//! When queries are due at a fixed rate.
+//! Schedules queries at a fixed rate.
 
-/// An open loop: query number `n` is due at `n / rate`, whatever became of those before it.
+/// An open-loop schedule: query `n` is due at `n / rate` seconds, whether or not earlier queries were answered.
 ///
-/// A pause of the client moves the rest of the schedule, so that no burst follows it: the server
-/// would be charged for what it had no part in.
+/// A pause of the client shifts the rest of the schedule. Otherwise a burst would follow the pause, and distort the
+/// server's measured latency.
 #[derive(Clone, Debug)]
 pub struct Pacer {
     rate: u64,
@@ -16,7 +16,7 @@ impl Pacer {
         Self { rate: rate.max(1), start_ns, sent: 0 }
     }
 
-    /// How many are due at `now_ns` and were not sent yet.
+    /// Returns the number of queries that are due at `now_ns` and have not been sent.
     pub fn due(&self, now_ns: u64) -> u64 {
         let Some(passed) = now_ns.checked_sub(self.start_ns) else { return 0 };
         let slots = u128::from(passed) * u128::from(self.rate) / 1_000_000_000;
@@ -27,7 +27,7 @@ impl Pacer {
         self.sent += count;
     }
 
-    /// Moves what is still to come by the length of a pause.
+    /// Shifts the remaining schedule by the length of a pause.
     pub fn pause(&mut self, ns: u64) {
         self.start_ns += ns;
     }

@@ -1,16 +1,17 @@
-//! What many short slices say together.
+//! Summarises the measurements of many short time slices by their median and quartiles.
 
-/// The median of some figures, and the quartiles that tell how far to trust it.
+/// The median of a set of measurements, with the quartiles that show their spread.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Quartiles {
-    /// A quarter of the figures lies below.
+    /// The first quartile: a quarter of the measurements are lower.
     pub low: f64,
     pub median: f64,
     pub high: f64,
 }
 
 impl Quartiles {
-    /// Of these figures, between neighbours by distance; zeros if there are none.
+    /// Computes the quartiles by linear interpolation, ignoring non-finite values. Returns zeros if there are no
+    /// values.
     pub fn of(mut figures: Vec<f64>) -> Self {
         figures.retain(|f| f.is_finite());
         figures.sort_by(f64::total_cmp);

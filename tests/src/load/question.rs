@@ -1,8 +1,8 @@
-//! Where the question of a message ends, and a mark of it.
+//! Finds the end of a DNS message's question, and computes a fingerprint of the question.
 
 pub const HEADER: usize = 12;
 
-/// Where the first question of a message ends; none if it is cut short or compressed.
+/// Returns the offset of the end of a message's first question, or `None` if the question is truncated or compressed.
 pub fn end(message: &[u8]) -> Option<usize> {
     let mut at = HEADER;
     loop {
@@ -17,7 +17,7 @@ pub fn end(message: &[u8]) -> Option<usize> {
     (at + 4 <= message.len()).then_some(at + 4)
 }
 
-/// A number that tells one question from another (FNV-1a): an answer has that of its query.
+/// Returns an FNV-1a hash of a message's question. A response has the same fingerprint as its query.
 pub fn mark(message: &[u8]) -> Option<u64> {
     let question = message.get(HEADER..end(message)?)?;
     let step = |mark: u64, byte: &u8| (mark ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);

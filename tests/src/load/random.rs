@@ -1,6 +1,6 @@
-//! Numbers that look random and come again with their seed.
+//! A seeded pseudo-random number generator.
 
-/// A small generator (xorshift64*): the same load for the same seed, on every machine.
+/// A small xorshift64* generator. The same seed gives the same sequence on every machine.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
@@ -16,7 +16,7 @@ impl Random {
         self.0.wrapping_mul(0x2545_f491_4f6c_dd1d)
     }
 
-    /// A number below `limit`, which is not 0.
+    /// Returns a random number below `limit`, which must not be 0.
     pub fn below(&mut self, limit: usize) -> usize {
         ((u128::from(self.draw()) * limit as u128) >> 64) as usize
     }

@@ -1,16 +1,16 @@
-//! The answer of the bare responder: what the kernel's UDP path costs, and nearly nothing else.
+//! Builds the bare responder's answer. It does so little work that the responder measures only the kernel's UDP path.
 
 use crate::load::question::{self, HEADER};
 
-/// A record of the name in the question: A, class IN, TTL 30, 192.0.2.1.
+/// The answer record `30 IN A 192.0.2.1`, whose owner is a pointer to the name in the question.
 const RECORD: [u8; 16] = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 30, 0, 4, 192, 0, 2, 1];
-/// An OPT record that offers 1232 bytes.
+/// An OPT record that advertises a UDP payload size of 1232 bytes.
 const OPT: [u8; 11] = [0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0];
 
-/// Turns the query at the start of `buffer` into its answer and gives that one's length.
+/// Rewrites the query at the start of `buffer` into its answer, and returns the answer's length.
 ///
-/// One fixed A record, and an OPT if the query had one right after its question. None if it is no
-/// query, or if the answer has no room.
+/// The answer has one fixed A record, and an OPT record if the query has one directly after its question. Returns
+/// `None` if the message is not a query, or if the answer does not fit into `buffer`.
 pub fn reply(buffer: &mut [u8], length: usize) -> Option<usize> {
     let query = buffer.get(..length)?;
     let question_end = question::end(query)?;
@@ -22,7 +22,7 @@ pub fn reply(buffer: &mut [u8], length: usize) -> Option<usize> {
     let has_opt = additionals && is_opt;
     let record_end = question_end + RECORD.len();
     let end = record_end + if has_opt { OPT.len() } else { 0 };
-    // Before the first byte is written: what cannot be answered stays as it is.
+    // Check the space before writing, so that the buffer is unchanged on failure.
     let answer = buffer.get_mut(..end)?;
     answer[2..HEADER].copy_from_slice(&[0x84, 0, 0, 1, 0, 1, 0, 0, 0, u8::from(has_opt)]);
     answer[question_end..record_end].copy_from_slice(&RECORD);

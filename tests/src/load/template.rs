@@ -1,28 +1,28 @@
-//! A query that is written again and again, each time a little different.
+//! Query templates, from which many queries are written with small random variations.
 
 use crate::load::question::HEADER;
 use crate::load::random::Random;
 
 pub const LONGEST: usize = 512;
-/// Letters of a label that is drawn anew.
+/// Length of a random label.
 const DRAWN: usize = 12;
-/// The option of a client subnet (RFC 7871).
+/// The EDNS option code of ECS (RFC 7871).
 const SUBNET: u16 = 8;
 
-/// The bytes of one query, and what of it is drawn anew each time.
+/// The bytes of a query, and the offsets of the parts that are randomised in each copy.
 #[derive(Clone, Debug)]
 pub struct Template {
     bytes: Vec<u8>,
-    /// Where a label of [`DRAWN`] letters begins.
+    /// Offset of the random label, which has [`RANDOM_LABEL_LENGTH`] letters.
     label: Option<usize>,
-    /// Where the three bytes of an IPv4 prefix begin.
+    /// Offset of the three random bytes of the IPv4 ECS prefix.
     prefix: Option<usize>,
-    /// Where the length of the OPT's data stands.
+    /// Offset of the OPT record's RDLENGTH field.
     options: Option<usize>,
 }
 
 impl Template {
-    /// Asks for A of `name`, without EDNS.
+    /// Creates a template for an A query for `name`, without EDNS.
     pub fn new(name: &str) -> Self {
         let mut bytes = vec![0; HEADER];
         bytes[5] = 1;
@@ -35,13 +35,13 @@ impl Template {
         Self { bytes, label: None, prefix: None, options: None }
     }
 
-    /// Asks below `parent` for a label that is drawn anew each time: what no cache can hold.
+    /// Creates a template that queries a new random label below `parent` each time, so that no cache can help.
     pub fn below(parent: &str) -> Self {
         let template = Self::new(&format!("{}.{parent}", "x".repeat(DRAWN)));
         Self { label: Some(HEADER + 1), ..template }
     }
 
-    /// With EDNS of 1232 bytes; twice is once.
+    /// Adds an OPT record with a payload size of 1232 bytes, unless the query already has one.
     pub fn edns(mut self) -> Self {
         if self.options.is_none() {
             self.bytes[11] = 1;
@@ -52,7 +52,7 @@ impl Template {
         self
     }
 
-    /// Wants signatures (the DO bit).
+    /// Sets the DO bit, which requests DNSSEC signatures.
     pub fn dnssec(self) -> Self {
         let mut with = self.edns();
         let at = with.options.expect("edns() has set it");
@@ -73,14 +73,14 @@ impl Template {
         with
     }
 
-    /// On behalf of an IPv4 /24 that is drawn anew each time.
+    /// Adds an ECS option with a new random IPv4 /24 in each query.
     pub fn subnet(self) -> Self {
         let mut with = self.option(SUBNET, &[0, 1, 24, 0, 0, 0, 0]);
         with.prefix = Some(with.bytes.len() - 3);
         with
     }
 
-    /// Writes the query with this id and gives its length.
+    /// Writes the query with the given ID into `out`, and returns its length.
     pub fn write(&self, id: u16, random: &mut Random, out: &mut [u8]) -> usize {
         let out = &mut out[..self.bytes.len()];
         out.copy_from_slice(&self.bytes);
@@ -94,7 +94,7 @@ impl Template {
         }
         if let Some(at) = self.prefix {
             let bits = random.draw().to_be_bytes();
-            // Unicast: 1.0.0.0 to 223.255.255.0.
+            // Keep the prefix in the unicast range, 1.0.0.0 to 223.255.255.0.
             out[at..at + 3].copy_from_slice(&[1 + bits[0] % 223, bits[1], bits[2]]);
         }
         out.len()

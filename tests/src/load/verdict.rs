@@ -1,24 +1,24 @@
-//! Whether an answer is what was expected.
+//! Checks a response against the expected kind of answer.
 
 use super::question;
 
-/// What the answers of one load have in common.
+/// The kind of answer that all queries of a scenario must get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expected {
-    /// NOERROR with at least one record.
+    /// NOERROR with at least one answer record.
     Records,
-    /// NXDOMAIN without a record.
+    /// NXDOMAIN with no answer record.
     NoSuchName,
     /// NOERROR with one A record, which is one of these addresses.
     OneOf(&'static [[u8; 4]]),
 }
 
 impl Expected {
-    /// Whether this message is an authoritative, whole answer of that kind. Its question is
-    /// checked apart.
+    /// Returns whether a message is an authoritative, untruncated response of the expected kind. The caller checks the
+    /// question separately.
     pub fn fits(self, message: &[u8]) -> bool {
         let Some(&[high, low, _, _, an_high, an_low]) = message.get(2..8) else { return false };
-        // QR and AA, and no TC.
+        // The QR and AA bits must be set, and the TC bit clear.
         let whole = high & 0b1000_0110 == 0b1000_0100;
         let records = u16::from_be_bytes([an_high, an_low]);
         whole
@@ -34,11 +34,11 @@ impl Expected {
     }
 }
 
-/// The address of the first answer, if that is an A record whose owner is the name of the question.
+/// Returns the address in the first answer record, if it is an A record for the name in the question.
 fn address(message: &[u8]) -> Option<[u8; 4]> {
     let record = message.get(question::end(message)?..)?;
     let (head, data) = record.split_first_chunk::<12>()?;
-    // Name (RFC 1035 4.1.4), type, class; behind them TTL and length.
+    // Check the compressed owner name (RFC 1035 section 4.1.4), type, class and RDLENGTH. Ignore the TTL.
     let is_a = head.starts_with(&[0xc0, 12, 0, 1, 0, 1]) && head.ends_with(&[0, 4]);
     data.first_chunk().copied().filter(|_| is_a)
 }

@@ -1,4 +1,4 @@
-//! What `cargo verify` shares with the tests.
+//! Code that `cargo verify` shares with the tests.
 //!
 //! ```text
 //! tree       the files of the project

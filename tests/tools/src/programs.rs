@@ -1,10 +1,10 @@
-//! The programs that tests start.
+//! Builds and locates the programs that tests start.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// Both programs of one version.
+/// The `gslb-node` and `gslbctl` binaries of one version.
 #[derive(Clone, Debug)]
 pub struct Programs(PathBuf);
 
@@ -26,7 +26,8 @@ impl Programs {
     }
 }
 
-/// Set by who has built the programs: a test need not look whether they are, and wait for another build.
+/// Environment variable that marks the binaries as already built. Tests then skip running cargo, which could block on
+/// another build.
 pub const ARE_BUILT: &str = "GSLB_PROGRAMS_ARE_BUILT";
 
 pub fn gslb_node() -> PathBuf {
@@ -37,7 +38,7 @@ pub fn gslbctl() -> PathBuf {
     Programs::built().ctl()
 }
 
-/// The target that the compiler builds for here.
+/// Returns the host's target triple.
 pub fn platform() -> String {
     let rustc = std::env::var_os("RUSTC").unwrap_or("rustc".into());
     let told = Command::new(rustc).arg("-vV").output().expect("rustc can be started");
@@ -46,11 +47,11 @@ pub fn platform() -> String {
     target.expect("rustc names its target").to_owned()
 }
 
-/// The cargo that runs this program, in the root of the tree.
+/// Returns a command for the cargo that started this process, with the workspace root as its working directory.
 pub fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     cargo.current_dir(crate::tree::root());
-    // Set by the cargo that runs this program; they would make the next one build everything anew.
+    // Remove the variables that the outer cargo has set, because they would make the inner cargo rebuild everything.
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
         if text.starts_with("CARGO_PKG_") || text == "CARGO_MANIFEST_DIR" {
@@ -60,9 +61,9 @@ pub fn cargo() -> Command {
     cargo
 }
 
-/// The target folder that cargo built this program in, and the folder of its profile there.
+/// Returns the target directory in which cargo built this binary, and the name of its profile directory.
 pub fn target() -> (PathBuf, String) {
-    // TARGET/PROFILE/PROGRAM or TARGET/PROFILE/deps/TEST
+    // This binary is at `TARGET/PROFILE/PROGRAM` or `TARGET/PROFILE/deps/TEST`.
     let this = std::env::current_exe().expect("a program knows its own path");
     let is_test = this.parent().is_some_and(|folder| folder.ends_with("deps"));
     let folder = this.ancestors().nth(1 + usize::from(is_test)).expect("cargo puts it there");
@@ -71,9 +72,9 @@ pub fn target() -> (PathBuf, String) {
     (target.to_owned(), profile.to_string_lossy().into_owned())
 }
 
-/// Builds the executables once, where and as cargo built this test, and gives their folder.
+/// Builds the binaries once, with the same target directory and profile as this test, and returns their directory.
 ///
-/// They belong to another package, so cargo does not tell a test where they are.
+/// The binaries belong to another package, so cargo does not pass their paths to the test.
 fn built() -> &'static Path {
     static FOLDER: OnceLock<PathBuf> = OnceLock::new();
     FOLDER.get_or_init(|| {
@@ -83,7 +84,8 @@ fn built() -> &'static Path {
         }
         let mut cargo = cargo();
         cargo
-            // The whole workspace with a test: then features, and so what is built already, are those of `cargo test`.
+            // Build the whole workspace with one test target, so that the features match `cargo test` and its build
+            // output is reused.
             .args(["build", "--locked", "--quiet", "--workspace", "--bins", "--test", "tidy"])
             .arg("--target-dir")
             .arg(&target);
@@ -96,16 +98,16 @@ fn built() -> &'static Path {
     })
 }
 
-/// The virtual environment in which `cargo verify` installs what Debian does not have.
+/// Returns the Python virtual environment in which `cargo verify` installs the programs that Debian does not package.
 pub fn python_environment() -> PathBuf {
     target().0.join("python")
 }
 
-/// Packages that hold a module and no program are known by a file.
+/// A file that shows whether Knot's geoip module is installed. That package contains no program to search for.
 pub const KNOT_GEOIP: &str = "/usr/share/doc/knot-module-geoip/copyright";
 pub const POWERDNS_GEOIP: &str = "/usr/share/doc/pdns-backend-geoip/copyright";
 
-/// A program of the system, looked for in PATH, where Debian puts daemons, and in that environment.
+/// Searches for a program in `PATH`, in Debian's `sbin` directories, and in the Python virtual environment.
 pub fn find(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path)
@@ -115,14 +117,14 @@ pub fn find(name: &str) -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
-/// The library that shows a process the wrong time (libfaketime), where Debian puts it.
+/// Returns the path of libfaketime, which falsifies a process's clock, or `None` if it is not installed.
 pub fn wrong_clock() -> Option<PathBuf> {
     let arch = std::env::consts::ARCH;
     let path = format!("/usr/lib/{arch}-linux-gnu/faketime/libfaketimeMT.so.1");
     Some(PathBuf::from(path)).filter(|path| path.is_file())
 }
 
-/// Why a test that needs these programs cannot run here; none if it can.
+/// Returns a message that lists the programs in `names` that are not installed, or `None` if all are installed.
 pub fn missing(names: &[&str]) -> Option<String> {
     let missing: Vec<&str> = names.iter().copied().filter(|n| find(n).is_none()).collect();
     (!missing.is_empty()).then(|| format!("not installed: {}", missing.join(", ")))
@@ -132,14 +134,14 @@ pub fn test() -> String {
     std::thread::current().name().expect("a test has a thread of its name").to_owned()
 }
 
-/// Skips this test, and gives nothing, if it needs programs that are not installed.
+/// Reports the current test as skipped and returns `None` if any of these programs is not installed.
 pub fn need(names: &[&str]) -> Option<()> {
     let why = missing(names);
     why.iter().for_each(|why| skip(&test(), why));
     why.is_none().then_some(())
 }
 
-/// The same of the library that shows a process the wrong time.
+/// Reports the current test as skipped and returns `None` if libfaketime is not installed.
 pub fn need_wrong_clock() -> Option<()> {
     if wrong_clock().is_none() {
         skip(&test(), "not installed: faketime");
@@ -147,7 +149,7 @@ pub fn need_wrong_clock() -> Option<()> {
     wrong_clock().map(drop)
 }
 
-/// Says plainly, past the capture of test output, that a test did not run.
+/// Prints that a test was skipped. Writes directly to stderr, to bypass the capture of test output.
 pub fn skip(test: &str, why: &str) {
     use std::io::Write as _;
     let _ = writeln!(std::io::stderr(), "SKIPPED {test}: {why}");

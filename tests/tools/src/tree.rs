@@ -1,4 +1,4 @@
-//! Where the tree is, and what lies in it.
+//! Locates the source tree and the files in it.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,8 @@ pub fn data(path: &str) -> PathBuf {
     root().join("tests/data").join(path)
 }
 
-/// Every file below `folder` (relative to the root) whose name ends in `suffix`, in order; build output is left out.
+/// Returns all files below `directory` (relative to the root) whose name ends in `suffix`, sorted. Build output is
+/// excluded.
 pub fn files(folder: &str, suffix: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     collect(&root().join(folder), suffix, &mut found);
@@ -34,7 +35,7 @@ fn collect(folder: &Path, suffix: &str, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// A path relative to the root, for messages.
+/// Formats a path relative to the workspace root, for messages.
 pub fn shown(path: &Path) -> String {
     path.strip_prefix(root()).unwrap_or(path).display().to_string()
 }

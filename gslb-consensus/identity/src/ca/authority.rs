@@ -1,4 +1,4 @@
-//! The cluster's certificate authority: it lives in the folder that `gslbctl cluster init` makes.
+//! The cluster's certificate authority (CA), stored in the directory that `gslbctl cluster init` creates.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -18,15 +18,15 @@ use crate::files::{PUBLIC, SECRET, finish_pair, make_folder, read, read_toml, wr
 use crate::tls::peer::{member_host, role_uri};
 use crate::{IdentityError, Peer};
 
-/// How far back certificates begin, so that a node whose clock is slow accepts them.
+/// Time by which certificates are backdated, so that a node with a slow clock accepts them.
 pub(super) const BACKDATE: Duration = Duration::from_secs(24 * 3600);
 
-/// How long a node's or an operator's certificate lasts: five years.
+/// Lifetime of a node or operator certificate: five years.
 const LEAF_LIFE: Duration = Duration::from_secs(5 * 365 * 24 * 3600);
 
 const AUTHORITY_LIFE: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
-/// `cluster.toml` beside the authority's key.
+/// Contents of `cluster.toml`, which is stored next to the CA key.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ClusterCard {
@@ -37,7 +37,7 @@ struct ClusterCard {
 pub struct Authority {
     pub(crate) cluster: String,
     pub(crate) cluster_uuid: String,
-    /// Its certificate; behind it that of the one that it takes over from, while both are trusted.
+    /// The CA certificate. During a CA rotation, the certificate of the previous CA follows it.
     pub(crate) cert_pem: String,
     pub(crate) key_pem: String,
 }
@@ -50,7 +50,7 @@ impl Authority {
 
     pub(super) fn create_for(cluster: &str, cluster_uuid: String) -> Result<Self, IdentityError> {
         let key = KeyPair::generate().map_err(crypto)?;
-        // One below it: the key of the nodes, which signs certificates of nodes.
+        // Path length 1 allows one intermediate CA: the issuing key, which signs node certificates.
         let name = format!("{cluster} gslb authority");
         let params = signer_params(&name, &cluster_uuid, 1, AUTHORITY_LIFE);
         let cert = params.self_signed(&key).map_err(crypto)?;
@@ -62,7 +62,7 @@ impl Authority {
         })
     }
 
-    /// Writes `cluster.toml`, `ca.pem` and `ca.key` (0600) into a folder that holds none yet.
+    /// Writes `cluster.toml`, `ca.pem` and `ca.key` (mode 0600). Fails if the directory already has a CA key.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
         if dir.join("ca.key").exists() {
             let why =
@@ -99,7 +99,7 @@ impl Authority {
         &self.cluster_uuid
     }
 
-    /// Issues the identity of a node; `hosts` are the IPs and host names its API is reached by.
+    /// Issues a node's identity. `hosts` are the IP addresses and host names of the node's API.
     pub fn issue_node(
         &self,
         node_id: u64,
@@ -111,7 +111,7 @@ impl Authority {
         self.issue_member(&Peer::Node(node_id), node, founder)
     }
 
-    /// Issues the identity of an observer: it follows the feed, and nobody lets it speak Raft.
+    /// Issues an observer's identity. An observer follows the state feed and may not take part in Raft.
     pub fn issue_observer(
         &self,
         node_id: u64,
@@ -141,12 +141,12 @@ impl Authority {
         Ok(NodeFiles { card, ca_pem: self.cert_pem.clone(), cert_pem, key_pem })
     }
 
-    /// Issues the identity of an admin: it has all rights unless the agreed state says otherwise.
+    /// Issues an admin's identity. An admin has all permissions unless the replicated state restricts them.
     pub fn issue_admin(&self, name: &str) -> Result<AdminFiles, IdentityError> {
         self.issue_operator(name, &Peer::Admin(name.to_owned()))
     }
 
-    /// Issues the identity of a user: it has the rights that the agreed state says, else none.
+    /// Issues a user's identity. A user has only the permissions that the replicated state grants.
     pub fn issue_user(&self, name: &str) -> Result<AdminFiles, IdentityError> {
         self.issue_operator(name, &Peer::User(name.to_owned()))
     }
@@ -165,7 +165,7 @@ impl Authority {
         &self.cert_pem
     }
 
-    /// Signs a certificate for a key; gives both as PEM.
+    /// Signs a certificate for `key`. Returns the certificate and the key as PEM.
     fn issue(
         &self,
         mut params: CertificateParams,
@@ -182,15 +182,15 @@ impl Authority {
     }
 }
 
-/// A key for an operator: Ed25519, which needs no randomness to sign, and so does not hold up each call of
-/// `gslbctl` (see [`crate::crypto`]).
+/// Generates an operator key. Ed25519 needs no randomness to sign, which avoids a startup delay in every `gslbctl`
+/// command (see [`crate::crypto`]).
 fn operator_key() -> Result<KeyPair, IdentityError> {
-    // Without the public key, which OpenSSL does not expect there.
+    // PKCS#8 v1 omits the public key, which OpenSSL does not expect in a private key file.
     let key = Ed25519KeyPair::generate().and_then(|key| key.to_pkcs8v1()).map_err(crypto)?;
     KeyPair::try_from(key.as_ref()).map_err(crypto)
 }
 
-/// What the certificate of a key says that signs others: so many more may stand below it.
+/// Builds the parameters of a CA certificate that allows `path_length` intermediate CAs below it.
 pub(super) fn signer_params(
     name: &str,
     cluster_uuid: &str,
@@ -206,7 +206,7 @@ pub(super) fn signer_params(
     params
 }
 
-/// What the certificate of a node or an observer says, but for how long.
+/// Builds the parameters of a node or observer certificate, except for the validity period.
 pub(super) fn member_params(
     cluster: &str,
     cluster_uuid: &str,
@@ -230,7 +230,7 @@ pub(super) fn member_params(
     leaf_params(&common_name, cluster_uuid, peer, names, &usage)
 }
 
-/// What a certificate says that signs no others.
+/// Builds the parameters of an end-entity certificate.
 fn leaf_params(
     common_name: &str,
     cluster_uuid: &str,
@@ -267,7 +267,7 @@ fn dns_san(name: &str) -> Result<SanType, IdentityError> {
     Ok(SanType::DnsName(name.try_into().map_err(crypto)?))
 }
 
-/// Names of clusters, nodes and operators are DNS labels: they become parts of host names.
+/// Checks that a cluster, node or operator name is a DNS label, because these names become part of host names.
 fn check_label(name: &str) -> Result<(), IdentityError> {
     let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     let fits = (1..=63).contains(&name.len())
@@ -281,7 +281,7 @@ fn check_label(name: &str) -> Result<(), IdentityError> {
     Err(IdentityError::Name { given: name.to_owned(), rule })
 }
 
-/// 128 random bits as 32 hexadecimal digits.
+/// Returns 128 random bits as 32 hexadecimal digits.
 pub fn random_uuid() -> Result<String, IdentityError> {
     let mut bytes = [0_u8; 16];
     random(&mut bytes).map_err(crypto)?;
@@ -294,7 +294,7 @@ pub(crate) mod tests {
     use crate::{AdminIdentity, Identity};
     use std::os::unix::fs::PermissionsExt;
 
-    /// A second authority of the same cluster, as one that takes over from the first.
+    /// Creates a second CA for the same cluster, as in a CA rotation.
     pub(crate) fn successor(of: &Authority) -> Authority {
         let other = Authority::create_for(&of.cluster, of.cluster_uuid.clone());
         other.unwrap()
@@ -306,14 +306,14 @@ pub(crate) mod tests {
         Authority::load(dir).unwrap()
     }
 
-    /// A folder, and an authority that lies in it.
+    /// Creates a temporary directory with a CA in it.
     pub(crate) fn lab() -> (tempfile::TempDir, Authority) {
         let dir = tempfile::tempdir().unwrap();
         let authority = authority(&dir.path().join("ca"));
         (dir, authority)
     }
 
-    /// A node whose identity an authority issued; the first one founds the cluster.
+    /// Issues and loads a node identity. Node 1 is the founder of the cluster.
     pub(crate) fn node(authority: &Authority, dir: &Path, id: u64) -> Identity {
         let files = authority.issue_node(id, &format!("n{id}"), id == 1, &[]).unwrap();
         files.save(dir).unwrap();
@@ -346,7 +346,7 @@ pub(crate) mod tests {
         assert!(identity.observer && !identity.founder);
         assert_eq!(identity.peer_of(&identity.tls().credentials.chain).unwrap(), Peer::Observer(4));
         identity.reload(SystemTime::now()).unwrap();
-        // Its card says observer; with a node's certificate it is refused, and the other way round.
+        // `identity.toml` declares an observer, so loading it with a node certificate must fail.
         let other = dir.path().join("n4");
         node(&authority, &other, 4);
         for name in ["node.pem", "node.key"] {

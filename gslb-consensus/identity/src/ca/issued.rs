@@ -1,4 +1,4 @@
-//! What the authority hands out: the files of a node's or an operator's identity.
+//! The identity files that the CA issues to a node or an operator.
 
 use std::path::Path;
 
@@ -9,24 +9,24 @@ use crate::files::{PUBLIC, SECRET, make_folder, replace_pair, write, write_toml}
 use crate::permissions::second_name;
 use crate::tls::node_tls::{CERTIFICATE, KEY};
 
-/// `identity.toml` of a node: who it is, in words that a person can read.
+/// Contents of a node's `identity.toml`: the node's identity in human-readable form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodeCard {
     pub(crate) cluster: String,
     /// The cluster's unique id, 32 hexadecimal digits.
     pub(crate) cluster_uuid: String,
-    /// The node's number; never given to another node.
+    /// The node's ID. IDs are never reused.
     pub(crate) node_id: u64,
     pub(crate) name: String,
-    /// Whether this node starts the cluster; true for exactly one.
+    /// Whether this node bootstraps the cluster. True for exactly one node.
     pub(crate) founder: bool,
-    /// Whether it is an observer: it follows the feed and has no part in Raft.
+    /// Whether the node is an observer, which follows the state feed and takes no part in Raft.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) observer: bool,
 }
 
-/// A freshly issued identity of a node, not yet on disk.
+/// A newly issued node identity that has not been written to disk yet.
 pub struct NodeFiles {
     pub(crate) card: NodeCard,
     pub(crate) ca_pem: String,
@@ -35,18 +35,18 @@ pub struct NodeFiles {
 }
 
 impl NodeFiles {
-    /// Writes `identity.toml`, `ca.pem`, `node.pem` and `node.key` (0600) into a folder.
+    /// Writes `identity.toml`, `ca.pem`, `node.pem` and `node.key` (mode 0600) to a directory.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
         make_folder(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
         write(dir, CERTIFICATE, &self.cert_pem, PUBLIC)?;
         write(dir, KEY, &self.key_pem, SECRET)?;
-        // Last: a folder with this file is complete.
+        // `identity.toml` is written last, because its presence marks the directory as complete.
         write_toml(dir, "identity.toml", "", &self.card)
     }
 
-    /// Writes `ca.pem`, and replaces `node.pem` and `node.key` (0600) together, so that a node that
-    /// runs with this folder takes them, and a crash leaves a pair that fits.
+    /// Writes `ca.pem`, and atomically replaces `node.pem` and `node.key` (mode 0600). A node running with this
+    /// directory picks up the new files, and a crash leaves a matching pair.
     pub fn replace(&self, dir: &Path) -> Result<(), IdentityError> {
         make_folder(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
@@ -65,8 +65,10 @@ pub struct AdminFiles {
 }
 
 impl AdminFiles {
-    /// Writes `ca.pem`, `admin.key` (0600) and `admin.pem` into a folder; of a user `user.key` and `user.pem`, with the
-    /// others as links to them, which released versions wrote and scripts may name.
+    /// Writes `ca.pem`, `admin.key` (mode 0600) and `admin.pem` to a directory.
+    ///
+    /// For a user, the files are `user.key` and `user.pem`. The `admin.*` names are then links to them, because
+    /// released versions wrote those names and scripts may use them.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
         make_folder(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;

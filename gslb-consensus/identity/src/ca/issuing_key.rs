@@ -1,4 +1,4 @@
-//! The key by which the nodes sign certificates of nodes.
+//! The issuing key: the intermediate CA with which nodes sign node certificates.
 
 use std::fmt;
 use std::time::{Duration, SystemTime};
@@ -16,7 +16,7 @@ use crate::{Authority, ClusterKey, Identity, IdentityError, NodeKey, Peer};
 
 const ISSUING_LIFE: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
 
-/// What the sealed bytes are, so that nothing else is taken for them.
+/// Purpose (associated data) of a sealed issuing key, so that no other secret can be mistaken for it.
 const PURPOSE: &str = "gslb issuing key 1";
 
 /// The key by which the nodes sign certificates of nodes; the cluster's authority signed its own.
@@ -35,7 +35,7 @@ pub struct IssuingKey {
 pub struct NodeName {
     pub id: u64,
     pub name: String,
-    /// The IPs and host names that its API is reached by.
+    /// The IP addresses and host names of the node's API.
     pub hosts: Vec<String>,
 }
 
@@ -69,10 +69,11 @@ impl IssuingKey {
         Ok(span(&own)?.1)
     }
 
-    /// Signs a node's request; gives its certificate and this key's as PEM.
+    /// Signs a node's certificate signing request (CSR). Returns the node's certificate and the issuing certificate as
+    /// PEM.
     ///
-    /// Of the request only the key is taken, which whoever asks has proved to have: what the
-    /// certificate says is for the cluster to say. It ends no later than this key does.
+    /// Only the public key is taken from the CSR, which proves possession of the private key. The cluster determines
+    /// all other fields. The certificate expires no later than the issuing key.
     pub fn sign(
         &self,
         node: &NodeName,
@@ -100,13 +101,14 @@ impl IssuingKey {
 }
 
 impl Identity {
-    /// Checks that the nodes would take a certificate that a key signs now.
+    /// Checks that the nodes would accept a certificate signed now with the given issuing key.
     pub fn check_issuing(&self, key: &IssuingKey, now: SystemTime) -> Result<(), IdentityError> {
         let node = NodeName { id: self.node_id, name: self.name.clone(), hosts: Vec::new() };
         let signed = key.sign(&node, &NodeKey::create()?.request()?, now, ISSUING_LIFE)?;
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(signed.as_bytes()).collect();
         let chain = chain.map_err(crypto)?;
-        // All of it is valid then, if it ever is: the clock of who made the key may be ahead.
+        // Verify at the expiry time, when the whole chain is valid if it ever is. The clock of the machine that created
+        // the key may be ahead.
         let ends_s = u64::try_from(key.ends_s()?).unwrap_or(0);
         let at = UnixTime::since_unix_epoch(Duration::from_secs(ends_s));
         self.tls().credentials.check_chain(&chain, at)?;

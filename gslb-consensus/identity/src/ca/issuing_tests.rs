@@ -1,4 +1,4 @@
-//! Certificates that a key of the nodes signs: who is taken, and who is not.
+//! Tests of which certificates signed by the issuing key are accepted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ fn node(id: u64) -> NodeName {
     NodeName { id, name: format!("n{id}"), hosts: vec!["192.0.2.1".to_owned()] }
 }
 
-/// The folder of a node whose certificate a key of the nodes signed.
+/// Creates and loads a node identity whose certificate is signed by the issuing key.
 fn joined(
     dir: &Path,
     authority: &Authority,
@@ -42,7 +42,7 @@ fn joined(
     Identity::load(dir).unwrap()
 }
 
-/// What the server learns of the client in a real handshake, or why there is none.
+/// Performs a real TLS handshake. Returns the client's identity as seen by the server, or the error.
 fn handshake(client: &Identity, server: &Identity, name: &str) -> Result<Peer, String> {
     handshake_by(client.client_config().unwrap(), server, name)
 }
@@ -76,21 +76,21 @@ fn nodes_of_both_kinds_take_each_other_and_none_of_another_cluster() {
     assert!(two.is_signed_by_nodes() && !one.is_signed_by_nodes());
     assert_eq!(handshake(&two, &one, &one.host_of(1)), Ok(Peer::Node(2)));
     assert_eq!(handshake(&one, &two, &two.host_of(2)), Ok(Peer::Node(1)));
-    // The wrong node.
+    // The handshake fails if the client expects a different node.
     handshake(&one, &two, &two.host_of(3)).unwrap_err();
-    // One whose time is over, or has not begun.
+    // Certificates that have expired or are not yet valid are rejected.
     for (at, id) in [(now - LIFE - DAY, 3), (now + DAY * 3, 4)] {
         let late = joined(&dir.path().join(format!("n{id}")), &ours, &by, id, at);
         handshake(&late, &one, &one.host_of(1)).unwrap_err();
         handshake(&one, &late, &late.host_of(id)).unwrap_err();
     }
-    // Another authority that calls itself the same cluster.
+    // Certificates from another CA with the same cluster name and UUID are rejected.
     let theirs = successor(&ours);
     let foreign_key = theirs.make_issuing_key().unwrap();
     let five = joined(&dir.path().join("n5"), &theirs, &foreign_key, 5, now);
     handshake(&five, &one, &one.host_of(1)).unwrap_err();
     handshake(&one, &five, &five.host_of(5)).unwrap_err();
-    // The chain of another key behind a certificate of this one.
+    // Loading fails if the certificate chain does not lead to the CA in `ca.pem`.
     std::fs::copy(dir.path().join("ca/ca.pem"), dir.path().join("n5/ca.pem")).unwrap();
     let error = Identity::load(&dir.path().join("n5")).unwrap_err().to_string();
     assert!(error.contains("it is not signed by an authority in ca.pem"), "{error}");
@@ -123,7 +123,7 @@ fn a_key_of_the_nodes_makes_no_operators() {
     let uuid = ours.cluster_uuid();
     let alone = crate::tls::peer::peer_of(uuid, &shown(&["ann/admin.pem"]));
     assert_eq!(alone.unwrap(), Peer::Admin("ann".to_owned()));
-    // With anything between it and the authority it may have been signed by a node.
+    // An operator certificate with an intermediate is rejected, because a node may have signed it.
     let error =
         crate::tls::peer::peer_of(uuid, &shown(&["ann/admin.pem", "ca/ca.pem"])).unwrap_err();
     assert!(error.to_string().contains("which is only for nodes"), "{error}");
@@ -138,7 +138,7 @@ fn it_signs_what_the_cluster_says_and_never_beyond_its_own_end() {
     let request = NodeKey::create().unwrap().request().unwrap();
     let hash = key_of_request(&request).unwrap();
     assert_ne!(hash, key_of_request(&NodeKey::create().unwrap().request().unwrap()).unwrap());
-    // Short of its end the certificate is cut, past it there is none.
+    // Shortly before the issuing key expires, certificates are shortened. After that, signing fails.
     let end = SystemTime::UNIX_EPOCH + Duration::from_secs(by.ends_s().unwrap() as u64);
     let folder = dir.path().join("n2");
     let cut = joined(&folder, &ours, &by, 2, end - DAY);
@@ -146,7 +146,7 @@ fn it_signs_what_the_cluster_says_and_never_beyond_its_own_end() {
     assert_eq!(own.1, by.ends_s().unwrap());
     let error = by.sign(&node(2), &request, end, LIFE).unwrap_err().to_string();
     assert!(error.contains("gslbctl cluster issuer"), "{error}");
-    // A request that was changed on its way proves nothing.
+    // A request that was modified in transit is rejected.
     let at = request.len() / 2;
     let swap = if &request[at..=at] == "A" { "B" } else { "A" };
     let mut bad = request.clone();

@@ -1,4 +1,4 @@
-//! Rotation of the certificate authority: for a while both are trusted.
+//! CA rotation. The old and the new CA are both trusted during the transition.
 //!
 //! ```text
 //!  ca.pem: old          ca.key: old
@@ -18,8 +18,7 @@ const OLD_KEY: &str = "ca.key.old";
 const END: &str = "-----END CERTIFICATE-----";
 
 impl Authority {
-    /// Makes the authority that takes over from the one in a folder, and puts it there; `ca.pem` holds
-    /// both from then on.
+    /// Creates a new CA that replaces the CA in `dir`, and saves it there. `ca.pem` then contains both certificates.
     pub fn succeed(dir: &Path) -> Result<Self, IdentityError> {
         let old = Self::load(dir)?;
         if certificates(&old.cert_pem).len() > 1 {
@@ -73,7 +72,7 @@ mod tests {
         assert!(Authority::succeed(dir.path()).is_err(), "one at a time");
         let alone = Authority::retire(dir.path()).unwrap();
         assert_eq!(alone.certificate_pem().to_owned() + &first, new.certificate_pem());
-        // What the new one signed holds without the old one.
+        // Certificates from the new CA stay valid without the old CA.
         write(&folder, "ca.pem", alone.certificate_pem(), PUBLIC).unwrap();
         Identity::load(&folder).unwrap().reload(std::time::SystemTime::now()).unwrap();
         alone.issue_admin("ann").unwrap().save(dir.path()).unwrap();

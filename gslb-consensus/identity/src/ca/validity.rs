@@ -6,21 +6,22 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 use crate::IdentityError;
 use crate::error::refused;
 
-/// From when to when a node's certificates are valid, s since 1970.
+/// Validity period of a node's certificates, in seconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Validity {
     pub begins_s: i64,
-    /// When its certificate ends, or what it was signed by, whichever is first.
+    /// The earliest expiry time of the node's certificate and its intermediates.
     pub ends_s: i64,
-    /// When the last of the authorities ends.
+    /// The latest expiry time of the trusted CAs.
     pub authority_ends_s: i64,
 }
 
 impl Validity {
-    /// That of a certificate with what it was signed by, under these authorities.
+    /// Computes the validity period of a certificate chain and its trusted CAs.
     ///
     /// # Errors
-    /// One of them is no certificate.
+    ///
+    /// Fails if a certificate cannot be parsed.
     pub fn of(
         chain: &[CertificateDer<'_>],
         authorities: &[CertificateDer<'_>],
@@ -37,7 +38,7 @@ impl Validity {
     }
 }
 
-/// From when to when one certificate is valid, s since 1970.
+/// Returns the start and end of a certificate's validity, in seconds since the Unix epoch.
 pub(super) fn span(certificate: &CertificateDer<'_>) -> Result<(i64, i64), IdentityError> {
     let (_, parsed) = X509Certificate::from_der(certificate).map_err(refused)?;
     let validity = parsed.validity();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
 
-/// `host:port` with a host name or an address.
+/// An address in the form `host:port`, where the host is a host name or an IP address.
 pub struct Dialable(pub String);
 
 impl FromStr for Dialable {
@@ -33,13 +33,13 @@ pub fn is_dialable(text: &str) -> bool {
     text.parse::<Dialable>().is_ok()
 }
 
-/// The host of `host:port`, without brackets.
+/// Returns the host part of `host:port`, without the brackets of an IPv6 address.
 pub fn host_of(address: &str) -> String {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     host.trim_start_matches('[').trim_end_matches(']').to_owned()
 }
 
-/// The hosts that a node's certificate must name.
+/// Returns the hosts that a node's certificate must name: the hosts of its API and Raft addresses.
 pub fn hosts_of(api: &str, raft: &str) -> Vec<String> {
     let hosts: BTreeSet<String> = [api, raft].map(host_of).into_iter().collect();
     hosts.into_iter().collect()

@@ -1,4 +1,4 @@
-//! A node's own identity, read from its folder.
+//! A node's own identity, loaded from its identity directory.
 
 use gslb_sync::IgnorePoison;
 use std::fmt;
@@ -27,13 +27,13 @@ pub struct Identity {
     pub node_id: u64,
     pub name: String,
     pub founder: bool,
-    /// The nodes that the cluster begins with, this one among them; empty for all but a founder.
+    /// The initial nodes of the cluster, including this node. Empty unless this node is the founder.
     pub founders: Vec<KnownNode>,
-    /// The members when this node was made, itself among them; empty if its folder does not say.
+    /// The members at the time this node was added, including itself. Empty if there is no `members.toml`.
     pub members: Vec<KnownNode>,
     pub observer: bool,
     dir: PathBuf,
-    /// Replaced whole when the files are.
+    /// The current TLS configuration. It is replaced as a whole when the certificate files are reloaded.
     tls: RwLock<Arc<NodeTls>>,
 }
 
@@ -70,10 +70,10 @@ impl Identity {
         }
     }
 
-    /// Reads `ca.pem`, `node.pem` and `node.key` again, and shows and trusts these from now on.
+    /// Reloads `ca.pem`, `node.pem` and `node.key`, and uses them for new connections.
     ///
-    /// Connections that are open stay. All of it is checked first: that the parts fit, that they
-    /// are of this node and can be used at the time `now`; else what was before stays.
+    /// Open connections are not affected. The files must match each other, belong to this node and be valid at `now`.
+    /// Otherwise the previous files stay in use.
     pub fn reload(&self, now: SystemTime) -> Result<(), IdentityError> {
         let tls = NodeTls::load(&self.dir)?;
         self.check_own(&tls)?;
@@ -93,8 +93,8 @@ impl Identity {
         self.tls().validity
     }
 
-    /// Whether a key of the nodes signed the present certificate: then a new one is asked for in
-    /// time. One that an operator made is left alone.
+    /// Returns whether the issuing key signed the current certificate. Such a certificate is renewed automatically,
+    /// whereas a certificate issued by an operator is not.
     pub fn is_signed_by_nodes(&self) -> bool {
         self.tls().credentials.chain.len() > 1
     }
@@ -103,7 +103,7 @@ impl Identity {
         ClusterKey::load(&self.dir)
     }
 
-    /// The files of keys that others than their owner may read.
+    /// Returns an error for each key file that users other than its owner can access.
     pub fn check_private(&self) -> Vec<IdentityError> {
         let key = self.dir.join(crate::tls::node_tls::KEY);
         let open = is_open_to_others(&key).unwrap_or(false);
@@ -119,14 +119,15 @@ impl Identity {
         &self.dir
     }
 
-    /// The files that [`Self::reload`] reads.
+    /// Returns the paths of the files that [`Self::reload`] reads.
     pub fn files(&self) -> Vec<PathBuf> {
         crate::tls::node_tls::FILES.map(|name| self.dir.join(name)).to_vec()
     }
 
-    /// Whether this node has begun the cluster before.
+    /// Returns whether this node has already bootstrapped the cluster.
     ///
-    /// Known beside the data folder, so that a founder whose data is gone begins no second one.
+    /// The marker is stored outside the data directory, so that a founder that lost its data does not bootstrap a
+    /// second cluster.
     pub fn has_founded(&self) -> bool {
         self.dir.join(FOUNDED).exists()
     }
@@ -135,17 +136,17 @@ impl Identity {
         write(&self.dir, FOUNDED, "the cluster was begun with this identity\n", PUBLIC)
     }
 
-    /// TLS settings for a listener that only peers of the cluster may use (HTTP/2 and HTTP/1.1).
+    /// Returns the TLS configuration for a listener that only cluster peers may use (HTTP/2 and HTTP/1.1).
     ///
-    /// To be asked anew for each connection: they change when the files do.
+    /// Call this for each connection, because the configuration changes when the certificate files do.
     pub fn server_config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.tls().for_nodes)
     }
 
-    /// TLS settings for the operators' API: a caller may show no certificate, and a token instead.
+    /// Returns the TLS configuration for the operator API, where a client may send a token instead of a certificate.
     ///
-    /// A certificate that is shown must be of the cluster. Who shows nothing is nobody: what may be
-    /// asked without a name is for the API to say. To be asked anew for each connection.
+    /// A client certificate, if present, must belong to the cluster. A client without credentials is anonymous, and the
+    /// API decides what it may request. Call this for each connection.
     pub fn api_server_config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.tls().for_callers)
     }
@@ -162,9 +163,9 @@ impl Identity {
         host_name(node_id, &self.cluster)
     }
 
-    /// Who showed these certificates; TLS has checked their signatures and validity before.
+    /// Identifies the peer that presented a certificate chain. TLS must already have verified signatures and validity.
     ///
-    /// An authority may stand among them: many programs send the whole chain.
+    /// The chain may include a CA certificate, because many clients send the whole chain.
     pub fn peer_of(&self, shown: &[CertificateDer<'_>]) -> Result<Peer, IdentityError> {
         let authorities = &self.tls().credentials.authorities;
         let is_other = |certificate: &&CertificateDer<'_>| !authorities.contains(certificate);

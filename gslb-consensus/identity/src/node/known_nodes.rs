@@ -1,4 +1,4 @@
-//! The addresses by which a joining node and the members find each other.
+//! Files with the addresses through which a joining node and the members find each other.
 
 use std::path::Path;
 
@@ -9,10 +9,10 @@ use gslb_state::KnownNode;
 use crate::IdentityError;
 use crate::files::{make_folder, read_toml, write_toml};
 
-/// The nodes that a cluster begins with, in the folder of the one that founds it.
+/// File in the founder's identity directory that lists the initial nodes of the cluster.
 pub(super) const FOUNDERS: &str = "founders.toml";
 
-/// The nodes that there were when one was made, itself among them, in its folder.
+/// File in a node's identity directory that lists the members at the time the node was added, including itself.
 pub(super) const MEMBERS: &str = "members.toml";
 
 const FOUNDERS_HEAD: &str = "\
@@ -46,7 +46,7 @@ fn save(all: &[KnownNode], dir: &Path, file: &str, head: &str) -> Result<(), Ide
     write_toml(dir, file, head, &KnownNodes { nodes: all.to_vec() })
 }
 
-/// Reads one of the two files; none if it is not there.
+/// Reads `founders.toml` or `members.toml`. Returns an empty list if the file does not exist.
 pub(crate) fn load(dir: &Path, file: &str) -> Result<Vec<KnownNode>, IdentityError> {
     if !dir.join(file).exists() {
         return Ok(Vec::new());

@@ -1,4 +1,4 @@
-//! A key that a node makes for itself, and its request for a certificate.
+//! A node's locally generated private key and its certificate signing request (CSR).
 
 use std::fmt;
 use std::path::Path;
@@ -14,17 +14,17 @@ use crate::files::{PUBLIC, SECRET, make_folder, read, replace_pair, write, write
 use crate::tls::node_tls::{CERTIFICATE, KEY};
 use gslb_model::digest::sha256;
 
-/// A key that a node makes for itself: it never leaves the node.
+/// A private key that a node generates itself. It never leaves the node.
 pub struct NodeKey(KeyPair);
 
-/// What a node is told when it joins; with its own key that is its identity.
+/// The data that a node receives when it joins. Together with the node's private key, it forms the node's identity.
 pub struct Admission {
     pub cluster: String,
     pub cluster_uuid: String,
     pub node_id: u64,
     pub name: String,
     pub ca_pem: String,
-    /// Its certificate with what leads to an authority, as PEM.
+    /// The node's certificate and the intermediate certificates up to the CA, as PEM.
     pub cert_pem: String,
 }
 
@@ -33,8 +33,8 @@ impl NodeKey {
         KeyPair::generate().map(Self).map_err(crypto)
     }
 
-    /// The one in a folder; made and written (0600) if there is none, so that a node that is cut off
-    /// while it joins asks again with the same key.
+    /// Loads the node key from a directory, or generates and saves a new key (mode 0600). A node whose join is
+    /// interrupted therefore retries with the same key.
     pub fn load_or_create(dir: &Path) -> Result<Self, IdentityError> {
         let path = dir.join(KEY);
         if path.exists() {
@@ -47,8 +47,7 @@ impl NodeKey {
         Ok(key)
     }
 
-    /// The request for a certificate, as PEM: the public key, and the proof that whoever asks has
-    /// the other one.
+    /// Returns a CSR as PEM. It contains the public key and proves possession of the private key.
     pub fn request(&self) -> Result<String, IdentityError> {
         let request = CertificateParams::default().serialize_request(&self.0).map_err(crypto)?;
         request.pem().map_err(crypto)
@@ -59,19 +58,20 @@ impl NodeKey {
     }
 }
 
-/// The public key of a request, if whoever made it has the other one.
+/// Verifies the signature of a CSR and returns its public key.
 pub(crate) fn read_request(request_pem: &str) -> Result<PublicKey, IdentityError> {
     let request = CertificateSigningRequestParams::from_pem(request_pem);
     Ok(request.map_err(|error| refused(format_args!("the request: {error}")))?.public_key)
 }
 
-/// SHA-256 of the public key of a request, by which a node that asks again is known.
+/// Returns the SHA-256 hash of a CSR's public key, which identifies a node that repeats its request.
 pub fn key_of_request(request_pem: &str) -> Result<[u8; 32], IdentityError> {
     Ok(sha256(&read_request(request_pem)?.subject_public_key_info()))
 }
 
 impl Admission {
-    /// Writes the files of the identity beside the key; `identity.toml` last, which completes it.
+    /// Writes the identity files next to the node's key. `identity.toml` is written last and marks the identity as
+    /// complete.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
         let card = NodeCard {
             cluster: self.cluster.clone(),

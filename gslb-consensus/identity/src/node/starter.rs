@@ -1,22 +1,22 @@
-//! The first `node.toml` of a node.
+//! Generates the initial `node.toml` of a node.
 
 use super::address::host_of;
 use std::net::{IpAddr, SocketAddr};
 
-/// What the first `node.toml` of a node is made of.
+/// Parameters for a node's initial `node.toml`.
 #[derive(Clone, Copy, Debug)]
 pub struct Starter<'a> {
     pub name: &'a str,
-    /// Where the other nodes reach it, `host:port`.
+    /// The Raft address at which other nodes reach this node, as `host:port`.
     pub raft: &'a str,
-    /// Where operators reach its API, `host:port`.
+    /// The address at which operators reach the node's API, as `host:port`.
     pub api: &'a str,
     pub dns_port: u16,
-    /// The machine's own address, if the network translates the one that others know.
+    /// The machine's local address, if NAT translates the address that other machines use.
     pub listen: Option<IpAddr>,
 }
 
-/// A `node.toml` that starts a node as it is; it lies in the folder of the identity.
+/// Returns a `node.toml` that starts the node without further edits. The file belongs in the identity directory.
 pub fn starter_file(Starter { name, raft, api, dns_port, listen }: Starter<'_>) -> String {
     let section = |section: &str, address: &str| {
         let port = address.rsplit_once(':').map_or("", |(_, port)| port);
@@ -25,14 +25,14 @@ pub fn starter_file(Starter { name, raft, api, dns_port, listen }: Starter<'_>) 
                 format!("listen = \"[{own}]:{port}\"\nadvertise = \"{address}\"")
             }
             (Some(own), _) => format!("listen = \"{own}:{port}\"\nadvertise = \"{address}\""),
-            // Told to others as it is, so that a port is changed in one line.
+            // The listen address is also the advertised address, so a port change touches only one line.
             (None, Ok(_)) => format!("listen = \"{address}\""),
             // A host name may map to an address that is not this machine's own, as behind NAT.
             (None, Err(_)) => format!("listen = \"0.0.0.0:{port}\"\nadvertise = \"{address}\""),
         };
         format!("\n[{section}]\n{place}\n")
     };
-    // A loopback address is one of several nodes on one machine, to try things out.
+    // A loopback address indicates a test setup with several nodes on one machine.
     let dns = match listen.map_or_else(|| host_of(api).parse::<IpAddr>(), Ok) {
         Ok(host) if host.is_loopback() || listen.is_some_and(|own| !own.is_unspecified()) => {
             format!("\"{}\"", SocketAddr::new(host, dns_port))

@@ -1,4 +1,4 @@
-//! The file by which a node joins.
+//! The token file with which a new node joins the cluster.
 
 use crate::permissions::create_new;
 use gslb_model::document::input::text_of;
@@ -20,10 +20,10 @@ pub struct TokenFile {
     pub cluster: String,
     pub cluster_uuid: String,
     pub node: String,
-    /// Where other nodes may be asked, `host:port` of their APIs.
+    /// API addresses of existing members, as `host:port`.
     pub members: Vec<String>,
     pub token: String,
-    /// The cluster's authorities, as PEM: nobody else is told the secret.
+    /// The cluster's CA certificates as PEM. The token is sent only to servers with a certificate from these CAs.
     pub authority: String,
 }
 
@@ -31,19 +31,19 @@ impl TokenFile {
     pub fn load(path: &Path) -> Result<Self, String> {
         let shown = path.display();
         let text = fs::read(path).map(text_of).map_err(|error| format!("{shown}: {error}"))?;
-        // What is wrong is told without the line, which may hold the secret.
+        // Report a parse error without the source line, which may contain the secret.
         let read: Self = toml::from_str(&text).map_err(|error: toml::de::Error| {
             let what = "from gslbctl node invite";
             format!("{shown} is not a token file {what}: {}", error.message())
         })?;
-        // Before the secret is shown to anybody.
+        // Check that the token belongs to this node before it is sent anywhere.
         match read.token.strip_prefix("gslb_").and_then(|rest| rest.split_once('_')) {
             Some((node, _)) if node == read.node => Ok(read),
             _ => Err(format!("{shown}: its token is not for node {}", read.node)),
         }
     }
 
-    /// Writes a new one (0600), never over another.
+    /// Writes a new token file (mode 0600). Fails if the file exists.
     pub fn save(&self, path: &Path) -> io::Result<()> {
         let text = toml::to_string(self).map_err(io::Error::other)?;
         let mut file = create_new(path, 0o600)?;

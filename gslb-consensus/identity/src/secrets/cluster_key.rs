@@ -1,4 +1,4 @@
-//! The key under which the cluster's secrets are sealed.
+//! The key that encrypts the cluster's secrets.
 
 use std::fmt;
 use std::path::Path;
@@ -13,31 +13,34 @@ use crate::files::{SECRET, make_folder, read, write};
 use crate::permissions::is_open_to_others;
 use gslb_model::digest::{hex, unhex_hash};
 
-/// What the next one is called until secrets are sealed under it, and the last one from then on.
+/// File names used in a key rotation: for the next key until secrets are encrypted with it, and for the previous key
+/// after that.
 const NEXT: &str = "cluster.key.new";
 const OLD: &str = "cluster.key.old";
 
-/// The format of sealed bytes: a number, a nonce of 12 bytes, what is sealed, a tag of 16 bytes.
+/// Format tag of a sealed secret. The tag is followed by a 12-byte nonce, the ciphertext and a 16-byte authentication
+/// tag.
 const FORMAT: u8 = 1;
-/// The same under two keys: this number, the length of the first in two bytes, and both.
+/// Format tag of a secret sealed with two keys. The tag is followed by the two-byte length of the first sealed copy,
+/// then both copies.
 const UNDER_BOTH: u8 = 2;
 
-/// What the next key is sealed as, on its way to the nodes.
+/// Purpose (associated data) used to seal the next cluster key for distribution to the nodes.
 const NEXT_KEY: &str = "gslb cluster key 1";
 
 const HEX: &str = "it does not contain 64 hexadecimal digits";
 
-/// The key under which the cluster's secrets are sealed in the agreed state (AES-256-GCM).
+/// The AES-256-GCM key that encrypts the cluster's secrets in the replicated state.
 ///
-/// Every node has it in a file of its own; it is in no log, backup or export.
+/// Every node stores the key in a separate file. It never appears in a log, backup or export.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterKey([u8; 32]);
 
 impl ClusterKey {
-    /// The purpose under which the secrets of keys for DNS updates are sealed.
+    /// Purpose (associated data) used to seal the TSIG secrets for DNS updates.
     pub const TSIG_SECRET: &str = "gslb tsig key 1";
 
-    /// The file that holds it, in the folder of the cluster and of each node.
+    /// Name of the key file, in the cluster directory and in each node's identity directory.
     pub const FILE: &str = "cluster.key";
 
     pub fn create() -> Result<Self, IdentityError> {
@@ -46,13 +49,13 @@ impl ClusterKey {
         Ok(Self(bytes))
     }
 
-    /// Reads it from a folder; none: the folder has none.
+    /// Loads the cluster key from a directory. Returns `None` if the directory has no key file.
     pub fn load(dir: &Path) -> Result<Option<Self>, IdentityError> {
         let path = dir.join(Self::FILE);
         if path.exists() { Self::read(&path).map(Some) } else { Ok(None) }
     }
 
-    /// Reads it from a file of any name; one that others than its owner may read is refused.
+    /// Reads the cluster key from `path`. Fails if users other than the owner can access the file.
     pub fn read(path: &Path) -> Result<Self, IdentityError> {
         let file = |source| IdentityError::file(path, source);
         if is_open_to_others(path).map_err(file)? {
@@ -68,10 +71,11 @@ impl ClusterKey {
         write(dir, Self::FILE, &(self.to_hex() + "\n"), SECRET)
     }
 
-    /// The key to come: it lies beside the present one (0600), which stays in use until [`Self::take_next`].
+    /// Returns the next cluster key, and stores it next to the current key (mode 0600). The current key stays in use
+    /// until [`Self::activate_next`].
     ///
-    /// One that lies there already stays: secrets may be sealed under it, if nobody knows what became of
-    /// the last attempt.
+    /// An existing next key is reused, because an earlier rotation with an unknown outcome may have encrypted secrets
+    /// with it.
     pub fn next(dir: &Path) -> Result<Self, IdentityError> {
         let path = dir.join(NEXT);
         if path.exists() {
@@ -83,9 +87,9 @@ impl ClusterKey {
         Ok(key)
     }
 
-    /// Puts what [`Self::next`] gave in the place of the present one, which is kept under another name.
+    /// Replaces the current key file with the key from [`Self::next`]. The previous key is kept under another name.
     pub fn take_next(dir: &Path) -> Result<(), IdentityError> {
-        // Before anything is moved.
+        // Check that the next key is readable before renaming any file.
         read(dir, NEXT)?;
         let moved = |from: &str, to: &str| {
             let error = |source| IdentityError::file(&dir.join(from), source);
@@ -97,7 +101,7 @@ impl ClusterKey {
         moved(NEXT, Self::FILE)
     }
 
-    /// As text, for a node that joins; it goes over TLS only.
+    /// Returns the key in hexadecimal, to be sent to a joining node. It must only be sent over TLS.
     pub fn to_hex(&self) -> String {
         hex(&self.0[..])
     }
@@ -106,7 +110,7 @@ impl ClusterKey {
         unhex_hash(text).map(Self)
     }
 
-    /// Seals a secret; `purpose` says what it is, and opens nothing else.
+    /// Encrypts a secret. `purpose` names the kind of secret, and decryption requires the same purpose.
     pub fn seal(&self, purpose: &str, secret: &[u8]) -> Result<Vec<u8>, IdentityError> {
         let failed = |_| crypto("cannot encrypt a secret");
         let key = RandomizedNonceKey::new(&AES_256_GCM, &self.0).map_err(failed)?;
@@ -144,7 +148,7 @@ impl ClusterKey {
         bytes.map(Self).map_err(|_| crypto("this is no cluster key"))
     }
 
-    /// The secret of the DNS cookies of a day: every node with this key has the same.
+    /// Derives the DNS cookie secret for a day. All nodes with the same cluster key derive the same secret.
     pub fn cookie_secret(&self, day: u32) -> [u8; 16] {
         let text = [&b"DNS cookies"[..], &day.to_be_bytes()].concat();
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), &text);
@@ -218,7 +222,7 @@ mod tests {
         }
         assert!(other.open("zone key", &sealed).is_err());
         for at in 0..sealed.len() {
-            // At most one of the two opens what is cut.
+            // Truncation damages the second copy, so only the old key can still open the secret.
             assert!(next.open("zone key", &sealed[..at]).is_err(), "cut at {at}");
         }
         let told = old.seal_next(&next).unwrap();

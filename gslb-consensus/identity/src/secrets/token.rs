@@ -1,21 +1,21 @@
-//! The text of a bearer token: 256 random bits that its holder alone knows.
+//! Bearer tokens, each with 256 random bits that only the holder has.
 //!
-//! `gslb_<name>_<64 hexadecimal digits>`: the prefix lets scanners of leaked secrets find it, the name
-//! says which one it is. The cluster holds the SHA-256 of the whole text.
+//! The format is `gslb_<name>_<64 hexadecimal digits>`. The prefix lets secret scanners find leaked tokens, and the
+//! name identifies the token. The cluster stores only the SHA-256 hash of the whole text.
 
 use crate::crypto::random;
 use gslb_model::digest::{self, hex};
 
 pub const PREFIX: &str = "gslb_";
 
-/// Makes a token; `None`: the system gives no random bytes.
+/// Generates a token. Returns `None` if the system provides no random bytes.
 pub fn generate(name: &str) -> Option<String> {
     let mut secret = [0_u8; 32];
     random(&mut secret).ok()?;
     Some(format!("{PREFIX}{name}_{}", hex(&secret)))
 }
 
-/// SHA-256 of a token's text: what the cluster is told.
+/// Returns the SHA-256 hash of a token, which is the form that the cluster stores.
 pub fn sha256(text: &str) -> [u8; 32] {
     digest::sha256(text.as_bytes())
 }

@@ -1,4 +1,4 @@
-//! The keys that zones are signed with (RFC 6605, RFC 8080).
+//! DNSSEC signing keys (RFC 6605, RFC 8080).
 
 use std::fmt;
 
@@ -13,10 +13,10 @@ use zeroize::Zeroizing;
 use crate::error::crypto;
 use crate::{ClusterKey, IdentityError};
 
-/// What the sealed bytes are, so that nothing else is taken for them.
+/// Purpose (associated data) of a sealed zone key, so that no other secret can be mistaken for it.
 const PURPOSE: &str = "gslb zone key 1";
 
-/// The key that a zone is signed with. It lies sealed in the agreed state, and open only in the nodes' memory.
+/// A DNSSEC signing key. It is stored encrypted in the replicated state, and decrypted only in the nodes' memory.
 pub struct ZoneKey {
     pkcs8: Vec<u8>,
     pair: Pair,
@@ -27,7 +27,7 @@ enum Pair {
     Ed25519(Ed25519KeyPair),
 }
 
-/// A key as the files of other signers have it.
+/// The raw parts of a DNSSEC key, as stored in the key files of other signers.
 pub struct KeyParts {
     pub algorithm: SigningAlgorithm,
     /// The P-256 scalar or the Ed25519 seed.
@@ -38,7 +38,7 @@ pub struct KeyParts {
 impl Pair {
     fn public(&self) -> Vec<u8> {
         match self {
-            // Without the octet that says that the point is not compressed (RFC 6605 4).
+            // Skip the leading octet that marks an uncompressed point (RFC 6605 4).
             Self::P256(pair) => pair.public_key().as_ref().iter().skip(1).copied().collect(),
             Self::Ed25519(pair) => pair.public_key().as_ref().to_vec(),
         }
@@ -57,7 +57,7 @@ impl ZoneKey {
         Self::of(algorithm, pkcs8.map_err(why)?.as_ref().to_vec())
     }
 
-    /// One that another signer made: its private and its public part as key files and DNSKEY records have them.
+    /// Imports a key from another signer. `private` has the format of key files, and `public` that of DNSKEY records.
     pub fn import(
         algorithm: SigningAlgorithm,
         private: &[u8],
@@ -79,8 +79,8 @@ impl ZoneKey {
         Self::of(algorithm, pkcs8.as_ref().to_vec())
     }
 
-    /// The parts of a private key in DER, as [`import`](Self::import) takes them; none: it is of no algorithm that signs
-    /// here.
+    /// Splits a DER private key into the parts that [`import`](Self::import) takes. Returns `None` if the algorithm is
+    /// not supported.
     pub fn parts_of(der: &[u8]) -> Option<KeyParts> {
         let p256 = EcdsaKeyPair::from_private_key_der(&ECDSA_P256_SHA256_FIXED_SIGNING, der);
         let (algorithm, private, pair) = if let Ok(pair) = p256 {
@@ -107,7 +107,7 @@ impl ZoneKey {
         Ok(Self { pkcs8, pair })
     }
 
-    /// The public key as DNSKEY records have it.
+    /// Returns the public key in the format of a DNSKEY record.
     pub fn public(&self) -> Vec<u8> {
         self.pair.public()
     }
@@ -126,7 +126,7 @@ impl ZoneKey {
         key.seal(PURPOSE, &self.pkcs8)
     }
 
-    /// The same, for the time in which another cluster key takes the place of this one.
+    /// Encrypts the zone key with both the current and the next cluster key, for use during a cluster key rotation.
     pub fn seal_for_both(
         &self,
         key: &ClusterKey,

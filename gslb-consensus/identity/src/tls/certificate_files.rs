@@ -1,4 +1,4 @@
-//! A certificate that is not of the cluster: for DNS over TLS, or for servers that ask health checks for one.
+//! Certificates from outside the cluster's CA, used for DNS over TLS and as client certificates of health checks.
 
 use crate::crypto::provider;
 use rustls::SignatureScheme;
@@ -9,7 +9,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Two PEM files.
+/// Paths of a certificate chain and its private key, both in PEM format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateFiles {
     pub certificate: PathBuf,
@@ -17,8 +17,11 @@ pub struct CertificateFiles {
 }
 
 impl CertificateFiles {
+    /// Loads the certificate chain and its private key.
+    ///
     /// # Errors
-    /// Which of the files cannot be used, and why.
+    ///
+    /// Returns a message with the path of the unusable file and the reason.
     pub fn load(&self) -> Result<CertifiedKey, String> {
         let failed = |path: &PathBuf, why: String| format!("{}: {why}", path.display());
         let chain = CertificateDer::pem_file_iter(&self.certificate)
@@ -38,10 +41,10 @@ impl CertificateFiles {
     }
 }
 
-/// The files are read whenever a server asks, so that they can be replaced while the node runs.
+/// Reads the files each time a server requests a client certificate, so they can be replaced while the node runs.
 impl ResolvesClientCert for CertificateFiles {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        // Without one the server says what it misses; `gslb-node check` says why.
+        // If loading fails, the server reports the missing certificate, and `gslb-node check` reports the cause.
         self.load().map(Arc::new).ok()
     }
 

@@ -1,4 +1,4 @@
-//! TLS settings: version 1.3 only, both ends show a certificate of the cluster's authority.
+//! TLS configuration: TLS 1.3 only, with both ends presenting a certificate from the cluster's CA.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,18 +14,18 @@ use crate::crypto::provider;
 use crate::error::{crypto, refused};
 use crate::files::read;
 
-/// A certificate, its key and the authorities that are trusted, as TLS wants them.
+/// A certificate chain, its private key and the trusted CAs, in the form that rustls needs.
 pub(crate) struct Credentials {
-    /// The certificate itself, then what leads from it to an authority, if anything does.
+    /// The end-entity certificate, followed by any intermediate certificates.
     pub(crate) chain: Vec<CertificateDer<'static>>,
-    /// The authorities: two while one takes over from another.
+    /// The trusted CA certificates. There are two during a CA rotation.
     pub(crate) authorities: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
     roots: Arc<RootCertStore>,
 }
 
 impl Credentials {
-    /// Reads `ca.pem`, and a certificate and key by the names of their files.
+    /// Loads `ca.pem` and the named certificate and key files from `dir`.
     pub(crate) fn load(dir: &Path, cert: &str, key: &str) -> Result<Self, IdentityError> {
         let key_pem = read(dir, key)?;
         let key = PrivateKeyDer::from_pem_slice(key_pem.as_bytes())
@@ -45,8 +45,7 @@ impl Credentials {
         self.chain.first().ok_or_else(|| refused("there is none"))
     }
 
-    /// Checks that an authority signed a certificate, directly or by what stands behind it, and that all of them are
-    /// valid at a time.
+    /// Checks that a certificate chain leads to a trusted CA and that all its certificates are valid at time `at`.
     pub(crate) fn check_chain(
         &self,
         chain: &[CertificateDer<'_>],
@@ -59,7 +58,7 @@ impl Credentials {
             .map_err(|error| refused(in_words(&error)))
     }
 
-    /// Settings for a listener; with `or_none`, a client may show no certificate.
+    /// Builds a TLS server configuration. With `allow_anonymous`, the client certificate is optional.
     pub(crate) fn server_config(&self, or_none: bool) -> Result<ServerConfig, IdentityError> {
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
@@ -90,7 +89,7 @@ impl Credentials {
     }
 }
 
-/// Reads all certificates of a PEM file; there must be one.
+/// Reads all certificates from a PEM file. Fails if the file contains no certificate.
 fn load_certificates(
     dir: &Path,
     name: &str,

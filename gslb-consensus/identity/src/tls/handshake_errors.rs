@@ -1,4 +1,4 @@
-//! Explains a failed TLS handshake, and what to correct.
+//! Explains why a TLS handshake failed and how to fix it.
 
 use std::error::Error;
 use std::fmt;
@@ -39,7 +39,7 @@ impl fmt::Display for TlsTrouble {
     }
 }
 
-/// What stands in the errors of rustls, and what it means to the end that reports it. The first that fits counts.
+/// Substrings of rustls errors, each with an explanation for the side that reports the error. The first match wins.
 const KNOWN: [(&str, TlsTrouble); 9] = [
     ("certificate not valid yet", TlsTrouble::PeerNotValidYet),
     ("certificate expired", TlsTrouble::PeerExpired),
@@ -53,17 +53,17 @@ const KNOWN: [(&str, TlsTrouble); 9] = [
 ];
 
 pub fn tls_trouble(error: &dyn Error) -> Option<TlsTrouble> {
-    // Some layers keep only the text of what caused them.
+    // Match on text, because some layers keep only the message of the underlying error.
     let causes = causes(error);
     KNOWN.iter().find(|(text, _)| causes.contains(text)).map(|(_, meaning)| *meaning)
 }
 
-/// An error with its causes; if the two ends do not trust each other, why not.
+/// Formats an error with its causes, or returns an explanation if it is a known TLS handshake failure.
 pub fn with_causes(error: &dyn Error) -> String {
     tls_trouble(error).map_or_else(|| causes(error), |trouble| trouble.to_string())
 }
 
-/// The text of an HTTP client says only that something failed.
+/// Joins the messages of an error and all its sources. An HTTP client's top-level message has no detail.
 fn causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

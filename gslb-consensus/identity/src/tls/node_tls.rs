@@ -1,4 +1,4 @@
-//! A node's current TLS certificate and trusted authorities.
+//! A node's current TLS certificate and trusted CAs.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(crate) const KEY: &str = "node.key";
 
 pub(crate) const FILES: [&str; 3] = ["ca.pem", CERTIFICATE, KEY];
 
-/// What a node shows and trusts in TLS at one time; taken whole, so that its parts fit.
+/// A consistent snapshot of a node's certificate, key and trusted CAs.
 pub struct NodeTls {
     pub(crate) credentials: Credentials,
     pub(crate) for_nodes: Arc<ServerConfig>,
@@ -30,10 +30,10 @@ pub struct NodeTls {
 }
 
 impl NodeTls {
-    /// Reads a node's folder; the key fits the certificate, and an authority signed that.
+    /// Loads a node's identity directory. Checks that the key matches the certificate and that a trusted CA signed the
+    /// certificate.
     ///
-    /// That its time may be over is not looked at: such a node cannot speak with others, but goes
-    /// on answering queries.
+    /// Expiry is not checked. A node with an expired certificate cannot reach other nodes, but keeps answering queries.
     pub(crate) fn load(dir: &Path) -> Result<Self, IdentityError> {
         let path = dir.join(CERTIFICATE);
         let broken = |error: IdentityError| IdentityError::broken(&path, error);
@@ -41,7 +41,7 @@ impl NodeTls {
         let credentials = Credentials::load(dir, CERTIFICATE, KEY)?;
         let validity =
             Validity::of(&credentials.chain, &credentials.authorities).map_err(broken)?;
-        // All of it is valid then, if it ever is.
+        // Verify at the expiry time, when the whole chain is valid if it ever is.
         let within = u64::try_from(validity.ends_s.max(0)).unwrap_or(0);
         let within = UnixTime::since_unix_epoch(Duration::from_secs(within));
         credentials.check_chain(&credentials.chain, within).map_err(broken)?;
@@ -57,7 +57,7 @@ impl NodeTls {
         peer_of(cluster_uuid, &self.credentials.chain)
     }
 
-    /// Checks that the certificate can be used now, by the name that the others dial.
+    /// Checks that the certificate is valid at `now` and for the host name that other nodes dial.
     pub(crate) fn check_usable(&self, host: &str, now: UnixTime) -> Result<(), IdentityError> {
         self.credentials.check_chain(&self.credentials.chain, now)?;
         let name = ServerName::try_from(host).map_err(refused)?;

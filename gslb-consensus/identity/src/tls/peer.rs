@@ -1,4 +1,4 @@
-//! Who the other end of a connection is, by its certificate.
+//! Identifies the peer of a connection by its certificate.
 
 use rustls_pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
@@ -7,14 +7,14 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 use crate::IdentityError;
 use crate::error::refused;
 
-/// The other end of a connection whose certificate this cluster's authority signed.
+/// The peer of a connection, authenticated by a certificate from this cluster's CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Peer {
     Node(u64),
-    /// An observer, by its number: it follows the feed and has no part in Raft.
+    /// An observer and its ID. Observers follow the state feed and take no part in Raft.
     Observer(u64),
     Admin(String),
-    /// A user, by name: what it may do is said by the agreed state.
+    /// A user, by name. The replicated state defines the user's permissions.
     User(String),
 }
 
@@ -29,18 +29,18 @@ impl std::fmt::Display for Peer {
     }
 }
 
-/// The host name that nodes dial each other by; it is never looked up in the DNS.
+/// Returns the TLS server name by which nodes dial each other. The name is never resolved in the DNS.
 pub(crate) fn host_name(node_id: u64, cluster: &str) -> String {
     format!("n{node_id}.{cluster}.gslb.internal")
 }
 
-/// The host name in an observer's certificate: another than a node's, so that nothing that dials a
-/// node ever reaches it.
+/// Returns the host name in an observer's certificate. It differs from a node's host name, so that dialing a node can
+/// never reach an observer.
 fn observer_host(node_id: u64, cluster: &str) -> String {
     format!("o{node_id}.{cluster}.gslb.internal")
 }
 
-/// The host name in the certificate of a node or an observer.
+/// Returns the host name in the certificate of a node or an observer.
 pub(crate) fn member_host(peer: &Peer, node_id: u64, cluster: &str) -> String {
     match peer {
         Peer::Observer(_) => observer_host(node_id, cluster),
@@ -61,10 +61,10 @@ pub(crate) fn role_uri(cluster_uuid: &str, peer: &Peer) -> String {
     }
 }
 
-/// Reads the role out of certificates whose signatures TLS has checked already.
+/// Reads the peer's role from a certificate chain whose signatures TLS has already verified.
 ///
-/// What stands behind the first one leads to the authority. Who is no node must have been signed by
-/// the authority itself: the issuing key that the nodes hold makes nodes and no operators.
+/// The certificates after the first are intermediates. Any peer other than a node must be signed directly by the CA,
+/// because the issuing key that the nodes hold may only issue node certificates.
 pub(crate) fn peer_of(
     cluster_uuid: &str,
     shown: &[CertificateDer<'_>],

@@ -1,4 +1,4 @@
-//! Certificates that are replaced while the node runs.
+//! Tests of replacing certificates while the node runs.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::{Authority, Identity};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// A node that runs with its folder, and the authority that made it.
+/// Test fixture: a node's identity directory and the CA that issued it.
 struct Lab {
     dir: tempfile::TempDir,
     authority: Authority,
@@ -26,7 +26,7 @@ impl Lab {
         Self { dir, authority, node }
     }
 
-    /// A folder with the files of a node, which this authority issues.
+    /// Issues a node identity from `authority` and returns its directory.
     fn files(&self, authority: &Authority, id: u64) -> PathBuf {
         let folder = self.dir.path().join(format!("files-{id}"));
         authority.issue_node(id, "a", false, &[]).unwrap().save(&folder).unwrap();
@@ -40,7 +40,7 @@ impl Lab {
     }
 }
 
-/// Why a reload is refused; what was shown before is shown still.
+/// Asserts that a reload fails and keeps the previous TLS configuration. Returns the error message.
 fn refused(identity: &Identity, now: SystemTime) -> String {
     let before = identity.server_config();
     let why = identity.reload(now).unwrap_err().to_string();
@@ -68,7 +68,7 @@ fn what_is_of_another_node_or_signed_by_nobody_known_is_refused() {
     lab.put(&lab.files(&lab.authority, 2), &["node.pem", "node.key"]);
     let why = refused(&identity, SystemTime::now());
     assert!(why.contains("it belongs to node 2"), "{why}");
-    // The same cluster by name and id, but not by signature.
+    // This CA has the same cluster name and UUID, but a different key.
     let theirs = successor(&lab.authority);
     lab.put(&lab.files(&theirs, 1), &["node.pem", "node.key"]);
     let why = refused(&identity, SystemTime::now());
@@ -102,7 +102,7 @@ fn with_two_authorities_nodes_of_both_know_each_other() {
     let identity = Identity::load(&lab.node).unwrap();
     let trusted = &identity.tls().credentials;
     assert_eq!(trusted.authorities.len(), 2);
-    // Its own certificate is of the old one; one of the new one is taken as well.
+    // The node's certificate is from the old CA. A certificate from the new CA is accepted too.
     lab.put(&lab.files(&new, 1), &["node.pem", "node.key"]);
     identity.reload(SystemTime::now()).unwrap();
     assert!(identity.validity().authority_ends_s >= of_new.validity().authority_ends_s);
@@ -110,7 +110,7 @@ fn with_two_authorities_nodes_of_both_know_each_other() {
 
 #[test]
 fn a_pair_is_replaced_whole_however_far_it_got() {
-    // What lies beside the pair when the node is cut off, and which pair it is then.
+    // Each case has the staged files left by a crash, and whether the new pair is in use after loading.
     for (left, is_new) in [
         (&["node.key.next"][..], false),
         (&["node.key.next", "node.pem.next"], true),

@@ -1,10 +1,10 @@
-//! Finds rules that list several regions for a place when no later filter orders them.
+//! Finds geo rules that list several regions for a location when no later filter orders them.
 
 use crate::config::Config;
 use crate::error::Fault;
 use crate::filter::{Filter, Geo};
 
-/// Other programs take such a list for an order.
+/// Warns about geo rules with several unordered regions, because other products treat such a list as an order.
 pub(super) fn notes(config: &Config) -> Vec<Fault> {
     let is_plain = |filter: &Filter| match filter {
         Filter::Geo(Geo { rules }) => {

@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::error::Faults;
 use crate::filter::{Fence, Filter};
 
-/// Whoever may get only some regions finds endpoints there, of each address family that the pool has.
+/// Checks that the regions allowed for fenced clients have endpoints of each address family that the pool has.
 pub(super) fn check(config: &Config, faults: &mut Faults) {
     for (id, policies) in config.names.index().iter() {
         let Some(pool) = config.pools.get(id) else { continue };

@@ -4,7 +4,8 @@ use crate::config::Config;
 use crate::error::Fault;
 use crate::traffic::share::Share;
 
-/// Tells of each pool with a fallback on which failures the brake holds.
+/// Returns a warning for each pool with a fallback. The warning lists the failures for which the brake withholds the
+/// fallback.
 pub(super) fn notes(config: &Config) -> Vec<Fault> {
     let can_be_held = config.pools.values().filter(|pool| {
         pool.monitor.is_some()

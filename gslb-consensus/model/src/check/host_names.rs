@@ -1,5 +1,5 @@
-//! Names and addresses that are well formed, but of no use to clients: a URL, an address or a list in the place of a name,
-//! or an IPv4 address that is written as one of IPv6.
+//! Finds names and addresses that are well-formed but useless to clients: a URL, address or list instead of a host
+//! name, or an IPv4 address written in IPv6 form.
 
 use crate::config::Config;
 use crate::dns::name::DnsName;
@@ -8,10 +8,10 @@ use crate::traffic::endpoint::Target;
 use crate::traffic::looked_up::HostName;
 use std::collections::BTreeSet;
 
-/// What separates a host name from something else, or from the next one.
+/// Characters that indicate a URL or a list rather than a single host name.
 const SEPARATORS: &[u8] = b" \t\r\n,;:/@\"";
 
-/// Adds aliases that are no host names, or that lead back to where they come from.
+/// Reports aliases that are not host names, point back to their own pool, or have no address.
 pub(super) fn check_aliases(config: &Config, faults: &mut Faults) {
     let resolved: BTreeSet<_> = config.resolved_names().into_iter().map(|of| &of.pool).collect();
     for (pool, endpoint) in config.endpoints() {
@@ -36,7 +36,7 @@ pub(super) fn check_aliases(config: &Config, faults: &mut Faults) {
     }
 }
 
-/// Adds IPv4 addresses that would be given out as AAAA records.
+/// Reports IPv4-mapped addresses, which would be returned as AAAA records.
 pub(super) fn check_addresses(config: &Config, faults: &mut Faults) {
     for (pool, endpoint) in config.endpoints() {
         let Target::Address(address) = endpoint.target else { continue };
@@ -47,7 +47,7 @@ pub(super) fn check_addresses(config: &Config, faults: &mut Faults) {
     }
 }
 
-/// Adds steered names that are no host names.
+/// Reports steered names that are not single host names.
 pub(super) fn check_names(config: &Config, faults: &mut Faults) {
     for name in config.names.keys().filter(|name| has_separator(name)) {
         let what = "expected one host name: write a [[names]] table for each";

@@ -1,7 +1,7 @@
-//! The rules that a whole configuration keeps, beyond those of each field.
+//! Validation of a whole configuration, beyond the checks of individual fields.
 //!
-//! Nodes of all versions judge a logged configuration by [`check`], so that it never grows stricter. What only a new
-//! document is held against stands in [`check_new`].
+//! Nodes of every version validate a committed configuration with [`check`], so that function must never become
+//! stricter. Rules that apply only to new traffic files belong in [`check_new`].
 
 mod equal_regions;
 mod fences;

@@ -1,4 +1,4 @@
-//! Whether each steered name can be answered as it is declared.
+//! Checks that each steered name can be answered as declared.
 
 use super::region_records;
 use crate::config::Config;
@@ -16,8 +16,10 @@ use std::sync::Arc;
 
 type AnsweredBy<'c> = (&'c PoolId, Option<&'c PolicyId>);
 
-/// Adds the faults of steered names. There may be very many, and few pools and policies: a pair of these
-/// with which one name was right is not looked into again.
+/// Reports errors in steered names.
+///
+/// There can be many names but few pools and policies, so a pool and policy pair that passed for one name is not
+/// checked again.
 pub(super) fn check<'c>(
     config: &'c Config,
     names: impl Iterator<Item = &'c Arc<SteeredName>>,
@@ -49,7 +51,8 @@ pub(super) fn check<'c>(
                     }
                 }
                 let families = config.families_of(&name.name, pool);
-                // Whether aliases are answered with addresses depends on the name.
+                // Pools with aliases are not cached, because it depends on the name whether aliases are resolved to
+                // addresses.
                 if faults.0.len() == count && !pool.families(None).alias {
                     right.insert(by, families);
                 }
@@ -70,9 +73,9 @@ pub(super) fn check<'c>(
     }
 }
 
-/// Adds the names beside whose records clients would find addresses that pay no heed to steering.
+/// Reports steered names with a static SVCB or HTTPS record whose address hints would bypass steering.
 pub(super) fn check_hints(config: &Config, faults: &mut Faults) {
-    // Such records are rare, and names are many.
+    // Iterate over the records rather than the many steered names, because address hints are rare.
     for zone in config.zones.values() {
         let mut last = None;
         for record in zone.records.iter().filter(|record| record.has_address_hints()) {
@@ -94,7 +97,7 @@ fn path_of(name: &SteeredName) -> String {
     format!("names[{}]", name.name)
 }
 
-/// Whether there are the pool and the policy of a name, with the locations that the policy needs.
+/// Checks that a name's pool and policy exist, and that the regions have locations if the policy needs them.
 fn check_answered_by(config: &Config, name: &SteeredName, faults: &mut Faults) {
     let pool = config.pools.get(&name.pool);
     if pool.is_none() {
@@ -121,7 +124,7 @@ fn check_answered_by(config: &Config, name: &SteeredName, faults: &mut Faults) {
     }
 }
 
-/// Whether every tier of a policy could have as many endpoints of a pool as it needs.
+/// Checks that the pool has enough endpoints to reach `min_healthy` in each failover tier of the policy.
 fn check_tiers(policy: &Policy, pool: &Pool, faults: &mut Faults) {
     for (tier, number) in policy.failover().iter().flat_map(|f| &f.tiers).zip(1..) {
         let count = pool.endpoints.iter().filter(|e| tier.regions.contains(&e.region)).count();
@@ -135,7 +138,7 @@ fn check_tiers(policy: &Policy, pool: &Pool, faults: &mut Faults) {
     }
 }
 
-/// Whether what a policy gives out when all is down is of the types that a name has.
+/// Checks that a policy's fallback has the same record types as the steered name.
 fn check_fallback(
     config: &Config,
     policy: &Policy,
@@ -170,7 +173,7 @@ fn check_fallback(
     }
 }
 
-/// Whether a steered name can stand beside the records that its zone has there, of these types.
+/// Checks that a steered name does not conflict with the static record types that the zone has at that name.
 fn check_place_in_zone(name: &SteeredName, families: Families, here: &[u16], faults: &mut Faults) {
     if here.contains(&rtype::CNAME) {
         faults.add(path_of(name), "the zone has a CNAME at this name");
@@ -185,17 +188,17 @@ fn check_place_in_zone(name: &SteeredName, families: Families, here: &[u16], fau
     }
 }
 
-/// The zone cuts above the name that was looked at last: the next one in order mostly has the same parent.
+/// Cache of the zone cuts above the last name checked. The next name in order usually has the same parent.
 #[derive(Default)]
 struct CutsAbove {
-    /// The parent, and the apex of its zone.
+    /// The cache key: the parent name and the apex of its zone.
     of: Option<(DnsName, DnsName)>,
-    /// Below the apex, the nearest first.
+    /// The zone cuts below the apex, nearest first.
     cuts: Vec<DnsName>,
 }
 
 impl CutsAbove {
-    /// The zone cuts at a name, if it is one, and above it, the nearest first.
+    /// Returns the zone cuts at and above a name, nearest first.
     fn at_or_above(&mut self, zone: &Zone, name: &DnsName, is_cut: bool) -> Vec<DnsName> {
         if *name == zone.name {
             return Vec::new();

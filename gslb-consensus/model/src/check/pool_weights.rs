@@ -1,9 +1,9 @@
-//! Weights that a pool declares for its regions.
+//! Checks the region weights that a pool declares.
 
 use crate::config::Config;
 use crate::error::Faults;
 
-/// A pool with weights has one for each of its regions, and for no other.
+/// Checks that a pool with weights has a weight for each of its regions and for no other region.
 pub(super) fn check(config: &Config, faults: &mut Faults) {
     for pool in config.pools.values().filter(|pool| !pool.weights.is_empty()) {
         let (path, regions) = (format!("pools[{}].weights", pool.id), pool.regions());

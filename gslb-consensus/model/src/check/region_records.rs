@@ -1,4 +1,4 @@
-//! Whether a steered name can have the records that it declares by region.
+//! Checks the per-region records of a steered name.
 
 use crate::error::Faults;
 use crate::traffic::pool::Pool;
@@ -6,7 +6,8 @@ use crate::traffic::region_records::RecordData;
 use crate::traffic::steered::SteeredName;
 use crate::zone::type_number;
 
-/// Adds what is missing, and what stands in the zone as well; `here` are the types that it has there.
+/// Reports per-region records that do not match the pool's regions or that conflict with static records. `static_types`
+/// are the zone's record types at the name.
 pub(super) fn check(name: &SteeredName, pool: &Pool, here: &[u16], faults: &mut Faults) {
     for (word, data) in &name.records {
         let path = || format!("names[{}].records", name.name);

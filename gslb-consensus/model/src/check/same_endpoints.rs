@@ -1,10 +1,11 @@
-//! Endpoints that are declared twice under different ids: a copied line whose address was not changed.
+//! Finds endpoints that are declared twice under different IDs, usually a copied line whose address was not changed.
 
 use crate::config::Config;
 use crate::error::Fault;
 use std::collections::BTreeMap;
 
-/// Tells of each endpoint that has the target and the probe of one before it in its pool.
+/// Returns a warning for each endpoint with the same region, target and probe address as an earlier endpoint of its
+/// pool.
 pub(super) fn notes(config: &Config) -> Vec<Fault> {
     let mut notes = Vec::new();
     for pool in config.pools.values() {

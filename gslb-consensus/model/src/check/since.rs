@@ -1,6 +1,6 @@
-//! The format generation that each setting needs: it is logged only once all members support it.
+//! The format generation that each setting requires. A setting is committed only once all members support it.
 //!
-//! A kind of filter or monitor has its number in its own table. Any other field or rule that comes new has a row here.
+//! Each kind of filter or monitor has its generation in its own table. Any other new field or rule needs a row here.
 
 use crate::config::Config;
 use crate::error::Faults;
@@ -13,7 +13,8 @@ use std::sync::Arc;
 
 type Find = fn(&Config, &mut Faults);
 
-/// What came later than the format itself: the generation whose members know it.
+/// Features added after the first format. Each row has the required generation and a function that reports uses of the
+/// feature.
 const SINCE: [(u16, Find); 9] = [
     (13, |config, faults| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, faults));
@@ -77,7 +78,7 @@ const SINCE: [(u16, Find); 9] = [
     }),
 ];
 
-/// The first generation whose members know all that a configuration says.
+/// Returns the oldest format generation that supports every setting in the configuration.
 pub fn since(config: &Config) -> u16 {
     let filters = config.policies.values().flat_map(|policy| &policy.filters);
     let checks = config.monitors.values().map(|monitor| monitor.check.since());
@@ -91,7 +92,7 @@ pub fn since(config: &Config) -> u16 {
     all.max().unwrap_or(1)
 }
 
-/// What of a configuration members of a generation do not know.
+/// Returns an error for each setting that members of the given generation do not support.
 pub fn unknown_to(generation: u16, config: &Config) -> Faults {
     let mut faults = Faults::default();
     let mut kind = |path: String, (of, word): (&str, &str)| {
@@ -111,7 +112,7 @@ pub fn unknown_to(generation: u16, config: &Config) -> Faults {
     faults
 }
 
-/// Regions that lack an address family which others of their pool have.
+/// Reports regions that lack an address family that other regions of their pool have.
 fn missing_families(pool: &Pool, faults: &mut Faults) {
     let all = pool.families(None);
     for region in pool.regions() {

@@ -37,7 +37,8 @@ pub fn check(config: &Config) -> Faults {
     faults
 }
 
-/// The same of a configuration that follows one without faults: where only names differ, no others are looked into.
+/// Validates `next`, given a valid previous configuration. If only steered names differ, only the changed names are
+/// checked.
 pub fn check_next(sound: &Config, next: &Config) -> Faults {
     let Config { zones, regions, monitors, pools, policies, names: _, places } = next;
     let is_rest_same = (zones == &sound.zones && regions == &sound.regions)
@@ -51,7 +52,7 @@ pub fn check_next(sound: &Config, next: &Config) -> Faults {
     faults
 }
 
-/// The names that one configuration has and another has not, or has otherwise.
+/// Returns the steered names that are new or changed in `new`.
 fn changed_names<'c>(
     old: &'c Config,
     new: &'c Config,
@@ -59,8 +60,8 @@ fn changed_names<'c>(
     differing(&old.names, &new.names).into_iter().filter_map(|name| new.names.get(name))
 }
 
-/// What a new document may not say, though configurations that were agreed before may: every node goes on from
-/// those alike.
+/// Runs the checks that apply only to new traffic files. A committed configuration may violate them, and every node
+/// must still accept it.
 pub fn check_new(config: &Config) -> Faults {
     let mut faults = Faults::default();
     names::check_hints(config, &mut faults);
@@ -73,7 +74,7 @@ pub fn check_new(config: &Config) -> Faults {
     faults
 }
 
-/// What is declared but never answered, and what else its owner may want to know.
+/// Returns warnings about records that are never served and other likely mistakes.
 pub fn warnings(config: &Config) -> Vec<Fault> {
     let of_zones = config.zones.values().flat_map(|zone| zone::check::warnings(zone, config));
     let of_pools = same_endpoints::notes(config).into_iter().chain(held_fallbacks::notes(config));
@@ -155,7 +156,7 @@ fn check_probe(endpoint: &Endpoint, monitor: &Monitor, path: &str, faults: &mut 
     }
 }
 
-/// Whether calculated monitors look at monitors that there are.
+/// Checks that the inputs of each calculated monitor exist, are listed once, and are not calculated themselves.
 fn check_monitors(config: &Config, faults: &mut Faults) {
     for monitor in config.monitors.values() {
         let Check::Calculated(calculated) = &monitor.check else { continue };
@@ -213,7 +214,7 @@ fn check_policies(config: &Config, faults: &mut Faults) {
     }
 }
 
-/// Whether the tiers of a policy can be told apart.
+/// Checks that no other filter of a policy conflicts with its failover tiers.
 fn check_failover(policy: &Policy, faults: &mut Faults) {
     let tiered = |filter: &Filter| matches!(filter, Filter::Failover(f) if !f.is_plain());
     let Some(position) = policy.filters.iter().position(tiered) else { return };

@@ -1,4 +1,4 @@
-//! Domain names as the nodes compare them: wire form, lower case.
+//! Domain names in the form that nodes compare: lower-case wire format.
 
 use super::wire_name;
 use serde::{Deserialize, Serialize};
@@ -6,34 +6,34 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Longest name on the wire, with its root label (RFC 1035 2.3.4).
+/// Maximum length of a name in wire format, including the root label (RFC 1035 2.3.4).
 pub const NAME_WIRE_MAX: usize = 255;
-/// Longest label (RFC 1035 2.3.4).
+/// Maximum length of a label, in bytes (RFC 1035 2.3.4).
 pub const LABEL_MAX: usize = 63;
 
-/// An absolute domain name, ASCII letters lower-cased, uncompressed on the wire with its root label.
+/// An absolute domain name, stored in uncompressed wire format with ASCII letters in lower case.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct DnsName(Arc<[u8]>);
 
-/// Why a text or wire form is no domain name.
+/// The reason why a text or byte sequence is not a valid domain name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NameError {
-    /// An empty label inside, as in `a..b`.
+    /// The name contains an empty label, as in `a..b`.
     EmptyLabel,
-    /// A label over 63 bytes.
+    /// A label is longer than 63 bytes.
     LabelTooLong,
-    /// Over 255 bytes on the wire.
+    /// The name is longer than 255 bytes in wire format.
     NameTooLong,
-    /// A backslash that is no escape of RFC 1035 5.1.
+    /// A backslash does not start a valid escape sequence (RFC 1035 5.1).
     BadEscape,
-    /// Octets beyond ASCII that are no text in UTF-8.
+    /// The name contains non-ASCII bytes that are not valid UTF-8.
     NotUtf8,
-    /// A label with letters beyond ASCII and escapes.
+    /// A label contains both non-ASCII letters and escape sequences.
     MixedLabel,
-    /// Characters beyond ASCII that cannot stand in a domain name (RFC 5892).
+    /// The name contains non-ASCII characters that IDNA does not allow (RFC 5892).
     NoLetters,
-    /// Wire bytes that end early, carry on, or hold a pointer.
+    /// The wire format is truncated, has trailing bytes, or contains a compression pointer.
     Wire,
 }
 
@@ -42,7 +42,7 @@ impl DnsName {
         Self(Arc::from([0_u8].as_slice()))
     }
 
-    /// From wire bytes, which must be exactly one uncompressed name; letters are lower-cased.
+    /// Parses exactly one uncompressed name in wire format, and converts its letters to lower case.
     pub fn from_wire(wire: &[u8]) -> Result<Self, NameError> {
         if wire.len() > NAME_WIRE_MAX {
             return Err(NameError::NameTooLong);
@@ -66,43 +66,43 @@ impl DnsName {
         }
     }
 
-    /// From wire bytes that are known to be one uncompressed lower-cased name.
+    /// Wraps bytes that are already known to be one uncompressed, lower-case name in wire format.
     pub(crate) fn from_known(wire: &[u8]) -> Self {
         Self(wire.into())
     }
 
-    /// The wire form: labels with their lengths, and the root label.
+    /// Returns the name in wire format: length-prefixed labels, ending with the root label.
     pub fn wire(&self) -> &[u8] {
         &self.0
     }
 
-    /// The labels from the left, without the root.
+    /// Returns the labels from left to right, excluding the root.
     pub fn labels(&self) -> impl Iterator<Item = &[u8]> {
         wire_name::labels(&self.0)
     }
 
-    /// The number of labels, without the root.
+    /// Returns the number of labels, excluding the root.
     pub fn depth(&self) -> usize {
         self.labels().count()
     }
 
-    /// The name without its first label; `None` for the root.
+    /// Returns the name without its first label, or `None` for the root.
     pub fn parent(&self) -> Option<Self> {
         let length = usize::from(*self.0.first()?);
         if length == 0 { None } else { self.0.get(1 + length..).map(|rest| Self(rest.into())) }
     }
 
-    /// Whether `self` is `zone` or lies below it.
+    /// Returns whether this name equals `zone` or is a subdomain of it.
     pub fn is_in(&self, zone: &Self) -> bool {
         wire_name::is_in(&self.0, zone.wire())
     }
 
-    /// Whether the first label is `*` (RFC 4592 2.1.1).
+    /// Returns whether the first label is `*` (RFC 4592 2.1.1).
     pub fn is_wildcard(&self) -> bool {
         self.0.starts_with(b"\x01*")
     }
 
-    /// The wildcard right below it; none: that would be too long.
+    /// Returns the wildcard directly below this name, or `None` if the result would be too long.
     pub fn wildcard_below(&self) -> Option<Self> {
         Self::from_wire(&[b"\x01*", self.wire()].concat()).ok()
     }
@@ -111,7 +111,7 @@ impl DnsName {
 impl FromStr for DnsName {
     type Err = NameError;
 
-    /// Reads the presentation form; the final dot may be left out.
+    /// Parses a name in presentation format. The final dot is optional.
     fn from_str(text: &str) -> Result<Self, NameError> {
         let mut wire = Vec::with_capacity(text.len() + 2);
         wire_name::read(text, &mut wire)?;
@@ -119,7 +119,7 @@ impl FromStr for DnsName {
     }
 }
 
-/// Canonical order of RFC 4034 6.1: by labels from the right.
+/// The canonical order of RFC 4034 6.1, which compares labels from right to left.
 impl Ord for DnsName {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         wire_name::compare(&self.0, &other.0)

@@ -1,4 +1,4 @@
-//! One static resource record.
+//! Static resource records.
 
 use super::name::DnsName;
 use super::wire_name;
@@ -11,16 +11,16 @@ pub mod rtype {
     pub const CNAME: u16 = 5;
     pub const SOA: u16 = 6;
     pub const PTR: u16 = 12;
-    /// Used for ANY at names that have nothing else (RFC 8482).
+    /// Host information, used to answer ANY queries for names that have no other records (RFC 8482).
     pub const HINFO: u16 = 13;
     pub const MX: u16 = 15;
     pub const TXT: u16 = 16;
     pub const AAAA: u16 = 28;
     pub const SRV: u16 = 33;
-    /// An alias for all below a name (RFC 6672).
+    /// Redirects all names below its owner (RFC 6672).
     pub const DNAME: u16 = 39;
     pub const OPT: u16 = 41;
-    /// Delegation signer: it lives at the parent's side of a cut.
+    /// Delegation signer, which is stored on the parent side of a zone cut.
     pub const DS: u16 = 43;
     pub const SSHFP: u16 = 44;
     pub const RRSIG: u16 = 46;
@@ -33,28 +33,28 @@ pub mod rtype {
     pub const CDS: u16 = 59;
     pub const CDNSKEY: u16 = 60;
     pub const ZONEMD: u16 = 63;
-    /// RFC 9460.
+    /// The SVCB record type (RFC 9460).
     pub const SVCB: u16 = 64;
-    /// Service binding of HTTPS; browsers ask it with every A.
+    /// Service binding for HTTPS, which browsers query alongside A.
     pub const HTTPS: u16 = 65;
-    /// Key negotiation: the first of the types that mean an operation, not data.
+    /// Key negotiation. This is the lowest of the types that denote an operation instead of data.
     pub const TKEY: u16 = 249;
     pub const TSIG: u16 = 250;
     pub const IXFR: u16 = 251;
-    /// Full transfer: the last of the types that mean an operation.
+    /// Full zone transfer. This is the highest of the types that denote an operation.
     pub const AXFR: u16 = 252;
-    /// Any type (RFC 8482: one RRset is enough).
+    /// Any type. One RRset is a sufficient answer (RFC 8482).
     pub const ANY: u16 = 255;
 }
 
-/// One static resource record of class IN that is being put together.
+/// An owned static resource record of class IN.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     pub owner: DnsName,
     pub rtype: u16,
-    /// TTL, seconds.
+    /// The TTL, in seconds.
     pub ttl: u32,
-    /// RDATA on the wire, names in it uncompressed.
+    /// The RDATA in wire format, with uncompressed names.
     pub rdata: Vec<u8>,
 }
 
@@ -68,12 +68,12 @@ impl Record {
 /// One static resource record of class IN, where it lies in its zone's [`Records`](crate::zone::Records).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordRef<'a> {
-    /// Owner name: wire form, lower case.
+    /// The owner name, in lower-case wire format.
     pub owner: &'a [u8],
     pub rtype: u16,
-    /// TTL, seconds; equal in an RRset (RFC 2181 5.2).
+    /// The TTL, in seconds. All records of an RRset have the same TTL (RFC 2181 5.2).
     pub ttl: u32,
-    /// RDATA on the wire, names in it uncompressed.
+    /// The RDATA in wire format, with uncompressed names.
     pub rdata: &'a [u8],
 }
 
@@ -82,29 +82,29 @@ impl RecordRef<'_> {
         DnsName::from_known(self.owner)
     }
 
-    /// Whether the owner is `name` or lies below it.
+    /// Returns whether the owner is `name` or a subdomain of it.
     pub fn is_in(&self, name: &DnsName) -> bool {
         wire_name::is_in(self.owner, name.wire())
     }
 
-    /// Whether the owner lies below that of `other`, or is the same.
+    /// Returns whether the owner equals the owner of `other` or is a subdomain of it.
     pub(crate) fn is_below(&self, other: &RecordRef<'_>) -> bool {
         wire_name::is_in(self.owner, other.owner)
     }
 
-    /// The order of the records in a zone: by owner (RFC 4034 6.1), type and RDATA.
+    /// Compares records in zone order: by owner (RFC 4034 6.1), then type, then RDATA.
     pub(crate) fn compare(&self, other: &RecordRef<'_>) -> Ordering {
         wire_name::compare(self.owner, other.owner)
             .then_with(|| self.rtype.cmp(&other.rtype))
             .then_with(|| self.rdata.cmp(other.rdata))
     }
 
-    /// Whether it is an SVCB or HTTPS record that holds addresses of its target (RFC 9460 2.2, 7.3).
+    /// Returns whether this is an SVCB or HTTPS record with an `ipv4hint` or `ipv6hint` (RFC 9460 2.2, 7.3).
     pub fn has_address_hints(&self) -> bool {
         if ![rtype::SVCB, rtype::HTTPS].contains(&self.rtype) {
             return false;
         }
-        // Priority, target name, then each parameter with its key and length.
+        // The RDATA consists of the priority, the target name, and the parameters, each with a key and a length.
         let mut rest = self.rdata.get(2..).unwrap_or_default();
         while let Some((length, more)) = rest.split_first() {
             rest = more.get(usize::from(*length)..).unwrap_or_default();

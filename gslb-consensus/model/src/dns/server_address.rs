@@ -1,4 +1,4 @@
-//! The address of another DNS server, as the files of name servers write it.
+//! Parses the address of another DNS server, in the notations that name server configurations use.
 
 use crate::document::input::Address;
 use crate::monitor::Allowed;
@@ -6,10 +6,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 pub const DNS_PORT: u16 = 53;
-/// RFC 7858 3.1.
+/// The default port of DNS over TLS (RFC 7858 3.1).
 pub const TLS_PORT: u16 = 853;
 
-/// `192.0.2.1`, with a port as `192.0.2.1:53`, `192.0.2.1@53` (Knot, NSD), `192.0.2.1#53` or `192.0.2.1 port 53` (BIND).
+/// A server address such as `192.0.2.1`. A port can be written as `192.0.2.1:53`, `192.0.2.1@53` (Knot, NSD),
+/// `192.0.2.1#53` or `192.0.2.1 port 53` (BIND).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServerAddress {
     ip: IpAddr,

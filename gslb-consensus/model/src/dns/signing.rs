@@ -1,15 +1,15 @@
-//! How zones are signed.
+//! DNSSEC signing algorithms and parameters.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// The longest TTL of DNSKEY, CDS and CDNSKEY records, s; that of the SOA record if it is shorter.
+/// Maximum TTL of DNSKEY, CDS and CDNSKEY records, in seconds. The SOA record's TTL is used if it is lower.
 pub const KEY_TTL: u32 = 3_600;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SigningAlgorithm {
-    /// ECDSA with P-256 and SHA-256 (RFC 6605): every resolver that validates knows it.
+    /// ECDSA with P-256 and SHA-256 (RFC 6605), which all validating resolvers support.
     #[default]
     EcdsaP256Sha256,
     /// Ed25519 (RFC 8080).
@@ -17,7 +17,7 @@ pub enum SigningAlgorithm {
 }
 
 impl SigningAlgorithm {
-    /// Its number in DNSKEY and DS records.
+    /// Returns the algorithm number used in DNSKEY and DS records.
     pub fn number(self) -> u8 {
         match self {
             Self::EcdsaP256Sha256 => 13,
@@ -25,14 +25,14 @@ impl SigningAlgorithm {
         }
     }
 
-    /// That of a public key, which its length tells (RFC 6605 4, RFC 8080 3).
+    /// Infers the algorithm from the length of a public key (RFC 6605 4, RFC 8080 3).
     pub fn of_key(public: &[u8]) -> Self {
         if public.len() == 32 { Self::Ed25519 } else { Self::EcdsaP256Sha256 }
     }
 
-    /// The RDATA of the DNSKEY record of a public key, which signs the keys and all else.
+    /// Builds the DNSKEY RDATA for a public key that serves as both KSK and ZSK.
     pub fn dnskey(public: &[u8]) -> Vec<u8> {
-        // Flags: a zone key and a secure entry point; protocol 3 (RFC 4034 2.1).
+        // The flags are Zone Key and Secure Entry Point, and the protocol is 3 (RFC 4034 2.1).
         [&[1, 1, 3, Self::of_key(public).number()], public].concat()
     }
 }

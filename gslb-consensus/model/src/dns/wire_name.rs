@@ -1,11 +1,11 @@
-//! Names in wire form as plain bytes: compared, read and written without a copy of each.
+//! Comparing, parsing and formatting domain names as raw wire-format bytes, without copying each name.
 
 use super::name::{LABEL_MAX, NAME_WIRE_MAX, NameError};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
 
-/// The labels from the left, without the root.
+/// Returns the labels from left to right, excluding the root.
 pub(crate) fn labels(wire: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = wire;
     std::iter::from_fn(move || {
@@ -16,13 +16,13 @@ pub(crate) fn labels(wire: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// The first label and what stands behind it; none for the root.
+/// Splits a name into its first label and the rest. Returns `None` for the root.
 fn first(wire: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = wire.split_first()?;
     rest.split_at_checked(usize::from(*length)).filter(|(label, _)| !label.is_empty())
 }
 
-/// Whether these bytes are exactly one name in lower case, with its root label.
+/// Returns whether the bytes are exactly one lower-case name, ending with the root label.
 pub(crate) fn is_whole(wire: &[u8]) -> bool {
     let mut rest = wire;
     while let Some((length, tail)) = rest.split_first() {
@@ -41,15 +41,16 @@ pub(crate) fn is_whole(wire: &[u8]) -> bool {
     false
 }
 
-/// Canonical order of RFC 4034 6.1: by labels from the right.
+/// Compares names in the canonical order of RFC 4034 6.1, by labels from right to left.
 pub fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
-    // Most names that are compared stand beside each other.
+    // Fast path: most compared names have the same parent.
     if let (Some((mine, above)), Some((theirs, above_theirs))) = (first(one), first(other))
         && above == above_theirs
     {
         return mine.cmp(theirs);
     }
-    // Shortens the longer name until both are their common ancestor. The labels right below that ancestor decide.
+    // Shorten the longer name until both equal their common ancestor. The labels directly below that ancestor decide
+    // the order.
     let (mut mine, mut theirs) = (None, None);
     while one != other {
         let (label, rest) = if one.len() >= other.len() {
@@ -63,7 +64,7 @@ pub fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
     mine.cmp(&theirs)
 }
 
-/// Whether `name` is `zone` or lies below it.
+/// Returns whether `name` equals `zone` or is a subdomain of it.
 pub fn is_in(name: &[u8], zone: &[u8]) -> bool {
     let mut rest = name;
     while rest.len() > zone.len() {
@@ -73,14 +74,14 @@ pub fn is_in(name: &[u8], zone: &[u8]) -> bool {
     rest == zone
 }
 
-/// Appends the name that `text` means to `wire`, lower-cased; the final dot may be left out.
+/// Parses a name and appends it to `wire` in lower case. The final dot is optional.
 ///
-/// After an error `wire` ends with a part of the name.
+/// After an error, `wire` may end with a partial name.
 pub(crate) fn read(text: &str, wire: &mut Vec<u8>) -> Result<(), NameError> {
     read_below(text.as_bytes(), &[0], wire)
 }
 
-/// Appends the name that `text` means, lower-cased: below `origin` unless it ends with a dot.
+/// Parses a name and appends it to `wire` in lower case. A name without a final dot is relative to `origin`.
 pub(crate) fn read_below(text: &[u8], origin: &[u8], wire: &mut Vec<u8>) -> Result<(), NameError> {
     let start = wire.len();
     let is_absolute = if text.is_ascii() {
@@ -94,7 +95,7 @@ pub(crate) fn read_below(text: &[u8], origin: &[u8], wire: &mut Vec<u8>) -> Resu
     if wire.len() - start > NAME_WIRE_MAX { Err(NameError::NameTooLong) } else { Ok(()) }
 }
 
-/// Appends labels without a root label; true if a dot ends them.
+/// Appends the labels of `text`, without a root label. Returns whether the text ends with a dot.
 fn read_labels(text: &[u8], wire: &mut Vec<u8>) -> Result<bool, NameError> {
     if text == b"." {
         return Ok(true);
@@ -117,7 +118,7 @@ fn read_labels(text: &[u8], wire: &mut Vec<u8>) -> Result<bool, NameError> {
     }
 }
 
-/// Takes one label with its escapes off `rest`; true if a dot ended it.
+/// Moves one label from `rest` to `label`, decoding escapes. Returns whether a dot ended the label.
 fn take_label(rest: &mut &[u8], label: &mut Vec<u8>) -> Result<bool, NameError> {
     loop {
         let length = rest.iter().position(|b| matches!(b, b'.' | b'\\')).unwrap_or(rest.len());
@@ -141,8 +142,8 @@ fn take_label(rest: &mut &[u8], label: &mut Vec<u8>) -> Result<bool, NameError> 
     }
 }
 
-/// The octet that an escape means, whose backslash stands before `text`, and what follows it:
-/// `\DDD` or `\X` (RFC 1035 5.1).
+/// Decodes a `\DDD` or `\X` escape (RFC 1035 5.1). `text` starts after the backslash. Returns the octet and the
+/// remaining text.
 pub(crate) fn escaped(text: &[u8]) -> Option<(u8, &[u8])> {
     let (first, rest) = text.split_first()?;
     if !first.is_ascii_digit() {
@@ -154,7 +155,7 @@ pub(crate) fn escaped(text: &[u8]) -> Option<(u8, &[u8])> {
     Some((u8::try_from(value).ok()?, rest))
 }
 
-/// The name with `xn--` in place of labels that have letters beyond ASCII (RFC 5890).
+/// Converts labels with non-ASCII letters to their `xn--` form (RFC 5890).
 fn in_ascii(text: &[u8]) -> Result<String, NameError> {
     let text = std::str::from_utf8(text).map_err(|_| NameError::NotUtf8)?;
     let mut labels = Vec::new();
@@ -162,7 +163,8 @@ fn in_ascii(text: &[u8]) -> Result<String, NameError> {
         labels.push(if label.is_ascii() {
             Cow::Borrowed(label)
         } else if label.contains('\\') {
-            // An escaped octet stands for itself, a letter for its part of the encoded label.
+            // An escape means a literal octet, whereas a non-ASCII letter is Punycode-encoded, so one label cannot mix
+            // them.
             return Err(NameError::MixedLabel);
         } else {
             let letters = idna::domain_to_ascii_cow(label.as_bytes(), idna::AsciiDenyList::EMPTY);
@@ -172,7 +174,7 @@ fn in_ascii(text: &[u8]) -> Result<String, NameError> {
     Ok(labels.join("."))
 }
 
-/// Writes the presentation form, with its final dot.
+/// Writes a name in presentation format, with the final dot.
 pub(crate) fn write(wire: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
     let mut empty = true;
     for label in labels(wire) {
@@ -184,7 +186,7 @@ pub(crate) fn write(wire: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
                 }
                 ([byte], _) if !is_plain(*byte) => write!(out, "\\{byte:03}")?,
                 (_, Ok(plain)) => out.write_str(plain)?,
-                // Plain bytes are ASCII.
+                // Unreachable, because bytes that need no escaping are ASCII.
                 (_, Err(_)) => return Err(fmt::Error),
             }
         }
@@ -193,7 +195,7 @@ pub(crate) fn write(wire: &[u8], out: &mut impl fmt::Write) -> fmt::Result {
     if empty { out.write_str(".") } else { Ok(()) }
 }
 
-/// Whether a byte of a label stands for itself in text.
+/// Returns whether a label byte can be written without an escape.
 fn is_plain(byte: u8) -> bool {
     byte.is_ascii_graphic() && !br#".\";()@$"#.contains(&byte)
 }

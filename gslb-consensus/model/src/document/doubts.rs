@@ -6,12 +6,13 @@ use crate::config::Config;
 use crate::error::Fault;
 use std::collections::BTreeSet;
 
-/// The doubts that a configuration leaves: it must not keep anybody from changing something else.
+/// The errors that an existing configuration has under the rules for new files. They are tolerated, so that they do not
+/// block unrelated changes.
 #[derive(Debug)]
 pub struct Doubts {
-    /// Of country codes, wherever they stand.
+    /// Messages about unassigned country codes. They match regardless of the path.
     codes: BTreeSet<String>,
-    /// The others: path and message.
+    /// All other errors, as path and message.
     faults: BTreeSet<(String, String)>,
 }
 

@@ -1,4 +1,4 @@
-//! Secrets that probes send: hidden in exports, and kept when an export is applied.
+//! Secrets that probes send. They are hidden in exports and restored when an export is applied.
 
 use crate::MonitorId;
 use crate::config::Config;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub const HIDDEN: &str = "(hidden)";
 
-/// What the names of header fields with secrets hold.
+/// Substrings that mark an HTTP header name as secret.
 const SECRET: [&str; 9] =
     ["auth", "token", "secret", "key", "cookie", "password", "credential", "session", "signature"];
 
@@ -28,7 +28,7 @@ pub fn without_secrets(monitor: &Monitor) -> Monitor {
     monitor
 }
 
-/// Puts `(hidden)` in the place of each secret.
+/// Replaces the value of each secret header with `(hidden)`.
 pub fn hide(config: &mut Config) {
     for monitor in config.monitors.values_mut() {
         if has_secrets(monitor)
@@ -40,7 +40,7 @@ pub fn hide(config: &mut Config) {
     }
 }
 
-/// Puts the secrets of `agreed` where `(hidden)` stands for them.
+/// Replaces each `(hidden)` header value with the secret from the `committed` configuration.
 pub fn reveal(config: &mut Config, agreed: &Config) -> Result<(), Faults> {
     let mut faults = Faults::default();
     for (id, monitor) in &mut config.monitors {
@@ -64,7 +64,7 @@ pub fn reveal(config: &mut Config, agreed: &Config) -> Result<(), Faults> {
     faults.or(())
 }
 
-/// Removes the header fields whose value is hidden; gives the monitors that had one.
+/// Removes the headers whose value is hidden. Returns the IDs of the affected monitors.
 pub fn remove_hidden(config: &mut Config) -> Vec<MonitorId> {
     let mut had = Vec::new();
     for (id, monitor) in &mut config.monitors {

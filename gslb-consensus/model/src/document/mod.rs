@@ -1,12 +1,12 @@
-//! The TOML form of a configuration.
+//! Reading and writing a configuration as TOML.
 //!
 //! ```text
 //! traffic.toml --[input: tables with positions]--> read --> Config --[check]--> agreed
 //!                                                            Config --> write --> canonical TOML
 //! ```
 //!
-//! Reading names every fault with its line and path; writing gives the one canonical text, whose
-//! reading gives the same configuration.
+//! Reading reports every error with its line and path. Writing produces a canonical text that reads back as the same
+//! configuration.
 
 pub mod input;
 pub mod parts;

@@ -1,4 +1,4 @@
-//! Monitors of every kind, there and back, and what is said of faulty ones.
+//! Tests of reading and writing every kind of monitor, and of the errors for invalid monitors.
 
 use super::tests::parse;
 use super::write;

@@ -6,7 +6,8 @@ use crate::{Config, DnsName, Fault};
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// The agreed configuration with this zone and its names as `declared`, and what else the document may not have.
+/// Returns the committed configuration with one zone and its steered names replaced by `declared`, and errors for
+/// anything else that the file declares.
 pub(super) fn joined(agreed: &Config, apex: &DnsName, declared: Config) -> (Config, Vec<Fault>) {
     let mut faults = Vec::new();
     let mut refuse = |path: String, what: &str| faults.push(Fault::new(path, what));
@@ -43,13 +44,13 @@ pub(super) fn joined(agreed: &Config, apex: &DnsName, declared: Config) -> (Conf
     (whole, faults)
 }
 
-/// ANAME and ALIAS lines become endpoints, which belong to all teams.
+/// Rejects ANAME and ALIAS lines in a single-zone file, because they would create endpoints, which all teams share.
 pub(super) fn refuse_aliases(aliases: &[(DnsName, AliasLine)]) -> Vec<Fault> {
     let what = "an ANAME or ALIAS line needs a pool of endpoints: declare it in the whole traffic file, and the name here";
     aliases.iter().map(|(apex, _)| Fault::new(format!("zones[{apex}]"), what)).collect()
 }
 
-/// Drops what can be said of the rest as well.
+/// Removes the diagnostics that the committed configuration already has.
 pub(super) fn leave_out_known(agreed: &Config, found: [&mut Vec<Fault>; 2]) {
     let known = [check::check_new(agreed).0, check::warnings(agreed)].concat();
     let known: HashSet<(String, String)> =

@@ -6,8 +6,8 @@
 //! node:   agreed configuration without these parts + that text = the new configuration
 //! ```
 //!
-//! Names, pools and small zones are spread over 256 parts by what they are called, and a large zone is a part
-//! of its own. Regions, monitors, policies and places are few: they are always sent.
+//! Names, pools and small zones are distributed over 256 parts by a hash of their name, and each large zone is a
+//! separate part. Regions, monitors, policies and `[[places]]` entries are few, so they are always sent.
 
 use super::write_portable;
 use crate::digest::{hex, sha256};
@@ -17,24 +17,25 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// How many parts there are beside large zones.
+/// Number of hash-based parts. Large zones are additional parts.
 const PARTS: u64 = 256;
 
-/// Records that make a zone a part of its own.
+/// Minimum number of records for a zone to be a separate part.
 const LARGE: usize = 1_000;
 
-/// A part of a configuration: as text two digits, or the name of a zone with its last dot.
+/// A part of a configuration. Its text form is two hexadecimal digits, or a zone name with the final dot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
-    /// Names, pools and small zones.
+    /// A hash bucket of names, pools and small zones.
     Numbered(u8),
     Zone(DnsName),
 }
 
 impl Part {
-    /// That of an object by its key. The caller and the node may be of different versions: this never changes.
+    /// Returns the part for an object's key. This hash must never change, because client and node may run different
+    /// versions.
     fn of(key: &[u8]) -> Self {
-        // FNV-1a.
+        // 64-bit FNV-1a hash.
         let hash = key.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
         });
@@ -76,7 +77,7 @@ impl FromStr for Part {
     }
 }
 
-/// What tells of each part whether it is the same: equal sums are of equal canonical text.
+/// The checksum of each part of a configuration. Equal checksums mean equal canonical text.
 #[derive(Clone, Debug, Default)]
 pub struct Sums {
     config: Arc<Config>,
@@ -84,7 +85,7 @@ pub struct Sums {
 }
 
 impl Sums {
-    /// Those of a configuration. Where it has what these are of, they are not made again.
+    /// Returns the checksums of `config`, reusing the checksums in `self` for unchanged parts.
     pub fn follow(&self, config: &Arc<Config>) -> Self {
         let changed = changed_parts(&self.config, config);
         let mut by_part = self.by_part.clone();
@@ -100,7 +101,7 @@ impl Sums {
     }
 }
 
-/// The parts that have an object which one configuration has and the other has not.
+/// Returns the parts that contain an added, removed or changed object.
 fn changed_parts(old: &Config, new: &Config) -> BTreeSet<Part> {
     let mut changed = BTreeSet::new();
     for name in differing(&old.zones, &new.zones) {
@@ -138,21 +139,21 @@ fn split(config: &Config, wanted: &BTreeSet<Part>) -> BTreeMap<Part, Config> {
     parts
 }
 
-/// Leaves those zones, pools and names of which the part is asked for.
+/// Keeps only the zones, pools and names whose part satisfies `is_wanted`.
 fn retain(config: &mut Config, is_wanted: impl Fn(&Part) -> bool) {
     config.zones.retain(|_, zone| is_wanted(&Part::of_zone(zone)));
     config.pools.retain(|id, _| is_wanted(&Part::of(id.as_str().as_bytes())));
     config.names.retain(|name, _| is_wanted(&Part::of(name.wire())));
 }
 
-/// What is declared in these parts and all that is always sent.
+/// Returns the objects in the `sent` parts, plus the objects that are always sent.
 pub fn only(config: &Config, sent: &BTreeSet<Part>) -> Config {
     let mut only = config.clone();
     retain(&mut only, |part| sent.contains(part));
     only
 }
 
-/// The configuration of which `declared` was sent, and all but the parts that were `sent` is as agreed.
+/// Builds the full configuration: `declared` provides the `sent` parts, and `committed` provides all other parts.
 pub(super) fn joined(agreed: &Config, sent: &BTreeSet<Part>, declared: Config) -> Config {
     let mut whole = agreed.clone();
     retain(&mut whole, |part| !sent.contains(part));
@@ -193,11 +194,11 @@ mod tests {
         read(&text, None, &|_| Err(String::new())).unwrap()
     }
 
-    /// Which parts of `new` somebody would send to whom has `old`.
+    /// Returns the parts that a client with `new` would send to a node with `old`.
     fn differing_parts(old: &Config, new: &Config) -> BTreeSet<Part> {
         let sums = |config: &Config| Sums::default().follow(&Arc::new(config.clone()));
         let (old, new) = (sums(old), sums(new));
-        // Whether all are made or those that another configuration had are kept.
+        // Updating checksums incrementally gives the same result as computing them from scratch.
         assert_eq!(old.follow(&new.config).by_part, new.by_part);
         let [old, new] = [old, new].map(|sums| sums.by_part.into_iter().collect::<BTreeSet<_>>());
         old.symmetric_difference(&new).map(|(part, _)| part.clone()).collect()
@@ -211,7 +212,7 @@ mod tests {
             config(0, 0..500, ""),
             config(0, 0..501, ""),
             config(0, 1..500, place),
-            // A zone that grows large, and one that is.
+            // A zone that becomes large, and a change to a zone that is already large.
             config(2_000, 0..500, ""),
             config(2_001, 0..500, ""),
         ];

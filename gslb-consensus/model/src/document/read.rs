@@ -1,4 +1,4 @@
-//! Reads the written form of a configuration.
+//! Parses a traffic file into a configuration.
 
 use super::input::{Fields, Reading};
 use super::parts::{Part, joined};
@@ -23,42 +23,45 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
-/// Fetches the bytes of a file that the document names, by the path written there.
+/// Callback that loads a file referenced by the document, given the path as written there.
 pub type Sources<'s> = &'s dyn Fn(&str) -> Result<Vec<u8>, String>;
 
 #[derive(Clone, Debug)]
 pub struct Document {
     pub config: Config,
-    /// What a new document may not say, though a configuration that was agreed before may. Whoever proposes it
-    /// refuses these unless they are agreed already ([`super::Doubts`]).
+    /// Errors that apply only to new traffic files. The proposing node rejects them unless the committed configuration
+    /// already has them ([`super::ToleratedErrors`]).
     pub doubts: Vec<Fault>,
-    /// What was left out of its zones, and what may be meant otherwise.
+    /// Warnings about records that were dropped from zones, and about likely mistakes.
     pub warnings: Vec<Fault>,
 }
 
-/// Reads and checks a configuration that may have been agreed on before.
+/// Parses and validates a configuration, without the stricter rules for new files, because it may already be committed.
 pub fn read(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<Config, Faults> {
     read_new(text, file, sources).map(|document| document.config)
 }
 
-/// Reads and checks a document, TOML or JSON.
+/// Parses and validates a document in TOML or JSON.
 ///
-/// `file` is the document's own name, for messages. `sources` gives the zone files and certificates
-/// that it names; a receiver of complete documents refuses every one.
+/// `file` is the document's name, for error messages. `sources` loads the zone files and certificates that the document
+/// references. A receiver of self-contained documents passes a callback that always fails.
 ///
 /// # Errors
-/// All faults of the document, by line, and then those of the whole that do not follow from these.
+///
+/// Returns the errors in individual fields, sorted by line, followed by the configuration-wide errors that they did not
+/// cause.
 pub fn read_new(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<Document, Faults> {
     read_as(text, file, sources, None)
 }
 
-/// Reads and checks a document of which only some parts were sent: the others are as `agreed`.
+/// Parses and validates a document that contains only the `sent` parts. The other parts come from `committed`.
 pub fn read_parts(text: &str, agreed: &Config, sent: &BTreeSet<Part>) -> Result<Document, Faults> {
     let no_files = |_: &str| Err("parts of a document cannot refer to files".to_owned());
     read_as(text, None, &no_files, Some(Rest::Parts(agreed, sent)))
 }
 
-/// Reads and checks a document of one zone and its names: all else is as agreed.
+/// Parses and validates a document with one zone and its steered names. Everything else comes from the committed
+/// configuration.
 pub fn read_one_zone(
     text: &str,
     file: Option<&str>,
@@ -71,14 +74,14 @@ pub fn read_one_zone(
     Ok(document)
 }
 
-/// Where the rest comes from if a document is not whole.
+/// The committed configuration that supplies the objects missing from a partial document.
 #[derive(Clone, Copy)]
 enum Rest<'a> {
     Parts(&'a Config, &'a BTreeSet<Part>),
     OneZone(&'a Config, &'a DnsName),
 }
 
-/// Reads a document, and checks the configuration that it makes: of what is agreed, if it has only these parts.
+/// Parses a document and validates the resulting configuration. A partial document is first merged with `base`.
 fn read_as(
     text: &str,
     file: Option<&str>,
@@ -149,7 +152,7 @@ fn read_as(
     faults.or(Document { config, doubts, warnings })
 }
 
-/// The size of the zones that were read so far. The size of their files does not count: comments and signatures are dropped.
+/// The total size of the zones read so far. File sizes do not count, because comments and signatures are dropped.
 #[derive(Default)]
 struct ZonesSize {
     records: usize,
@@ -167,7 +170,7 @@ impl ZonesSize {
     }
 }
 
-/// The configuration that was declared, with the rest if there is one, and what is wrong with it.
+/// Merges a partial configuration with its base, if any. Returns the result and its validation errors.
 fn joined_and_checked(config: Config, part_of: Option<Rest<'_>>) -> (Config, Faults) {
     match part_of {
         None => {
@@ -188,7 +191,7 @@ fn joined_and_checked(config: Config, part_of: Option<Rest<'_>>) -> (Config, Fau
     }
 }
 
-/// Adds a thing that was read; one that is there already is a fault.
+/// Adds a parsed object to `map`, and reports an error if its key is already present.
 pub(super) fn insert<K: Ord + Display, V>(
     map: &mut BTreeMap<K, Arc<V>>,
     fields: &Fields<'_, '_>,
@@ -205,7 +208,7 @@ pub(super) fn insert<K: Ord + Display, V>(
     }
 }
 
-/// A zone, from the file that it names or from its own text.
+/// Reads a zone from its `file` or inline `records`, or creates a secondary zone from its `primaries`.
 fn read_zone(
     fields: &Fields<'_, '_>,
     sources: Sources<'_>,
@@ -298,7 +301,7 @@ mod tests {
 
     #[test]
     fn the_zones_of_a_document_share_the_record_limit() {
-        // Each directive is charged in full and then fails at its first record.
+        // Each `$GENERATE` directive counts fully against the limit, and then fails at its first record.
         let zone = |n| {
             format!(
                 "[[zones]]\nname = \"z{n}.example\"\nrecords = \"$GENERATE 1-250000 h$ 60 A x\"\n"

@@ -1,4 +1,4 @@
-//! Reads monitors: how endpoints are probed.
+//! Parses monitors, which define how endpoints are probed.
 
 use super::input::Fields;
 use super::read::Sources;
@@ -6,7 +6,7 @@ use crate::id::MonitorId;
 use crate::limits;
 use crate::monitor::{Check, Monitor, Quorum};
 
-/// What only a monitor that sees for itself has.
+/// Fields that only probing monitors have. They are not allowed in a calculated monitor.
 const OWN_FIELDS: &[&str] =
     &["interval", "timeout", "recheck", "rise", "fall", "cooldown", "hold", "allow"];
 
@@ -45,7 +45,7 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
     let vantages = fields
         .has("vantages")
         .then(|| fields.number("vantages", 1, i64::from(limits::VANTAGES_MAX), 1) as u16);
-    // All fields are read before what is missing ends this, so that each counts as known.
+    // Read all fields before returning early for a missing field, so that none is reported as unknown.
     let (invert, allow) =
         (fields.flag("invert", false), fields.list("allow").into_iter().collect());
     let quorum = quorum(fields, vantages);

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc<SteeredName>>) {
-    // What each of these is to be answered as.
+    // Names declared with `same_as`, each with its table and the name that it refers to.
     let mut others: BTreeMap<DnsName, (&Fields<'_, '_>, DnsName)> = BTreeMap::new();
     for fields in tables {
         if !fields.has("same_as") {
@@ -29,7 +29,7 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
     }
     for (name, (fields, first)) in &others {
         let mut end = first;
-        // A chain that is longer than there are names leads back to itself.
+        // Bound the loop: a `same_as` chain longer than the number of such names is a cycle.
         for _ in 0..others.len() {
             let Some((_, next)) = others.get(end) else { break };
             end = next;
@@ -57,7 +57,7 @@ fn read_name(fields: &Fields<'_, '_>) -> Option<SteeredName> {
     Some(SteeredName { name: name?, pool: pool?, policy, ttl, ttl_min, records })
 }
 
-/// The TTL, and the one while the answer may change soon.
+/// Reads `ttl`, and `ttl_min`, which applies while the answer may change soon.
 fn ttls(fields: &Fields<'_, '_>) -> (u32, Option<u32>) {
     let (min, max) = (i64::from(limits::TTL_MIN), i64::from(limits::TTL_MAX));
     let ttl = fields.seconds("ttl", min, max, i64::from(limits::TTL_DEFAULT)) as u32;

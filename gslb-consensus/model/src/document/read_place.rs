@@ -1,4 +1,4 @@
-//! Reads where clients are: countries, subdivisions, cities and positions.
+//! Parses client locations: countries, subdivisions, cities and coordinates.
 
 use super::input::Fields;
 use crate::config::Config;
@@ -7,7 +7,7 @@ use crate::traffic::geoip_patch::PlacePatch;
 use geo::{Country, Point, Selector, Subdivision};
 use std::collections::BTreeSet;
 
-/// What an operator declares of a prefix.
+/// Reads a `[[places]]` table, which overrides the location of a prefix.
 pub(crate) fn place(fields: &Fields<'_, '_>) -> Option<PlacePatch> {
     let prefix = fields.required("prefix").map(as_ipv4);
     let (country, subdivision) = country_and_subdivision(fields);
@@ -23,7 +23,7 @@ pub(crate) fn place(fields: &Fields<'_, '_>) -> Option<PlacePatch> {
     Some(patch)
 }
 
-/// The `location` of a table, as `{ lat = 50.11, lon = 8.68 }`.
+/// Reads the `location` field of a table, such as `{ lat = 50.11, lon = 8.68 }`.
 pub(crate) fn point(fields: &Fields<'_, '_>) -> Option<Point> {
     let location = fields.table("location")?;
     let (lat, lon) = (location.degrees("lat"), location.degrees("lon"));
@@ -35,7 +35,7 @@ pub(crate) fn point(fields: &Fields<'_, '_>) -> Option<Point> {
     point
 }
 
-/// `country` and `subdivision`; the latter may be a whole ISO 3166-2 code, as `US-HI`.
+/// Reads `country` and `subdivision`. The subdivision may be a full ISO 3166-2 code, such as `US-HI`.
 pub(crate) fn country_and_subdivision(
     fields: &Fields<'_, '_>,
 ) -> (Option<Country>, Option<Subdivision>) {
@@ -57,7 +57,7 @@ pub(crate) fn country_and_subdivision(
     }
 }
 
-/// The country of a code; what is none is a fault that names the one that was probably meant.
+/// Parses a country code. For an invalid code, records an error that suggests the likely country.
 fn country(fields: &Fields<'_, '_>, text: &str) -> Option<Country> {
     match text.parse() {
         Ok(country) => {
@@ -81,7 +81,7 @@ fn no_code(text: &str, meant: Country) -> String {
     format!("{text} is not an ISO 3166-1 code; did you mean {meant}?")
 }
 
-/// What is wrong with a code that no country has.
+/// Returns an error message if the country code is not assigned in ISO 3166-1.
 fn unassigned(country: Country) -> Option<String> {
     if country.is_assigned() {
         return None;
@@ -92,7 +92,8 @@ fn unassigned(country: Country) -> Option<String> {
     })
 }
 
-/// What is wrong with the country codes of a configuration, in the words of [`super::Document::doubts`].
+/// Returns a message for each unassigned country code in a configuration, worded as in
+/// [`super::Document::strict_errors`].
 pub(crate) fn unassigned_codes(config: &Config) -> BTreeSet<String> {
     let filters = config.policies.values().flat_map(|policy| &policy.filters);
     let rules = filters.flat_map(|filter| match filter {

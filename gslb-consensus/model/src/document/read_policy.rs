@@ -38,7 +38,7 @@ pub(super) fn policy(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Po
     Some(Policy { id: id?, filters, max_answers, all_down })
 }
 
-/// `all_down`, and the fallback that one of its words asks for.
+/// Reads `all_down`, and the fallback that `all_down = "fallback"` requires.
 fn all_down(fields: &Fields<'_, '_>) -> AllDown {
     let addresses = fields.list("fallback").into_iter().map(|Address(ip)| ip).collect();
     let pool: Option<PoolId> = fields.parsed("fallback_pool");

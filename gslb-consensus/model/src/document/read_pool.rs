@@ -37,7 +37,8 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
     })
 }
 
-/// A count, or a share of the endpoints of a region or tier; beside a share the count is `usual`.
+/// Reads `min_healthy` as a count or as a share of the endpoints of a region or tier. The count is `default` if a share
+/// is given.
 pub(crate) fn min_healthy(fields: &Fields<'_, '_>, usual: u16) -> (u16, Share) {
     let most = limits::ENDPOINTS_PER_REGION_MAX as i64;
     match fields.count_or_share("min_healthy", most) {
@@ -74,7 +75,7 @@ fn endpoint(fields: &Fields<'_, '_>) -> Option<Endpoint> {
     Some(Endpoint { id: id?, region: region?, target: target?, weight, probe })
 }
 
-/// Whether a text is the name of a host, perhaps in a URL.
+/// Returns whether `text` is a host name, possibly inside a URL.
 fn is_host_name(text: &str) -> bool {
     if text.parse::<Address>().is_ok() {
         return false;

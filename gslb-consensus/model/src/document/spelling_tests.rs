@@ -1,4 +1,4 @@
-//! Files as people write and save them: each gives what the clean one gives, or says what is wrong with it.
+//! Tests of spelling and encoding variations. Each variation must parse like the clean file or produce a clear error.
 
 use super::input::text_of;
 use super::tests::parse;
@@ -81,7 +81,7 @@ country = "PT"
 city = "Lisbon"
 "#;
 
-/// What somebody wrote instead of a part of [`CLEAN`].
+/// Pairs of a fragment of [`CLEAN`] and an alternative spelling with the same meaning.
 const SPELLINGS: &[(&str, &str)] = &[
     ("weight = 100", "weight = \" 100 \""),
     ("weight = 100", "weight = 100.0"),
@@ -205,7 +205,7 @@ fn bytes_of_a_code_page_do_no_harm_in_a_comment_and_are_named_in_a_value() {
     let line = 1 + named.lines().position(|line| line.contains("São")).unwrap();
     let told = format!("traffic.toml:{line}: byte 0xe3 is not UTF-8: save the file as UTF-8");
     assert!(faults.0.len() == 1 && faults.to_string().starts_with(&told), "{faults}");
-    // The same in JSON, and in the name of a field.
+    // Invalid bytes are also reported in JSON and in field names.
     for text in [
         "{ \"regions\": [{ \"id\": \"fr\u{e4}\" }] }",
         "{ \"r\u{e4}gions\": [] }",

@@ -1,4 +1,4 @@
-//! The TOML form, there and back, and what is said of a faulty one.
+//! Tests of reading and writing TOML, and of the errors for invalid files.
 
 use super::{read, write};
 use crate::error::Faults;
@@ -167,7 +167,7 @@ fn a_capacity_is_within_its_bounds_and_none_is_none() {
     }
 }
 
-/// [`GOOD`] with these lines in its policy.
+/// Parses [`GOOD`] with `lines` added to its policy.
 fn with_policy(lines: &str) -> Result<Config, Faults> {
     parse(&GOOD.replace("id = \"near\"\n", &format!("id = \"near\"\n{lines}\n")))
 }
@@ -232,7 +232,7 @@ fn a_fallback_that_would_change_the_types_of_a_name_or_is_none_is_refused() {
     }
 }
 
-/// [`GOOD`] with this failover filter instead of its own.
+/// Parses [`GOOD`] with the settings of its failover filter replaced by `lines`.
 fn with_failover(lines: &str) -> Result<Config, Faults> {
     parse(&GOOD.replace("order = [\"iad\"]", lines))
 }

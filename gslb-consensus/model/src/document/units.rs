@@ -1,4 +1,5 @@
-//! Durations in text: `1500ms`, `30 s`, `1h30m`, `2 hours`, `0.5h`. They are written in one unit, as `90m`.
+//! Parsing and formatting of durations. Input can be `1500ms`, `30 s`, `1h30m`, `2 hours` or `0.5h`. Output uses a
+//! single unit, such as `90m`.
 
 use jiff::{Span, SpanRelativeTo};
 
@@ -6,7 +7,7 @@ pub fn parse_ms(text: &str) -> Result<u64, String> {
     let text = text.trim();
     let plain = text.to_ascii_lowercase();
     if !plain.is_empty() && plain.bytes().all(|b| b.is_ascii_digit() || b == b'.') {
-        // No time is the same in every unit.
+        // Zero needs no unit.
         if plain.bytes().all(|b| b == b'0') {
             return Ok(0);
         }
@@ -25,7 +26,7 @@ pub fn parse_ms(text: &str) -> Result<u64, String> {
     ms.ok_or_else(|| format!("{text:?} is not a duration, such as 500ms, 10s, 5m, 1h30m or 2d"))
 }
 
-/// The shortest text of so many milliseconds in one unit.
+/// Formats a duration in ms, using the largest unit that represents it exactly.
 pub fn format_ms(ms: u64) -> String {
     for (scale, unit) in [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")] {
         if ms > 0 && ms.is_multiple_of(scale) {
@@ -92,7 +93,7 @@ mod tests {
             ..ProptestConfig::default()
         })]
 
-        /// Up to a hundred years, in milliseconds and in each whole unit.
+        /// Formatting and parsing round-trip for durations of up to a hundred years, in every unit.
         #[test]
         fn what_is_written_is_read_as_the_same(
             number in 0_u64..36_525,
@@ -106,7 +107,7 @@ mod tests {
             prop_assert_eq!(parse_ms(&spaced.to_uppercase()), Ok(ms), "{}", spaced);
         }
 
-        /// Whoever adds up units means their sum.
+        /// A duration written with several units is the sum of its parts.
         #[test]
         fn units_add_up(d in 0_u64..400, h in 0_u64..24, m in 0_u64..60, s in 0_u64..60) {
             let ms = ((d * 24 + h) * 60 + m) * 60_000 + s * 1_000;
@@ -114,7 +115,7 @@ mod tests {
             prop_assert_eq!(parse_ms(&format!("{d} days {h} hours {m} min {s} sec")), Ok(ms));
         }
 
-        /// No text makes it fail otherwise than by a message.
+        /// Parsing never panics, and every error message starts with the input.
         #[test]
         fn any_text_is_read_or_refused(text in "[0-9a-zA-Z .,:+-]{0,12}") {
             if let Err(error) = parse_ms(&text) {

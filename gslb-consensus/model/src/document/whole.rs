@@ -1,4 +1,4 @@
-//! Errors that concern a whole traffic file, with their positions.
+//! Finds the source positions of configuration-wide errors in a traffic file.
 
 use super::input::{Lines, closest};
 use crate::DnsName;
@@ -8,19 +8,20 @@ use std::collections::{HashMap, HashSet};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// Puts faults of the whole in their places.
+/// Assigns a file and line to errors found by validating the whole configuration.
 pub(super) struct Whole<'d> {
     config: &'d Config,
     file: Option<&'d str>,
     lines: Lines,
-    /// Where each thing begins, by section and label; endpoints by the label of their pool as well.
+    /// Byte offset of each object, by section and label. An endpoint is keyed by its pool's label and its own label.
     starts: HashMap<(&'d str, String, Option<String>), usize>,
-    /// What things are called that could not be read: who refers to them would be told of something missing.
+    /// Labels of the objects that failed to parse. Errors that mention them are dropped, because they would wrongly
+    /// report a missing object.
     broken: HashSet<String>,
 }
 
 impl<'d> Whole<'d> {
-    /// For the document that `table` was read of, in which `faults` were found.
+    /// Indexes the document that `table` was parsed from. `errors` are the errors found while parsing it.
     pub(super) fn new(
         config: &'d Config,
         text: &str,
@@ -54,7 +55,7 @@ impl<'d> Whole<'d> {
         self.starts.entry(key).or_insert(item.span().start);
     }
 
-    /// The faults without those that only follow from what is broken, each with its line.
+    /// Assigns a line to each error, and drops errors that are only caused by objects that failed to parse.
     pub(super) fn placed(&self, mut faults: Vec<Fault>) -> Vec<Fault> {
         faults.retain(|fault| {
             !self.speaks_of_broken(&fault.path) && !self.speaks_of_broken(&fault.message)
@@ -62,7 +63,7 @@ impl<'d> Whole<'d> {
         for (fault, number) in faults.iter_mut().zip(0..) {
             fault.file = self.file.map(str::to_owned);
             fault.line = self.line_of(&fault.path);
-            // Each looks at all that is declared: only those that people are shown.
+            // A suggestion searches all declared objects, so compute it only for the errors that are displayed.
             if number < SHOWN_MAX {
                 fault.message.push_str(&self.meant(&fault.message).unwrap_or_default());
             }
@@ -70,7 +71,7 @@ impl<'d> Whole<'d> {
         faults
     }
 
-    /// The line of the thing that a path such as `pools[web].endpoints[a]` starts with.
+    /// Returns the line of the object that a path such as `pools[web].endpoints[a]` starts with.
     fn line_of(&self, path: &str) -> Option<u32> {
         let (section, rest) = path.split_once('[')?;
         let (label, rest) = rest.split_once(']')?;
@@ -82,7 +83,8 @@ impl<'d> Whole<'d> {
         found.map(|at| self.lines.number(*at))
     }
 
-    /// Whether a text has the label of something broken as a word, or as the end of a domain name.
+    /// Returns whether `text` contains the label of an object that failed to parse, as a word or as the suffix of a
+    /// domain name.
     fn speaks_of_broken(&self, text: &str) -> bool {
         if self.broken.is_empty() {
             return false;
@@ -103,7 +105,7 @@ impl<'d> Whole<'d> {
         })
     }
 
-    /// What is declared that a fault of something missing most likely means.
+    /// Returns a "did you mean" suggestion for an error about a missing region, monitor, pool or policy.
     fn meant(&self, message: &str) -> Option<String> {
         let (kind, rest) = message.strip_prefix("there is no ")?.split_once(' ')?;
         let (missing, config) = (rest.split(' ').next()?, self.config);
@@ -118,7 +120,8 @@ impl<'d> Whole<'d> {
     }
 }
 
-/// What a thing may be called in a path: as it is written, and as a domain name in its usual form.
+/// Returns the labels that an object may have in an error path: its name in lower case, and as a normalized domain
+/// name.
 fn spellings(fields: &DeTable<'_>) -> Vec<String> {
     let names = ["id", "name", "prefix"].iter().filter_map(|key| fields.get(*key));
     let names = names.filter_map(|value| value.get_ref().as_str()).map(str::trim);
@@ -131,10 +134,10 @@ fn spellings(fields: &DeTable<'_>) -> Vec<String> {
         .collect()
 }
 
-/// What the things on a path are called, as `web` and `web-1` in `pools[web].endpoints[web-1].region`.
+/// Returns the labels in a path, such as `web` and `web-1` in `pools[web].endpoints[web-1].region`.
 fn labels(path: &str) -> impl Iterator<Item = &str> {
     let named = path.split('[').skip(1).filter_map(|part| part.split(']').next());
-    // A fault within a zone file has the owner name alone.
+    // The path of an error inside a zone file is just the owner name.
     let alone = (!path.contains('[')).then_some(path).into_iter();
     named.chain(alone).map(|label| label.trim_end_matches('.')).filter(|label| !label.is_empty())
 }

@@ -14,12 +14,12 @@ use crate::{PlacePatch, RecordRef, zone};
 use geo::Point;
 use std::fmt::{Display, Write as _};
 
-/// The canonical text: fixed order of sections and fields, all that has a value written out.
+/// Returns the canonical TOML text, with sections and fields in a fixed order and their values written explicitly.
 pub fn write(config: &Config) -> String {
     write_by(config, zone::write::line)
 }
 
-/// The same with records in forms that nodes of every released version read as they are meant.
+/// Like `write`, but uses record formats that every released version parses correctly.
 pub fn write_portable(config: &Config) -> String {
     write_by(config, zone::write::portable_line)
 }
@@ -34,7 +34,7 @@ fn write_by(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
             continue;
         }
         out.push_str("records = ");
-        // A literal string keeps the lines as they are; one that holds its own end needs escapes.
+        // A TOML literal string preserves the lines. Records that contain `'''` need a string with escapes instead.
         let start = out.len();
         out.push_str("'''\n");
         let records_at = out.len();
@@ -96,7 +96,7 @@ fn write_by(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
 
 pub(crate) fn quoted(value: &impl Display) -> String {
     let text = value.to_string();
-    // Names and ids need no escape, and there may be very many.
+    // Fast path for names and IDs, which need no escaping and can be very numerous.
     let is_plain =
         |byte| matches!(byte, b'-' | b'.' | b'_' | b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9');
     if text.bytes().all(is_plain) {

@@ -27,7 +27,7 @@ pub(super) fn monitor(out: &mut String, monitor: &Monitor) {
     out.push('\n');
 }
 
-/// The thresholds of a monitor that sends probes.
+/// Writes the timing, threshold and `allow` settings of a monitor that sends probes.
 fn thresholds(out: &mut String, monitor: &Monitor) {
     for (key, ms) in [
         ("interval", monitor.interval_ms),

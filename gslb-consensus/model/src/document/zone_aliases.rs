@@ -1,4 +1,4 @@
-//! ANAME and ALIAS lines of zone files: each becomes a steered name, with the host that it names as its endpoint.
+//! Converts ANAME and ALIAS lines of zone files into steered names, each with the target host as its endpoint.
 
 use crate::config::Config;
 use crate::digest::{hex, sha256};
@@ -15,14 +15,16 @@ use crate::zone::read::AliasLine;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Where these endpoints are: such a line names no region.
+/// The region for endpoints created from ANAME and ALIAS lines, which name no region.
 const REGION: &str = "aliases";
 
-/// Declares what the lines of zones stand for, and tells of those that clash with declared names.
+/// Adds a steered name to `config` for each ANAME or ALIAS line. Returns an error for each name that is already
+/// declared.
 pub(super) fn declare(lines: Vec<(DnsName, AliasLine)>, config: &mut Config) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut lines = VecDeque::from(lines);
-    // Those that lead to others wait for these; a loop has no end that could be waited for.
+    // A line that points to another line's owner is deferred until that line is processed. The counter ends the wait in
+    // a cycle.
     let mut waited = 0;
     while let Some((apex, line)) = lines.pop_front() {
         if waited < lines.len() && lines.iter().any(|(_, other)| other.owner == line.target) {
@@ -42,7 +44,8 @@ pub(super) fn declare(lines: Vec<(DnsName, AliasLine)>, config: &mut Config) -> 
     faults
 }
 
-/// The steered name of a line: as the one that it leads to, or with an endpoint of its own.
+/// Builds the steered name for an alias line: a copy of the target if that is steered, otherwise a name with a new
+/// pool.
 fn name_of(line: &AliasLine, config: &mut Config) -> Option<SteeredName> {
     let (name, ttl) = (line.owner.clone(), line.ttl.clamp(TTL_MIN, TTL_MAX));
     if let Some(other) = config.names.get(&line.target) {
@@ -63,7 +66,8 @@ fn name_of(line: &AliasLine, config: &mut Config) -> Option<SteeredName> {
     Some(SteeredName { name, pool: id, policy: None, ttl, ttl_min: None, records })
 }
 
-/// `alias-www.example.com`; a name that is too long for that, or has other characters, by its digest.
+/// Returns the pool ID for an alias, such as `alias-www.example.com`. Uses a hash if the name is too long or has
+/// characters that an ID may not contain.
 fn id_of(owner: &DnsName) -> Option<PoolId> {
     let text = format!("alias-{}", owner.to_string().trim_end_matches('.'));
     text.parse().ok().or_else(|| {

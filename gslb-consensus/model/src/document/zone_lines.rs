@@ -1,4 +1,4 @@
-//! Finds the line in a zone file for an error that was found in the whole zone.
+//! Finds the zone file line for an error that was found by validating the whole zone.
 
 use super::input::Fields;
 use super::read::Sources;
@@ -9,8 +9,8 @@ use crate::zone::type_number;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Gives the faults of records, as `zones[example.com.].www.example.com. MX`, the lines of these. `zones` are the tables
-/// that declare them.
+/// Sets the file and line of each diagnostic whose path names a record, such as `zones[example.com.].www.example.com.
+/// MX`. `zones` are the `[[zones]]` tables of the document.
 pub(super) fn place(faults: &mut [Fault], zones: &[Fields<'_, '_>], sources: Sources<'_>) {
     let mut of_zones: BTreeMap<DnsName, Vec<(&mut Fault, Sought)>> = BTreeMap::new();
     for fault in faults {
@@ -39,7 +39,7 @@ pub(super) fn place(faults: &mut [Fault], zones: &[Fields<'_, '_>], sources: Sou
     }
 }
 
-/// The lines of the zone's text on which these records stand first.
+/// Returns the first line of each wanted record in the zone's text.
 fn found(
     fields: &Fields<'_, '_>,
     zone: &DnsName,
@@ -54,11 +54,11 @@ fn found(
     Some(lines_of(zone, &ZoneText { bytes: &bytes, file, sources }, wanted))
 }
 
-/// The zone, and the owner with its type if there is one, that a path such as `zones[example.com.].www.example.com. MX`
-/// names.
+/// Splits a path such as `zones[example.com.].www.example.com. MX` into the zone, the owner name and the optional
+/// record type.
 fn record_of(path: &str) -> Option<(DnsName, Sought)> {
     let (zone, record) = path.strip_prefix("zones[")?.split_once("].")?;
-    // In the name itself a space would be escaped.
+    // A space inside a name would be escaped, so the first space precedes the type.
     let (owner, rtype) = record.split_once(' ').unwrap_or((record, ""));
     let rtype = if rtype == "ANAME" { Some(ALIAS) } else { type_number(rtype) };
     Some((zone.parse().ok()?, (owner.parse().ok()?, rtype)))
@@ -70,7 +70,7 @@ mod tests {
 
     const TOP: &str = "$TTL 60\n@ SOA ns1 host 1 2 3 4 5\n@ NS ns1\nns1 A 192.0.2.53\n";
 
-    /// Where the one note of a document stands.
+    /// Returns the position of a document's only warning, as `file:line`.
     fn place(text: &str) -> String {
         let sources = |name: &str| match name {
             "main.zone" => Ok(format!("{TOP}$INCLUDE mail.inc\n").into_bytes()),

@@ -1,11 +1,11 @@
-//! `all`: answers with endpoints of every region that is up, as many as an answer may hold.
+//! The `all` filter: answers with endpoints from every region that is up, as many as fit in an answer.
 
 use super::client::Client;
 use super::{About, Kind};
 use crate::id::RegionId;
 use crate::traffic::region::{PerRegion, Region};
 
-/// It has no fields.
+/// The `all` filter, which has no settings.
 pub(super) struct All;
 
 impl Kind for All {

@@ -1,4 +1,4 @@
-//! `asn`: prefers the regions that a rule names for the client's network, by its autonomous system number.
+//! The `asn` filter: prefers the regions that a rule lists for the client's autonomous system number.
 
 use super::client::Client;
 use super::{About, Kind};
@@ -13,11 +13,11 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::str::FromStr;
 
-/// Regions by the networks that they serve.
+/// Settings of the `asn` filter, which maps autonomous systems to regions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Asn {
-    /// The rules, in the order of their first numbers.
+    /// The rules, sorted by their lowest AS number.
     pub rules: Vec<AsnRule>,
 }
 
@@ -28,7 +28,7 @@ pub struct AsnRule {
     pub regions: Vec<RegionId>,
 }
 
-/// A number as people write it: `3320`, `"3320"`, `"AS3320"`.
+/// An AS number, parsed from `3320`, `"3320"` or `"AS3320"`.
 struct Number(u32);
 
 impl FromStr for Number {
@@ -73,7 +73,7 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Asn {
 }
 
 impl Asn {
-    /// The rule for the network of a client.
+    /// Returns the rule that lists the client's AS number.
     fn rule(&self, place: &Place) -> Option<&AsnRule> {
         let asn = place.asn?;
         self.rules.iter().find(|rule| rule.asn.binary_search(&asn).is_ok())

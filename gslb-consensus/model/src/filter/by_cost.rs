@@ -2,8 +2,10 @@
 
 use crate::traffic::region::PerRegion;
 
-/// Groups costs from the lowest up and returns the group number of each. A group holds the costs that `is_tied` with its
-/// lowest one. Groups from `tail` on are merged; with `u8::MAX`, every region of a pool is ranked, for the same work.
+/// Groups costs in ascending order and returns the group number of each cost.
+///
+/// A group contains the costs that are tied with its lowest cost, according to `is_tied`. Groups from `tail` on are
+/// merged. A `tail` of `u8::MAX` ranks every region of a pool and takes no extra work.
 pub(super) fn ranks(costs: &[u32], tail: u8, is_tied: impl Fn(u32, u32) -> bool) -> PerRegion<u8> {
     let mut lowest: PerRegion<u32> = PerRegion::from_slice(costs);
     lowest.sort_unstable();

@@ -1,15 +1,15 @@
-//! What filters know of a client.
+//! The information about a client that filters use.
 
 use crate::latency::Measured;
 use geo::{Place, Prefix};
 
-/// Where a client is.
+/// A client's location and network, as input to filters.
 #[derive(Clone, Copy, Debug)]
 pub struct Client<'a> {
     pub place: &'a Place,
-    /// The narrowest of the networks that a policy names and that the client is in.
+    /// The most specific prefix that the policy names and that contains the client.
     pub network: Option<Prefix>,
-    /// What load balancers measured, if the policy goes by that.
+    /// The RTTs measured by load balancers, if the policy uses them.
     pub measured: Option<&'a Measured>,
 }
 
@@ -20,7 +20,7 @@ impl<'a> From<&'a Place> for Client<'a> {
 }
 
 impl Client<'_> {
-    /// The prefixes that a policy can name and that the client is in, the narrowest first.
+    /// Returns every prefix that contains the client's network, most specific first.
     pub(crate) fn prefixes(&self) -> impl Iterator<Item = Prefix> {
         let all = self.network.map(|own| {
             (0..=own.length())
@@ -31,7 +31,7 @@ impl Client<'_> {
     }
 }
 
-/// The prefix of IPv4 addresses that `::ffff:192.0.2.0/120` means.
+/// Converts an IPv4-mapped prefix such as `::ffff:192.0.2.0/120` to IPv4. Other prefixes are returned unchanged.
 pub(crate) fn as_ipv4(prefix: Prefix) -> Prefix {
     let length = prefix.length().checked_sub(96);
     let address = prefix.address().to_canonical();

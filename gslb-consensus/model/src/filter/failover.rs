@@ -1,4 +1,4 @@
-//! `failover`: regions in tiers; the next one is used when the one before is not healthy enough.
+//! The `failover` filter: orders regions in tiers, and uses the next tier when the previous tier is not healthy enough.
 
 use super::client::Client;
 use super::{About, Kind};
@@ -13,52 +13,52 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// Tiers of regions, first choice first.
+/// Settings of the `failover` filter: tiers of regions in order of preference.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Failover {
-    /// The tiers; regions in none of them come last, tied.
+    /// The tiers. Regions that are in no tier share the last rank.
     pub tiers: Vec<FailoverTier>,
-    /// What a tier gives to the next when it is healthy in part only.
+    /// How much traffic a partially healthy tier passes to the next tier.
     #[serde(default, skip_serializing_if = "Spill::is_none")]
     pub spill: Spill,
-    /// How much of the answers goes to the next tier though nothing is wrong, per mille.
+    /// Share of answers that go to the next tier even when this tier is healthy, in thousandths.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub trickle: u16,
-    /// What brings a region back that was left for another.
+    /// How traffic returns to a region after a failover.
     #[serde(default, skip_serializing_if = "Return::is_auto")]
     pub resume: Return,
 }
 
-/// Regions that stand in for each other.
+/// A group of regions with equal preference in a failover filter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FailoverTier {
     pub regions: Vec<RegionId>,
-    /// How many of its endpoints must be up, in regions that are up; 0: any.
+    /// Minimum number of the tier's endpoints that must be up, counting only regions that are up. 0 means no minimum.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub min_healthy: u16,
-    /// Which share of them must be, beside.
+    /// Minimum share of the tier's endpoints that must be up, in addition to `min_healthy`.
     #[serde(default, skip_serializing_if = "Share::is_none")]
     pub min_share: Share,
 }
 
-/// What a tier gives to the next when fewer of its endpoints are up than it needs.
+/// How much traffic a tier passes to the next tier when too few of its endpoints are up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Spill {
     #[default]
     All,
-    /// The part that it lacks.
+    /// A share of the traffic, in proportion to the missing endpoints.
     Proportion,
 }
 
-/// What brings a region back that was left for another.
+/// How traffic returns to a region after a failover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Return {
-    /// That it is up again.
+    /// Traffic returns automatically once the region is up.
     #[default]
     Auto,
-    /// An operator, once it is up again.
+    /// Traffic returns when an operator resumes the region, once it is up.
     Manual,
 }
 
@@ -79,13 +79,13 @@ fn is_zero(number: &u16) -> bool {
 }
 
 impl Failover {
-    /// Single regions in that order, each left when it is down.
+    /// Creates a filter with one region per tier, in the given order. Each region is used until it is down.
     pub fn ordered(order: Vec<RegionId>) -> Self {
         let tiers = order.into_iter().map(|region| FailoverTier::of(vec![region]));
         Self { tiers: tiers.collect(), ..Self::default() }
     }
 
-    /// The order, if that is all it says of its tiers.
+    /// Returns the regions in order, or `None` unless every tier is a single region without a health minimum.
     pub fn order(&self) -> Option<Vec<&RegionId>> {
         let only = |tier: &'_ FailoverTier| tier.regions.len() == 1 && !tier.has_needs();
         self.tiers.iter().all(only).then(|| self.regions().collect())
@@ -99,24 +99,24 @@ impl Failover {
         self.resume == Return::Manual
     }
 
-    /// Whether one tier at a time has all of the answers, until all its regions are down.
+    /// Returns whether one tier at a time gets all answers, until all its regions are down.
     pub fn is_plain(&self) -> bool {
         self.trickle == 0 && !self.is_manual() && !self.tiers.iter().any(FailoverTier::has_needs)
     }
 }
 
 impl FailoverTier {
-    /// A tier of these regions that is used while one of them is up.
+    /// Creates a tier that is used while at least one of its regions is up.
     pub fn of(regions: Vec<RegionId>) -> Self {
         Self { regions, min_healthy: 0, min_share: Share::default() }
     }
 
-    /// Whether it needs more than a region that is up.
+    /// Returns whether the tier requires a minimum number or share of healthy endpoints.
     pub fn has_needs(&self) -> bool {
         self.min_healthy > 0 || !self.min_share.is_none()
     }
 
-    /// How many of its `count` endpoints must be up for it to be healthy.
+    /// Returns how many of the tier's `count` endpoints must be up for the tier to be healthy.
     pub fn needs(&self, count: usize) -> usize {
         usize::from(self.min_healthy).max(self.min_share.of(count))
     }
@@ -174,7 +174,7 @@ fn tiers(fields: &Fields<'_, '_>) -> Vec<FailoverTier> {
                 one.fault("regions", format!("region {region} is listed twice"));
             }
         }
-        // What is not declared, or declared as a share, asks for no count.
+        // The minimum count is 0 if `min_healthy` is missing or is a share.
         let (min_healthy, min_share) = min_healthy(&one, 0);
         tiers.push(FailoverTier { regions, min_healthy, min_share });
         one.done();

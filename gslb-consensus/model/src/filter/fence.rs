@@ -1,4 +1,4 @@
-//! `fence`: clients of some places get no region but those that a rule names, whatever happens.
+//! The `fence` filter: restricts clients in certain locations to the regions that a rule lists, even during failures.
 
 use super::client::Client;
 use super::geo::{in_words, places, written};
@@ -12,17 +12,17 @@ use geo::Selector;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 
-/// The rank of regions that a client may not get.
+/// The rank of a region that a fence forbids for a client.
 pub const FENCED_OFF: u8 = u8::MAX;
 
-/// Regions that the clients of some places may not leave.
+/// Settings of the `fence` filter, which restricts clients in certain locations to certain regions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fence {
     pub rules: Vec<FenceRule>,
 }
 
-/// The only regions that the clients of some places get.
+/// A rule that lists the only regions allowed for clients in a location.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FenceRule {
@@ -57,7 +57,7 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Fence {
 }
 
 impl Fence {
-    /// The narrowest rule for a client.
+    /// Returns the most specific rule that matches a client.
     fn rule(&self, client: &Client<'_>) -> Option<&FenceRule> {
         let matching = self.rules.iter().filter(|rule| rule.places.matches(client.place));
         matching.max_by_key(|rule| rule.places.narrowness())

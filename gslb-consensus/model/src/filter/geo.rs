@@ -1,4 +1,4 @@
-//! `geo`: prefers the regions that the narrowest matching rules name.
+//! The `geo` filter: prefers the regions listed in the most specific rules that match the client's location.
 
 use super::client::Client;
 use super::{About, Kind};
@@ -12,7 +12,7 @@ use geo::{Continent, Place, Selector};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 
-/// Regions by the places that they serve.
+/// Settings of the `geo` filter, which maps client locations to regions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Geo {
@@ -24,15 +24,15 @@ pub struct Geo {
 pub struct GeoRule {
     pub places: Selector,
     pub regions: Vec<RegionId>,
-    /// Whether they are listed by preference, the first choice first.
+    /// Whether `regions` is in order of preference. Otherwise the regions are equal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_order: bool,
 }
 
-/// The narrowest selector, a city.
+/// The specificity of the most specific selector, a city.
 const NARROWEST: u8 = 4;
 
-/// Choices of a rule that are told apart; those behind them are equal.
+/// Number of positions in a rule's `order` that get distinct ranks. Later positions share the last rank.
 const CHOICES: u8 = 50;
 
 pub(super) fn read(fields: &Fields<'_, '_>) -> Geo {
@@ -72,7 +72,7 @@ fn rule(fields: &Fields<'_, '_>) -> Option<GeoRule> {
     Some(GeoRule { places: places?, regions, is_order })
 }
 
-/// The places that a rule is about.
+/// Reads the location selector of a rule.
 pub(super) fn places(fields: &Fields<'_, '_>) -> Option<Selector> {
     let continent: Option<Continent> = fields.parsed("continent");
     let (country, subdivision) = read_place::country_and_subdivision(fields);
@@ -132,7 +132,8 @@ impl Kind for Geo {
 }
 
 impl GeoRule {
-    /// Which choice a region is, from 0; none: all are equal.
+    /// Returns the 0-based position of a region in the rule's order. Returns `None` if the rule is unordered or omits
+    /// the region.
     fn choice(&self, region: &RegionId) -> Option<usize> {
         self.regions.iter().position(|of| of == region).filter(|_| self.is_order)
     }
@@ -144,7 +145,7 @@ fn write_rule(out: &mut String, rule: &GeoRule) {
     let _ = writeln!(out, "  {{ {places}, {field} = [{}] }},", region_list(&rule.regions));
 }
 
-/// Places as [`places`] reads them.
+/// Formats a location selector as the TOML fields that [`read_selector`] reads.
 pub(super) fn written(places: &Selector) -> String {
     match places {
         Selector::Anywhere => "anywhere = true".to_owned(),
@@ -159,10 +160,11 @@ pub(super) fn written(places: &Selector) -> String {
     }
 }
 
-/// Rank of each region by the narrowest rule that names it and holds the place; 5 where none does.
+/// Ranks each region by the most specific rule that lists it and matches the client's location. Regions without such a
+/// rule rank last.
 fn ranks_by(rules: &[GeoRule], regions: &[&Region], place: &Place) -> PerRegion<u8> {
     let mut narrowest: PerRegion<Option<&GeoRule>> = regions.iter().map(|_| None).collect();
-    // Without an order the ranks are those of the places alone.
+    // Number of ranks per level of specificity. It is 1 unless a matching rule has an `order`.
     let mut each = 1;
     for rule in rules.iter().filter(|rule| rule.places.matches(place)) {
         each = if rule.is_order { CHOICES } else { each };
@@ -240,7 +242,7 @@ mod tests {
             filter.reason(regions[0], &germany).unwrap(),
             "choice 2 in the rule for country DE"
         );
-        // A list that nothing orders means that all are equal.
+        // A plain list makes its regions equal, which causes a warning unless another filter follows.
         let plain = "{ anywhere = true, regions = [\"fra\", \"iad\"] }";
         for (more, notes) in [
             ("", 1),

@@ -1,5 +1,7 @@
-//! The filters of a policy. Each is one file: its fields, how it is read and written, how it ranks regions and the
-//! reason that `explain` gives. [`Filter`] lists them: a new one is a file and its rows there.
+//! The filters of a policy.
+//!
+//! Each filter has one file with its settings, parsing, formatting, ranking and the reason that `explain` shows. To add
+//! a filter, create its file and register it in [`Filter`].
 
 mod all;
 mod asn;

@@ -1,4 +1,4 @@
-//! `proximity`: prefers the nearest regions by great-circle distance, with each region's bias.
+//! The `proximity` filter: prefers the nearest regions by great-circle distance, adjusted by each region's bias.
 
 use super::client::Client;
 use super::{About, Kind, by_cost};
@@ -9,7 +9,7 @@ use geo::distance::{biased_km, km};
 
 pub(super) struct Proximity;
 
-/// How many nearest regions keep a rank of their own; the rest share the tail.
+/// Number of nearest regions that get a distinct rank. The remaining regions share the last rank.
 const RANKS: u8 = 4;
 
 impl Kind for Proximity {
@@ -50,10 +50,10 @@ impl Kind for Proximity {
     }
 }
 
-/// Rank of each region by biased distance; all tied where the place has no location.
+/// Ranks regions by biased distance. All regions are tied if the client has no coordinates.
 ///
-/// Regions that are farther than the nearest of their rank by less than the place's radius are tied
-/// with it: the data cannot tell them apart.
+/// A region is tied with the nearest region of a rank if their distances differ by less than the accuracy radius of the
+/// client's location, because the GeoIP data cannot distinguish them.
 fn by_distance(regions: &[&Region], place: &Place) -> PerRegion<u8> {
     let Some(here) = place.location else { return PerRegion::from_elem(0, regions.len()) };
     let distance = |region: &&Region| {

@@ -1,4 +1,4 @@
-//! `subnet`: prefers the regions that a rule names for the client's network, by its addresses.
+//! The `subnet` filter: prefers the regions that a rule lists for the client's IP prefix.
 
 use super::client::{Client, as_ipv4};
 use super::{About, Kind};
@@ -15,14 +15,14 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Regions by the prefixes that they serve.
+/// Settings of the `subnet` filter, which maps client prefixes to regions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Subnet {
     pub regions: Arc<BTreeMap<Prefix, Vec<RegionId>>>,
 }
 
-/// A network as people write it: a prefix, or one address.
+/// A client network, parsed from a prefix or a single address.
 pub(crate) struct Network(pub(crate) Prefix);
 
 impl FromStr for Network {
@@ -69,7 +69,7 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Subnet {
 }
 
 impl Subnet {
-    /// The narrowest prefix that a client is in, and its regions.
+    /// Returns the longest configured prefix that contains the client, with its regions.
     fn rule(&self, client: &Client<'_>) -> Option<(Prefix, &Vec<RegionId>)> {
         client.prefixes().find_map(|prefix| Some((prefix, self.regions.get(&prefix)?)))
     }

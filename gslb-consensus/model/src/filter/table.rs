@@ -1,4 +1,4 @@
-//! The list of filters, and their trait.
+//! The registry of filter kinds, and the trait that they implement.
 
 use super::all::All;
 use super::asn::{self, Asn};
@@ -17,7 +17,7 @@ use crate::traffic::region::{PerRegion, Region};
 use ::geo::{Prefix, Selector};
 use serde::{Deserialize, Serialize};
 
-/// One step of a policy: it splits what the ones before it left tied.
+/// One step of a policy. A filter breaks the ties that the previous filters left.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Filter {
@@ -26,23 +26,23 @@ pub enum Filter {
     Failover(Failover),
     Weighted,
     Asn(Asn),
-    /// The same as `weighted`, and each client keeps its region and endpoint.
+    /// Like `weighted`, but each client always gets the same region and endpoint.
     Sticky,
-    /// Prefers the regions that a rule names for the client's addresses.
+    /// Prefers the regions that a rule lists for the client's IP prefix.
     Subnet(Subnet),
-    /// Prefers the regions with the shortest round trip.
+    /// Prefers the regions with the lowest RTT.
     Latency(Latency),
-    /// Lets clients get no regions but those that a rule names.
+    /// Restricts clients to the regions that a rule lists.
     Fence(Fence),
-    /// Answers with endpoints of every region that is up, among what is tied.
+    /// Answers with endpoints from all tied regions that are up.
     All,
-    /// The same as `weighted`, with other weights for some clients.
+    /// Like `weighted`, but with different weights for certain clients.
     Weights(Weights),
 }
 
 type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Filter;
 
-/// The word of each filter in files, since which format generation members know it, and how it is read.
+/// For each filter kind: its keyword, the first format generation that supports it, and its parser.
 const READERS: [(&str, u16, Reader); 10] = [
     ("geo", 1, |fields, _| Filter::Geo(geo::read(fields))),
     ("proximity", 1, |_, _| Filter::Proximity),
@@ -56,31 +56,31 @@ const READERS: [(&str, u16, Reader); 10] = [
     ("latency", 14, |fields, sources| Filter::Latency(latency::read(fields, sources))),
 ];
 
-/// The fields that some filter has: none of them is unknown where the kind is not known.
+/// The fields of all filter kinds. They are not reported as unknown when a filter's kind is invalid.
 const FIELDS: [&str; 9] =
     ["rules", "order", "tiers", "spill", "trickle", "resume", "file", "table", "explore"];
 
-/// What is known of a kind of filter.
+/// Static properties of a filter kind.
 pub(super) struct About {
-    /// Its word in files, tables and explanations.
+    /// The keyword for the filter in traffic files, tables and explanations.
     pub(super) word: &'static str,
-    /// Whether its ranks depend on the client's place.
+    /// Whether the filter's ranks depend on the client's location.
     pub(super) is_by_place: bool,
-    /// Whether every region needs a location for it.
+    /// Whether the filter requires every region to have a location.
     pub(super) needs_locations: bool,
 }
 
-/// What each filter must answer. No method has a default.
+/// The interface of a filter kind. No method has a default, so each filter must implement all of them.
 pub(super) trait Kind {
     fn about(&self) -> About;
-    /// Writes its fields as TOML.
+    /// Writes the filter's settings as TOML.
     fn write(&self, out: &mut String);
-    /// The regions that it names.
+    /// Returns the regions that the filter's settings refer to.
     fn regions(&self) -> Vec<&RegionId>;
-    /// Returns the rank of each region for a client (0 is best, equal is tied), or `None` if the filter draws by weight.
-    /// Must not allocate: it can run in a query.
+    /// Returns the rank of each region for a client (0 is best, equal ranks are tied), or `None` if the filter selects
+    /// by weight. Must not allocate, because it can run while a query is answered.
     fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>>;
-    /// Why a region has its rank; none: its weight says so.
+    /// Returns an explanation of a region's rank, or `None` if only the region's weight matters.
     fn reason(&self, region: &Region, client: &Client<'_>) -> Option<String>;
 }
 
@@ -105,7 +105,7 @@ impl Filter {
         self.kind().about().word
     }
 
-    /// Reads the filter that `kind` names.
+    /// Reads a filter of the type given by the table's `kind` field.
     pub(crate) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Self> {
         let words = READERS.map(|(word, ..)| word);
         let word = fields.kind(&words);
@@ -124,7 +124,7 @@ impl Filter {
         self.kind().regions()
     }
 
-    /// The client networks that it tells apart.
+    /// Returns the client prefixes that the filter distinguishes.
     pub fn networks(&self) -> Vec<Prefix> {
         match self {
             Self::Subnet(of) => of.regions.keys().copied().collect(),
@@ -134,7 +134,7 @@ impl Filter {
         }
     }
 
-    /// Returns the location selectors of its rules.
+    /// Returns the location selectors of the filter's rules.
     pub fn selectors(&self) -> Vec<&Selector> {
         match self {
             Self::Geo(geo) => geo.rules.iter().map(|rule| &rule.places).collect(),
@@ -151,7 +151,7 @@ impl Filter {
         self.kind().about().needs_locations
     }
 
-    /// The first format generation whose members know it.
+    /// Returns the first format generation that supports this filter.
     pub fn since(&self) -> u16 {
         if matches!(self, Self::Weights(_)) {
             return 14;
@@ -159,7 +159,8 @@ impl Filter {
         READERS.iter().find(|(word, ..)| *word == self.word()).map_or(1, |(_, since, _)| *since)
     }
 
-    /// The rank of each region for a client: 0 is best, equal is tied; none: it draws by weight.
+    /// Returns the rank of each region for a client (0 is best, equal ranks are tied), or `None` if the filter selects
+    /// by weight.
     pub fn ranks<'c>(
         &self,
         regions: &[&Region],
@@ -168,12 +169,13 @@ impl Filter {
         self.kind().ranks(regions, &client.into())
     }
 
-    /// Whether some answers to a client go to a second choice to have it measured.
+    /// Returns whether some answers for a client go to a second choice in order to measure its RTT.
     pub fn explores(&self, client: &Client<'_>) -> bool {
         matches!(self, Self::Latency(of) if of.explores(client))
     }
 
-    /// The regions that they go to, by 1; none: it measures nothing.
+    /// Returns 1 for each region that should get some answers in order to be measured, or `None` if the filter does not
+    /// explore.
     pub fn explored(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         match self {
             Self::Latency(of) => of.explored(regions, client),
@@ -181,7 +183,7 @@ impl Filter {
         }
     }
 
-    /// Why a region has its rank; none: its weight says so.
+    /// Returns an explanation of a region's rank, or `None` if only the region's weight matters.
     pub fn reason<'c>(&self, region: &Region, client: impl Into<Client<'c>>) -> Option<String> {
         self.kind().reason(region, &client.into())
     }

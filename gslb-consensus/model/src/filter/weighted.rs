@@ -1,4 +1,5 @@
-//! `weighted` and `sticky`: draw among what is tied, by weight: that of the region, or one for some clients.
+//! The `weighted` and `sticky` filters: select among tied regions by weight. Rules can override a region's weight for
+//! certain clients.
 
 use super::client::Client;
 use super::{About, Kind};
@@ -10,7 +11,7 @@ use crate::traffic::region::{PerRegion, Region};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-/// Without rules it has no fields; this is its word.
+/// A `weighted` or `sticky` filter without rules. The field holds the filter's keyword.
 pub(super) struct Weighted(pub(super) &'static str);
 
 impl Kind for Weighted {
@@ -33,16 +34,16 @@ impl Kind for Weighted {
     }
 }
 
-/// Stands for a region without a weight for some clients: its own counts.
+/// Marks a region for which no rule sets a client-specific weight, so the region's own weight applies.
 pub const OWN_WEIGHT: u8 = u8::MAX;
 
-/// Largest weight for some clients.
+/// Maximum weight in a client-specific rule.
 const WEIGHT_MAX: i64 = 250;
 
-/// The weights of regions for some clients.
+/// Client-specific region weights.
 pub(super) type Weights = ByClients<u8>;
 
-/// None: it has no rules.
+/// Reads the rules of a `weighted` filter. Returns `None` if the filter has no `rules` field.
 pub(super) fn read(fields: &Fields<'_, '_>) -> Option<Weights> {
     if !fields.has("rules") {
         return None;
@@ -102,7 +103,7 @@ impl Kind for Weights {
         Self::regions(self).iter().collect()
     }
 
-    /// Here each is the weight of a region, or [`OWN_WEIGHT`].
+    /// Returns weights instead of ranks: each region's client-specific weight, or [`OWN_WEIGHT`].
     fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         let known = self.known(client);
         let weight = |region: &&Region| {

@@ -1,4 +1,4 @@
-//! Values for the path from clients to regions, in rows by client group and region.
+//! Tables with one value per client group and region, such as an RTT or a weight.
 
 use crate::filter::Client;
 use crate::filter::subnet::Network;
@@ -11,27 +11,27 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// A value for some clients and a region; the narrowest row counts.
+/// A table with one value per client group and region. The most specific row that matches a client applies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ByClients<V> {
-    /// The regions that the rows name by number.
+    /// The regions, sorted. Rows refer to a region by its index in this list.
     regions: Vec<RegionId>,
-    /// In order, each pair of clients and region once.
+    /// The rows, sorted. Each pair of client group and region occurs at most once.
     rows: Arc<Vec<Row<V>>>,
-    /// The lengths that its prefixes have.
+    /// The prefix lengths that occur in the rows.
     lengths: BTreeSet<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Row<V> {
     pub clients: Clients,
-    /// The number of the region.
+    /// The index of the region in the table's region list.
     pub region: u8,
     pub value: V,
 }
 
-/// Clients that a row is about; the variants stand from the widest to the narrowest.
+/// The group of clients that a row applies to. Variants are ordered from least to most specific.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Clients {
     Anywhere,
@@ -39,7 +39,7 @@ pub enum Clients {
     Country(Country),
     Subdivision(Country, Subdivision),
     Network(u32),
-    /// The part of a network in one country.
+    /// The clients of one autonomous system in one country.
     NetworkIn(u32, Country),
     Prefix(Prefix),
 }
@@ -61,7 +61,7 @@ impl fmt::Display for Clients {
 impl FromStr for Clients {
     type Err = String;
 
-    /// As people write it: `DE`, `US-CA`, `continent EU`, `AS3320`, `AS3320/DE`, a prefix or `*`.
+    /// Parses a client group: `DE`, `US-CA`, `continent EU`, `AS3320`, `AS3320/DE`, a prefix or `*`.
     fn from_str(text: &str) -> Result<Self, String> {
         let expected = || {
             format!(
@@ -92,7 +92,7 @@ impl FromStr for Clients {
             let part = part.trim().parse().map_err(|_| expected())?;
             return Ok(Self::Subdivision(country_of(country)?, part));
         }
-        // No country has these two codes; those of other continents are codes of countries, too.
+        // `EU` and `OC` are unambiguous. The other continent codes are also country codes.
         match lower.as_str() {
             "eu" => Ok(Self::Continent(Continent::Europe)),
             "oc" => Ok(Self::Continent(Continent::Oceania)),
@@ -101,7 +101,7 @@ impl FromStr for Clients {
     }
 }
 
-/// The country of a code or name.
+/// Parses a country code or a country name.
 fn country_of(text: &str) -> Result<Country, String> {
     let text = text.trim();
     let code = text.parse().ok().filter(|country: &Country| country.is_assigned());
@@ -116,7 +116,7 @@ impl<V> Default for ByClients<V> {
 }
 
 impl<V: Copy> ByClients<V> {
-    /// From rows in order.
+    /// Creates a table from rows that are already sorted.
     pub fn new(regions: Vec<RegionId>, rows: Vec<Row<V>>) -> Self {
         let length = |row: &Row<V>| match row.clients {
             Clients::Prefix(prefix) => Some(prefix.length()),
@@ -139,7 +139,7 @@ impl<V: Copy> ByClients<V> {
     }
 
     pub(crate) fn prefixes(&self) -> impl Iterator<Item = Prefix> {
-        // The narrowest stand last.
+        // Prefix rows are the most specific, so they sort last.
         let first = self.rows.partition_point(|row| !matches!(row.clients, Clients::Prefix(_)));
         let prefix = |row: &Row<V>| match row.clients {
             Clients::Prefix(prefix) => Some(prefix),
@@ -150,7 +150,7 @@ impl<V: Copy> ByClients<V> {
         all.filter(move |prefix| last.replace(*prefix) != Some(*prefix))
     }
 
-    /// Returns the narrowest row that matches a client, for each region.
+    /// Returns, for each region, the most specific row that matches a client.
     pub(crate) fn known(&self, client: &Client<'_>) -> PerRegion<Option<&Row<V>>> {
         if self.rows.is_empty() {
             return PerRegion::new();
@@ -185,14 +185,14 @@ impl<V: Copy> ByClients<V> {
         known
     }
 
-    /// The rows of exactly these clients.
+    /// Returns the rows for exactly this client group.
     pub(crate) fn rows_of(&self, clients: Clients) -> impl Iterator<Item = &Row<V>> {
         let first = self.rows.partition_point(|row| row.clients < clients);
         let rows = self.rows.get(first..).unwrap_or_default();
         rows.iter().take_while(move |row| row.clients == clients)
     }
 
-    /// The number of a region in the rows.
+    /// Returns the index by which the rows refer to a region.
     pub(crate) fn number(&self, region: &RegionId) -> Option<usize> {
         self.regions.binary_search(region).ok()
     }

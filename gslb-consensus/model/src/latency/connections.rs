@@ -1,21 +1,22 @@
-//! The round trips of the connections of one client network.
+//! A histogram of the connection RTTs of one client network.
 
 use std::collections::BTreeMap;
 
-/// How often each round trip came, by its step.
+/// A histogram of connection RTTs with logarithmic buckets.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Connections {
     steps: BTreeMap<u16, u32>,
 }
 
-/// Steps between a round trip and one that is e times as long: each is a twentieth longer than the one before.
+/// Number of buckets per factor of e in RTT. Each bucket is about 5% above the previous bucket.
 const STEPS: f64 = 21.0;
 
-/// Longest round trip that is taken for one, microseconds.
+/// Maximum plausible RTT, in microseconds.
 const MOST_US: f64 = 6_000_000.0;
 
 impl Connections {
-    /// Takes in a round trip in microseconds; false: it is none. A kernel that has not measured yet says 0.
+    /// Records an RTT in microseconds. Returns `false` for an implausible value, such as the 0 that a kernel reports
+    /// before its first measurement.
     pub fn add(&mut self, us: f64) -> bool {
         let is_one = (1.0..=MOST_US).contains(&us);
         if is_one {
@@ -28,7 +29,7 @@ impl Connections {
         self.steps.values().sum()
     }
 
-    /// Tenths of a ms.
+    /// Returns the median RTT, in tenths of a ms.
     pub fn median_tenths(&self) -> u16 {
         let (all, mut below) = (self.count(), 0);
         let median = self.steps.iter().find(|(_, count)| {
@@ -38,10 +39,11 @@ impl Connections {
         median.map_or(0, |(step, _)| ((f64::from(*step) / STEPS).exp() / 100.0).round() as u16)
     }
 
-    /// Halves all counts until no more than `most` are left: so the newest connections decide, however many there were.
+    /// Halves all counts until the total is at most `max`, so that recent connections outweigh any number of old
+    /// connections.
     pub fn fade(&mut self, most: u32) {
         while self.count() > most {
-            // What one step has left over counts in the next, or many that came once would all go.
+            // Carry each remainder to the next bucket. Otherwise all buckets with a count of 1 would vanish.
             let mut over = 0;
             self.steps.retain(|_, count| {
                 (*count, over) = ((*count + over) / 2, (*count + over) % 2);

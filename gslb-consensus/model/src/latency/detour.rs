@@ -1,4 +1,4 @@
-//! Where the fastest region is not the nearest.
+//! Finds clients for which the fastest region is not the nearest region.
 
 use super::estimate::Samples;
 use super::measured::{Detour, Measured};
@@ -11,10 +11,11 @@ use geo::{Place, Prefix};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
-/// Most that are told.
+/// Maximum number of detours that are reported.
 const MOST: usize = 20;
 
-/// Where another region than the nearest is the fastest, among those that report.
+/// Returns the cases in which the fastest region differs from the nearest, considering only regions that report
+/// measurements.
 pub(super) fn detours(samples: &Samples<'_>, measured: &Measured) -> Vec<Detour> {
     let regions = measured.reporting.iter().filter_map(|id| samples.regions.get(id));
     let regions: Vec<&Region> = regions.map(AsRef::as_ref).collect();

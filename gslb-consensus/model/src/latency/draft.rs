@@ -1,4 +1,4 @@
-//! Builds a table of measured round trips.
+//! Builds the table of measured RTTs.
 
 use super::by_clients::{Clients, Row};
 use super::measured::{Extra, Measured};
@@ -8,19 +8,20 @@ use crate::limits::MEASURED_ROWS_MAX;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Fewer connections of some clients say nothing.
+/// Minimum number of connections for a client group's measurements to be used.
 const ENOUGH: u32 = 10;
-/// An old row stands against measurements that rest on so many times fewer connections.
+/// An existing row is kept if it is based on more than this many times as many connections as the new measurements.
 const FEWER: u32 = 10;
-/// The wider group counts as much as so many connections.
+/// Weight of the enclosing client group in an estimate, as a number of connections.
 const WIDER: i64 = 5;
-/// How long a row outlives its measurements, hours.
+/// How long a row is kept after its last measurement, in hours.
 pub(super) const KEPT_H: u32 = 24;
-/// What differs by less is left as it is, tenths of a ms, or percent of the round trip.
+/// Smaller RTT changes are ignored. The threshold is the larger of an absolute value, in tenths of a ms, and a
+/// percentage of the RTT.
 const SLACK_TENTHS: u32 = 30;
 const SLACK_PERCENT: u32 = 5;
 
-/// What was measured of some clients to one region.
+/// The readings of one client group for one region.
 #[derive(Default)]
 pub(super) struct Group {
     pub(super) wider: Option<Clients>,
@@ -30,10 +31,10 @@ pub(super) struct Group {
 pub(super) struct Draft<'b> {
     named: &'b [RegionId],
     before: &'b Measured,
-    /// Since 1970.
+    /// The current time, in hours since the Unix epoch.
     hour: u32,
     rows: BTreeMap<(Clients, u8), Extra>,
-    /// What was measured well enough to say whether it needs a row.
+    /// Client group and region pairs that have enough measurements to decide whether they need a row.
     decided: BTreeSet<(Clients, u8)>,
 }
 
@@ -42,7 +43,7 @@ impl<'b> Draft<'b> {
         Self { named, before, hour, rows: BTreeMap::new(), decided: BTreeSet::new() }
     }
 
-    /// Whether an old row still counts without new measurements.
+    /// Returns whether an existing row is recent enough to be kept without new measurements.
     fn stands(&self, old: &Extra) -> bool {
         old.hour + KEPT_H > self.hour
     }
@@ -51,7 +52,7 @@ impl<'b> Draft<'b> {
         let connections: u64 = group.readings.iter().map(|of| u64::from(of.connections)).sum();
         let connections = u32::try_from(connections).unwrap_or(u32::MAX);
         let old = self.old(clients, region);
-        // After a restart nodes know little of what was measured before.
+        // After a restart, nodes have few measurements, so keep the existing row if it is based on many more.
         if let Some(old) = old.filter(|of| self.stands(of) && connections < of.connections / FEWER)
         {
             self.rows.insert((clients, region), old);
@@ -70,7 +71,7 @@ impl<'b> Draft<'b> {
         let old = old.map(|of| i32::from(of.tenths));
         let extra = old.filter(|old| old.abs_diff(new) <= slack).unwrap_or(new);
         self.decided.insert((clients, region));
-        // A row stays until it is clearly no longer needed.
+        // Hysteresis: an existing row is dropped only when it is clearly redundant.
         let least = if old.is_some() { slack / 2 } else { slack };
         if wider.is_none_or(|wider| wider.abs_diff(extra) > least) {
             let tenths = extra.clamp(i16::MIN.into(), i16::MAX.into()) as i16;
@@ -79,7 +80,7 @@ impl<'b> Draft<'b> {
         }
     }
 
-    /// What counts for clients by the rows that are there.
+    /// Returns the extra RTT that the current rows give a client group, falling back to the enclosing group.
     fn in_force(&self, clients: Option<Clients>, region: u8) -> Option<i32> {
         let clients = clients?;
         let own = self.rows.get(&(clients, region)).map(|of| i32::from(of.tenths));
@@ -93,7 +94,7 @@ impl<'b> Draft<'b> {
         rows.find(|row| usize::from(row.region) == number).map(|row| row.value)
     }
 
-    /// Keeps the rows of which nothing is measured now, for a while: whoever reports may have restarted.
+    /// Keeps recent rows that have no new measurements, because the reporter may have restarted.
     pub(super) fn keep_old(&mut self) {
         for row in self.before.extra.rows() {
             let id = self.before.extra.regions().get(usize::from(row.region));
@@ -109,7 +110,7 @@ impl<'b> Draft<'b> {
         let row = |((clients, region), value)| Row { clients, region, value };
         let mut rows: Vec<Row<Extra>> = self.rows.into_iter().map(row).collect();
         if rows.len() > MEASURED_ROWS_MAX {
-            // The wide ones stand for many clients.
+            // Prefer country and AS rows over prefix rows, because they cover more clients.
             rows.sort_by_key(|row| {
                 (matches!(row.clients, Clients::Prefix(_)), Reverse(row.value.connections))
             });

@@ -1,4 +1,4 @@
-//! From what load balancers report to the table that the nodes agree on.
+//! Turns the RTT samples from load balancers into the replicated latency table.
 //!
 //! ```text
 //! round trip - usual time for the distance - access line = extra [reading]
@@ -21,27 +21,27 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// After so long without a report a region has stopped, hours.
+/// Time without a report after which a region no longer counts as reporting, in hours.
 const SILENT_H: u32 = 1;
-/// Most paths take 1.7 times as long as light in a straight fibre. Of a region whose clients far away need less than this
-/// on average nothing counts, percent.
+/// Minimum plausible RTT, in percent of the time that light needs in a straight fibre; typical paths take 170%. If the
+/// median for a region's distant clients is lower, all its samples are ignored.
 const BELIEVED_PERCENT: u32 = 125;
-/// Far is what light needs this long for, there and back, tenths of a ms: 1,000 km.
+/// Speed-of-light RTT from which a client counts as distant, in tenths of a ms. It corresponds to 1,000 km.
 const FAR_TENTHS: u32 = 100;
 
-/// What a load balancer measured of the connections of a client network.
+/// A load balancer's RTT measurement for the connections of one client network.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
     pub network: Prefix,
     pub region: RegionId,
-    /// The median round trip, tenths of a ms.
+    /// The median RTT, in tenths of a ms.
     pub tenths: u16,
     pub connections: u32,
-    /// When it was reported, hours since 1970.
+    /// Time of the report, in hours since the Unix epoch.
     pub hour: u32,
 }
 
-/// The samples of all regions, with the places of their client networks.
+/// The samples of all regions, with the locations of their client networks.
 #[derive(Debug)]
 pub struct Samples<'r> {
     pub(super) regions: &'r BTreeMap<RegionId, Arc<Region>>,
@@ -50,8 +50,10 @@ pub struct Samples<'r> {
 }
 
 impl<'r> Samples<'r> {
-    /// Leaves out what is shorter than light takes for the distance, and all of a region that reports about as little: what it
-    /// measures are no clients, or it is not where it is declared.
+    /// Collects samples, and drops each sample that is faster than light.
+    ///
+    /// Drops all samples of a region whose RTTs are implausibly low overall. Such a region either does not measure real
+    /// clients or is not at its declared location.
     pub fn new(
         regions: &'r BTreeMap<RegionId, Arc<Region>>,
         samples: impl IntoIterator<Item = Sample>,
@@ -80,7 +82,8 @@ impl<'r> Samples<'r> {
         Self { regions, known, doubted }
     }
 
-    /// The table that follows from them and from the one before, at this hour since 1970.
+    /// Computes the new table from the samples and the previous table. `hour` is the current time in hours since the
+    /// Unix epoch.
     pub fn estimate(&self, before: &Measured, hour: u32) -> Measured {
         let is_here = |id: &&RegionId| self.regions.contains_key(*id);
         let measured = self.known.iter().map(|(sample, _)| &sample.region);
@@ -106,7 +109,7 @@ impl<'r> Samples<'r> {
         measured
     }
 
-    /// What was measured of each group of clients to each region, the widest groups first.
+    /// Groups the readings by client group and region, least specific groups first.
     fn groups(&self, named: &[RegionId]) -> BTreeMap<(Clients, u8), Group> {
         let mut readings = Vec::new();
         for (sample, place) in &self.known {
@@ -137,7 +140,7 @@ impl<'r> Samples<'r> {
     }
 }
 
-/// What light takes to the region and back through fibre, a ms for 100 km.
+/// Returns the minimum possible RTT to a region, in tenths of a ms. Light in fibre needs 1 ms of RTT per 100 km.
 pub fn least_tenths(place: &Place, region: &Region) -> u32 {
     let distance = place.location.zip(region.location).map_or(0, |(here, there)| km(here, there));
     distance.saturating_sub(place.radius_km.into()) / 10
@@ -159,7 +162,7 @@ mod tests {
         [("fra", 50.1, 8.7), ("iad", 39.0, -77.5), ("sin", 1.35, 103.8)].map(region).into()
     }
 
-    /// Clients in Frankfurt; 192.0.x is AS64500, the others AS64501.
+    /// Locates every network in Frankfurt. 192.0.x is in AS64500, and all other networks are in AS64501.
     fn place(network: Prefix) -> Place {
         let asn = if network.to_string().starts_with("192.0.") { 64_500 } else { 64_501 };
         let location = Point::from_degrees(50.1, 8.7);
@@ -181,7 +184,7 @@ mod tests {
         Samples::new(&regions(), samples(all), place).estimate(before, hour)
     }
 
-    /// The round trips from a network to fra, iad and sin, ms.
+    /// Returns the estimated RTTs from a network to fra, iad and sin, in ms.
     fn told(measured: &Measured, network: &str) -> Vec<Option<u32>> {
         let network: Prefix = network.parse().unwrap();
         let place = place(network);
@@ -198,21 +201,21 @@ mod tests {
 
     #[test]
     fn what_is_measured_counts_for_the_network_around_it_and_for_regions_that_measure_nothing() {
-        // An access line takes 30 ms more than usual.
+        // The clients' access link adds 30 ms to the typical RTT.
         let all: Vec<(String, &str, u16, u32)> =
             (0..4).map(|n| (format!("192.0.{n}.0/24"), "fra", 42, 50)).collect();
         let mut all: Vec<_> = all.iter().map(|of| (of.0.as_str(), of.1, of.2, of.3)).collect();
         let measured = estimate(&Measured::default(), &all, HOUR);
-        // Usual are 11, 108 and 164 ms.
+        // The typical RTTs for these distances are 11, 108 and 164 ms.
         let line = [Some(42), Some(176), Some(245)];
         assert_eq!(told(&measured, "192.0.9.0/24"), line);
-        // All networks are alike: one row is enough.
+        // All networks have the same RTT, so one row is enough.
         assert_eq!(measured.extra.rows().len(), 1);
         assert!(measured.reporting.len() == 1 && measured.networks == 4);
-        // A slow access line is slow to every region.
+        // A slow access link affects all regions equally, so the table does not change.
         all.push(("192.0.5.0/24", "fra", 80, 100));
         assert!(!estimate(&measured, &all, HOUR).differs(&measured));
-        // To one region another network has a way of its own.
+        // One network has a slower path to a single region, so it gets its own row.
         let nets = ["192.0.1.0/24", "192.0.2.0/24", "192.0.3.0/24", "192.0.7.0/24"];
         for net in nets {
             all.extend([(net, "iad", 140, 50), (net, "sin", 190, 50)]);
@@ -231,7 +234,7 @@ mod tests {
         assert!(!estimate(&first, &[(net, "fra", 42, 200)], HOUR).differs(&first));
         let slow = estimate(&first, &[(net, "fra", 60, 200)], HOUR);
         assert!(slow.differs(&first) && told(&slow, net)[0] == Some(60));
-        // Nodes that have just started know of few connections: these say nothing of the whole country.
+        // Freshly started nodes have seen few connections, which must not override the row for the whole country.
         let started = estimate(&slow, &[(net, "fra", 40, 15)], HOUR);
         assert_eq!(told(&started, "203.0.113.0/24")[0], Some(60));
         let silent = estimate(&slow, &[], HOUR + 5);
@@ -241,7 +244,7 @@ mod tests {
 
     #[test]
     fn a_region_that_is_faster_than_light_is_not_believed() {
-        // sin is 10,300 km away.
+        // The region sin is 10,300 km from the clients.
         let all = [("192.0.1.0/24", "sin", 5, 100), ("192.0.2.0/24", "sin", 115, 100)];
         let measured = estimate(&Measured::default(), &all, HOUR);
         assert!(measured.extra.is_empty() && measured.doubted.len() == 1);

@@ -1,4 +1,4 @@
-//! What the load balancers of the regions measured, as the nodes agree on it.
+//! The replicated table of RTTs measured by the regions' load balancers.
 
 use super::by_clients::{ByClients, Clients, Row};
 use crate::filter::Client;
@@ -10,63 +10,64 @@ use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Measured {
-    /// What clients need to regions beyond the usual time for the distance.
+    /// The RTT from each client group to each region, in excess of the typical RTT for the distance.
     pub extra: ByClients<Extra>,
-    /// Regions whose load balancers report: a second choice among these can be measured.
+    /// Regions whose load balancers currently report. Only these regions can be measured as a second choice.
     pub reporting: BTreeSet<RegionId>,
-    /// Regions that report what cannot be, so that nothing of it counts.
+    /// Regions whose reports are physically implausible and therefore ignored.
     pub doubted: BTreeSet<RegionId>,
-    /// Where another region than the nearest is the fastest, the largest gain first.
+    /// Cases in which the fastest region is not the nearest, sorted by descending gain.
     pub detours: Vec<Detour>,
-    /// How many client networks it rests on.
+    /// Number of client networks that the table is based on.
     pub networks: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Extra {
-    /// Tenths of a ms; below 0: it is faster than usual.
+    /// The extra RTT, in tenths of a ms. It is negative if the path is faster than typical.
     pub tenths: i16,
-    /// How many connections it was measured on, about a day's.
+    /// Number of connections that the value is based on, covering about one day.
     pub connections: u32,
-    /// When the last of them was reported, hours since 1970.
+    /// Time of the latest report, in hours since the Unix epoch.
     pub hour: u32,
 }
 
-/// Clients of a country for whom another region is faster than the nearest.
+/// Clients in one country for which another region is faster than the nearest region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Detour {
     pub country: Option<Country>,
     pub nearest: RegionId,
     pub fastest: RegionId,
-    /// What they gain on average, tenths of a ms.
+    /// The average RTT saved by using the fastest region, in tenths of a ms.
     pub gain_tenths: u16,
-    /// Of how many connections, per mille of all that were measured.
+    /// The share of all measured connections that are affected, in thousandths.
     pub per_mille: u16,
 }
 
-/// What is added to the usual time of a region that has not measured such clients: tenths of a ms, and a part of it.
+/// Penalty for a region without measurements for a client: a fixed part in tenths of a ms, plus a fraction of the
+/// typical RTT.
 const DOUBT_TENTHS: u32 = 100;
 const DOUBT_PART: u32 = 4;
 
-/// How much newer measurements are taken down though they say the same, hours.
+/// Age at which a row is refreshed from newer measurements even if its value is unchanged, in hours.
 const AGED_H: u32 = 6;
 
-/// A round trip that follows from measurements.
+/// An RTT estimated from measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Estimate {
     pub(crate) tenths: u32,
     pub(crate) clients: Clients,
-    /// 0: none to that region.
+    /// Number of connections measured to the region. 0 if the estimate is derived from other regions.
     pub(crate) connections: u32,
 }
 
-/// What is known of one client.
+/// The measurements that apply to one client.
 #[derive(Debug)]
 pub(crate) struct Known<'m> {
     of: &'m Measured,
     extra: PerRegion<Option<&'m Row<Extra>>>,
-    /// What is taken for regions that have not measured such clients: the least of any region, for their own access line is
-    /// part of every round trip.
+    /// The extra RTT assumed for regions that have not measured this client. It is the lowest extra RTT of any region,
+    /// because the client's access link is part of every path.
     elsewhere: Option<(Extra, Clients)>,
 }
 
@@ -75,7 +76,7 @@ impl Measured {
         self.extra.is_empty() && self.networks == 0 && self.doubted.is_empty()
     }
 
-    /// The client networks that it tells apart.
+    /// Returns the client prefixes that have their own rows.
     pub fn networks(&self) -> impl Iterator<Item = geo::Prefix> {
         self.extra.prefixes()
     }
@@ -88,8 +89,9 @@ impl Measured {
         Known { of: self, extra, elsewhere }
     }
 
-    /// What is worth a change of the agreed table: when, and on how many connections, is not alone, unless it would soon be
-    /// too old to stand without new measurements.
+    /// Returns whether this table differs enough from `previous` to be committed.
+    ///
+    /// Newer timestamps or connection counts alone do not count, unless a committed row would otherwise expire soon.
     pub fn differs(&self, before: &Self) -> bool {
         let of = |row: &Row<Extra>| (row.clients, row.region, row.value.tenths);
         let (now, before_rows) = (self.extra.rows().iter(), before.extra.rows().iter());
@@ -101,20 +103,21 @@ impl Measured {
 }
 
 impl Known<'_> {
-    /// The round trip to a region, where its distance usually takes so long; none: nothing was measured of such clients.
+    /// Estimates the RTT to a region, given the `typical` RTT for the distance. Returns `None` if no measurement
+    /// applies to the client.
     pub(crate) fn round_trip(&self, region: &Region, usual: Option<u32>) -> Option<Estimate> {
         let number = self.of.extra.number(&region.id);
         let own = number.and_then(|at| self.extra.get(at).copied().flatten());
         let own = own.map(|row| (row.value, row.clients));
         let (extra, clients) = own.or(self.elsewhere)?;
-        // Without a place nothing but their own measurements says anything of them.
+        // Without a location, only measurements of the client's own prefix are meaningful.
         if usual.is_none() && !(own.is_some() && matches!(clients, Clients::Prefix(_))) {
             return None;
         }
         let usual = usual.unwrap_or(0);
         let tenths = usual.saturating_add_signed(extra.tenths.into()).max(1);
         let connections = own.map_or(0, |(of, _)| of.connections);
-        // Nobody is led away from what is measured by a guess that may be as far off.
+        // Penalize unmeasured regions, so that an uncertain guess does not draw clients away from a measured region.
         let doubt = if own.is_none() { DOUBT_TENTHS + usual / DOUBT_PART } else { 0 };
         Some(Estimate { tenths: tenths + doubt, clients, connections })
     }

@@ -1,4 +1,4 @@
-//! Round trips between clients and regions, as tables and measurements have them.
+//! RTTs between clients and regions, from operator tables and from measurements.
 //!
 //! ```text
 //! a load balancer's connections --[Connections]--> median of each /24 and /48
@@ -24,18 +24,18 @@ pub use measured::{Detour, Extra, Measured};
 use geo::Point;
 use geo::distance::km;
 
-/// The time that a distance usually takes, tenths of a ms: 11.5 ms and 0.0149 ms a km, fitted to the round trips between
-/// the regions of a large cloud provider.
+/// Returns the typical RTT for a distance, in tenths of a ms. The model is 11.5 ms plus 0.0149 ms per km, fitted to the
+/// RTTs between the regions of a large cloud provider.
 pub fn usual_tenths(km: u32) -> u32 {
     115 + km * 149 / 1_000
 }
 
-/// The same between two places; 0 where one is not known.
+/// Returns the typical RTT between two points, in tenths of a ms, or 0 if either point is unknown.
 pub(crate) fn usual_between(client: Option<Point>, region: Option<Point>) -> u32 {
     client.zip(region).map_or(0, |(client, region)| usual_tenths(km(client, region)))
 }
 
-/// Whether a round trip is about as short as the best: within 10 ms or 15 %, whichever is more.
+/// Returns whether an RTT is tied with the best RTT: within 10 ms or 15%, whichever is more.
 pub(crate) fn is_equal(best_tenths: u32, tenths: u32) -> bool {
     let share = u64::from(best_tenths) * EQUAL_PERCENT / 100;
     u64::from(tenths.saturating_sub(best_tenths)) <= share.max(EQUAL_TENTHS)

@@ -1,25 +1,25 @@
-//! The latency of one client network to one region, above what the distance explains.
+//! The RTT from one client network to one region, in excess of the typical RTT for the distance.
 
 use super::by_clients::Clients;
 use geo::{Country, Prefix};
 use std::collections::HashMap;
 
-/// Most connections that one client network counts for in a group.
+/// Maximum weight of one client network within a group, in connections.
 const VOICE: u32 = 200;
-/// How often lines and paths are told apart anew, each time by the other.
+/// Number of iterations that alternately estimate access link delay and path delay.
 const ROUNDS: usize = 3;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading {
     pub(super) network: Prefix,
-    /// None: it has no location, and stands for itself alone.
+    /// The network's country. `None` if the network has no location, in which case it belongs to no larger group.
     pub(super) country: Option<Country>,
     pub(super) asn: Option<u32>,
-    /// The number of the region.
+    /// The index of the region.
     pub(super) region: u8,
-    /// Tenths of a ms.
+    /// The RTT in excess of the typical RTT, in tenths of a ms.
     pub(super) extra: i32,
-    /// The whole round trip.
+    /// The total RTT, in tenths of a ms.
     pub(super) tenths: u32,
     pub(super) connections: u32,
     pub(super) hour: u32,
@@ -30,7 +30,7 @@ impl Reading {
         self.connections.min(VOICE).into()
     }
 
-    /// The groups that it counts in, the widest first, each with the next wider one.
+    /// Returns the client groups that this reading belongs to, least specific first, each with its enclosing group.
     pub(super) fn groups(&self) -> impl Iterator<Item = (Clients, Option<Clients>)> + use<> {
         let country = self.country.map(Clients::Country);
         let in_network = self.country.zip(self.asn);
@@ -48,8 +48,8 @@ pub(super) fn wider_than(clients: Clients) -> Option<Clients> {
     }
 }
 
-/// Takes off what a network needs more than others of its country to every region: that is its access line, which says
-/// nothing of the way to one region.
+/// Subtracts each network's access link delay from its readings. That is the delay by which the network exceeds the
+/// rest of its country for every region, so it does not help to compare regions.
 pub(super) fn take_off_lines(readings: &mut [Reading]) {
     let mut lines: HashMap<Prefix, i32> = HashMap::new();
     for _ in 0..ROUNDS {
@@ -74,7 +74,7 @@ pub(super) fn take_off_lines(readings: &mut [Reading]) {
     }
 }
 
-/// The weighted median; 0 of nothing.
+/// Returns the weighted median, or 0 for an empty slice.
 fn middle(all: &mut [(i32, u64)]) -> i32 {
     all.sort_unstable();
     let (sum, mut below) = (all.iter().map(|(_, weight)| weight).sum::<u64>(), 0);
@@ -85,7 +85,7 @@ fn middle(all: &mut [(i32, u64)]) -> i32 {
     middle.map_or(0, |(value, _)| *value)
 }
 
-/// The middle one by what it takes longer than usual.
+/// Returns the reading with the weighted median of the extra RTT.
 pub(super) fn median(readings: &mut [Reading]) -> Option<Reading> {
     readings.sort_unstable_by_key(|of| (of.extra, of.tenths));
     let (all, mut below) = (readings.iter().map(Reading::voice).sum::<u64>(), 0);

@@ -1,4 +1,4 @@
-//! `agent`: a one-line status, as from the agents of HAProxy (`up 75%`, `drain`, `maint`).
+//! The `agent` check: reads a one-line status in the format of HAProxy's agent check (`up 75%`, `drain`, `maint`).
 
 use super::fields::{number, optional, port, text};
 use super::table::{About, Kind};
@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AgentCheck {
-    /// Port; an endpoint's own probe port goes before it.
+    /// The port to probe, unless the endpoint has its own probe port.
     pub port: u16,
-    /// What it is told first, if it waits for that.
+    /// Text to send first, for agents that wait for a request.
     pub send: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! `haproxy`, `nginx` and `envoy`: the statistics of a load balancer and its servers.
+//! The `haproxy`, `nginx` and `envoy` checks: read the statistics of a load balancer and its servers.
 
 use super::http::{self, HttpCheck};
 use super::table::{About, Kind};
@@ -11,9 +11,9 @@ use std::fmt::Write as _;
 #[serde(deny_unknown_fields)]
 pub struct BalancerCheck {
     pub program: Program,
-    /// How its page is asked for.
+    /// The HTTP request for the statistics page.
     pub http: HttpCheck,
-    /// The backend, upstream or cluster whose servers count; none: all.
+    /// The backend, upstream or cluster whose servers are evaluated. `None` means all of them.
     pub backend: Option<String>,
 }
 
@@ -33,7 +33,7 @@ impl Program {
         }
     }
 
-    /// Where it tells of backends, if its usual page does not.
+    /// Returns a hint at the path that lists the backends, or `None` if the default page already does.
     fn path_of_backends(self) -> Option<&'static str> {
         match self {
             Self::Haproxy => None,
@@ -42,7 +42,7 @@ impl Program {
         }
     }
 
-    /// Where its page is in most samples.
+    /// Returns the port and path of the statistics page in most sample configurations.
     fn usual(self) -> (u16, &'static str) {
         match self {
             Self::Haproxy => (8404, "/stats;csv"),

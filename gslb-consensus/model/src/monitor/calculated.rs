@@ -1,4 +1,4 @@
-//! `calculated`: a verdict that follows from others.
+//! The `calculated` check: derives a verdict from the verdicts of other monitors.
 
 use super::fields::{field, list};
 use super::table::{About, Kind};
@@ -7,29 +7,29 @@ use crate::id::MonitorId;
 use crate::limits;
 use serde::{Deserialize, Serialize};
 
-/// The verdicts of other monitors on the same endpoint, taken together.
+/// A check that combines the verdicts of other monitors for the same endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Calculated {
-    /// The monitors; none of them is calculated itself.
+    /// The monitors to combine. None of them may be calculated itself.
     pub of: Vec<MonitorId>,
     pub need: Need,
 }
 
-/// How many of some verdicts must be up.
+/// How many of the combined monitors must report up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Need {
     All,
     Any,
-    /// So many.
+    /// At least this many monitors.
     Count(u16),
 }
 
 impl Need {
-    /// Whether what is known of `total` verdicts decides: true, false, or none while it is open.
+    /// Returns whether the endpoint is up, or `None` while the missing verdicts could still change the result.
     ///
-    /// `ups` and `downs` are those that are known; a verdict that is still missing could be either.
+    /// `ups` and `downs` count the known verdicts, out of `total`.
     pub fn decides(self, ups: usize, downs: usize, total: usize) -> Option<bool> {
         let need = match self {
             Self::All => total,

@@ -1,4 +1,4 @@
-//! A declared check of the endpoints of a pool.
+//! The configuration of a monitor, which checks the endpoints of a pool.
 
 use super::quorum::Quorum;
 use super::table::Check;
@@ -10,47 +10,47 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// How endpoints are probed, and when a verdict changes.
+/// A monitor, which defines how endpoints are probed and when their health verdict changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Monitor {
     pub id: MonitorId,
     pub check: Check,
-    /// Whether a check that fails means up, and one that passes down.
+    /// Whether the result is inverted, so that a failed check means up and a passed check means down.
     pub invert: bool,
-    /// Time between probes of one endpoint, ms; jitter only shortens it.
+    /// Time between probes of one endpoint, in ms. Jitter can only shorten it.
     pub interval_ms: u64,
-    /// A probe that takes longer has failed, ms.
+    /// Time after which a probe fails, in ms.
     pub timeout_ms: u64,
-    /// Time between probes after a first failure until the verdict is clear, ms.
+    /// Time between probes after a first failure, until the verdict is decided, in ms.
     pub recheck_ms: u64,
-    /// Successes in a row after which the verdict is up.
+    /// Number of consecutive successes after which an endpoint is up.
     pub rise: u8,
-    /// Failures in a row after which the verdict is down.
+    /// Number of consecutive failures after which an endpoint is down.
     pub fall: u8,
-    /// How long a verdict stays down at least, ms.
+    /// Minimum time for which an endpoint stays down, in ms.
     pub cooldown_ms: u64,
-    /// How long a verdict that flaps is held down at most, ms: each flap doubles the cooldown up to it.
+    /// Maximum time for which a flapping endpoint is held down, in ms. Each flap doubles the cooldown up to this limit.
     pub hold_ms: u64,
-    /// Kinds of addresses that are probed although they are refused otherwise.
+    /// The restricted address classes that this monitor may probe.
     pub allow: BTreeSet<Allowed>,
-    /// How many nodes probe an endpoint; none: all.
+    /// Number of nodes that probe each endpoint. `None` means all nodes.
     pub vantages: Option<u16>,
     pub quorum: Quorum,
 }
 
-/// A kind of addresses that is probed only if a monitor names it: else a probe could be made to ask
-/// this machine's own surroundings on behalf of who writes the configuration.
+/// A class of addresses that a monitor may probe only if it explicitly allows the class. This keeps the author of a
+/// configuration from using probes to reach a node's local services (SSRF).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Allowed {
     /// 169.254.0.0/16 and fe80::/10 (RFC 3927, RFC 4291 2.5.6).
     LinkLocal,
-    /// Where clouds tell machines their secrets; goes before link-local.
+    /// Cloud metadata services, which expose a machine's secrets. This class takes precedence over link-local.
     Metadata,
 }
 
-/// The addresses at which clouds serve the metadata of a machine.
+/// The addresses of cloud instance metadata services.
 const METADATA: [IpAddr; 4] = [
     IpAddr::V4(Ipv4Addr::new(169, 254, 169, 254)),
     IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)),
@@ -59,7 +59,8 @@ const METADATA: [IpAddr; 4] = [
 ];
 
 impl Allowed {
-    /// What a monitor must allow for probes to go to `address`; none: nothing.
+    /// Returns the class that a monitor must allow in order to probe `address`, or `None` if the address is
+    /// unrestricted.
     pub fn needed_for(address: IpAddr) -> Option<Self> {
         let address = address.to_canonical();
         let link_local = match address {
@@ -96,12 +97,12 @@ impl FromStr for Allowed {
 }
 
 impl Monitor {
-    /// Cooldown of a monitor that declares none, ms.
+    /// Default cooldown of a monitor, in ms.
     pub const COOLDOWN_MS: u64 = 30_000;
-    /// Longest hold-down of a monitor that declares none, ms.
+    /// Default maximum hold-down time of a monitor, in ms.
     pub const HOLD_MS: u64 = 600_000;
 
-    /// A monitor with what is not declared at its default.
+    /// Creates a monitor with default settings.
     pub fn new(id: MonitorId, check: Check) -> Self {
         Self {
             id,
@@ -120,20 +121,23 @@ impl Monitor {
         }
     }
 
-    /// The longest time between two down verdicts with the same cause, ms: one probe comes at once and is refused, the
-    /// other comes last and has no answer. Heartbeats end at once, and were an interval apart.
+    /// Returns the maximum time between two down verdicts with the same cause, in ms.
+    ///
+    /// In the worst case, one endpoint is probed at once and refuses the connection, while the other is probed last and
+    /// times out. Push heartbeats stop together, but may have been one interval apart.
     pub fn apart_ms(&self) -> u64 {
         let each = self.recheck_ms.max(self.timeout_ms);
         let falls = if self.check == Check::Push { 0 } else { u64::from(self.fall) };
         self.interval_ms.saturating_add(each.saturating_mul(falls))
     }
 
-    /// The port that probes go to unless the endpoint declares its own; none: the check has no port.
+    /// Returns the port to probe unless the endpoint has its own, or `None` if the check uses no port.
     pub fn port(&self) -> Option<u16> {
         self.check.port()
     }
 
-    /// Whether probes may go to `address`, or what it would have to allow.
+    /// Checks whether this monitor may probe `address`. The error is the address class that the monitor would have to
+    /// allow.
     pub fn may_probe(&self, address: IpAddr) -> Result<(), Allowed> {
         match Allowed::needed_for(address) {
             Some(kind) if !self.allow.contains(&kind) => Err(kind),

@@ -1,4 +1,4 @@
-//! `dns`: a DNS query.
+//! The `dns` check: sends a DNS query.
 
 use super::fields::{field, number, optional, port, text};
 use super::table::{About, Kind};
@@ -10,32 +10,32 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DnsCheck {
-    /// Port; an endpoint's own probe port goes before it.
+    /// The port to probe, unless the endpoint has its own probe port.
     pub port: u16,
     pub query: DnsName,
-    /// The type that is asked for, by its number.
+    /// The numeric query type.
     pub rtype: u16,
     pub rcode: u8,
-    /// What the data of one answer must be, in zone-file form; none: any answer, or none.
+    /// The RDATA that one answer record must have, in zone file format. If `None`, the answer section is not checked.
     pub expect: Option<String>,
     pub over_tcp: bool,
 }
 
 impl DnsCheck {
-    /// The RCODEs that can be asked for, with their names (RFC 1035 4.1.1).
+    /// The RCODEs that a check can expect, with their names (RFC 1035 4.1.1).
     pub const RCODES: [(u8, &'static str); 4] =
         [(0, "NOERROR"), (2, "SERVFAIL"), (3, "NXDOMAIN"), (5, "REFUSED")];
 
-    /// Types that can be asked for and are no data.
+    /// Query types that are not record types.
     const ASKED: [(u16, &'static str); 3] = [(251, "IXFR"), (252, "AXFR"), (255, "ANY")];
 
-    /// The name of the RCODE that means success.
+    /// Returns the name of the expected RCODE.
     pub fn rcode_word(&self) -> &'static str {
         let known = Self::RCODES.iter().find(|(code, _)| *code == self.rcode);
         known.map_or("NOERROR", |(_, word)| word)
     }
 
-    /// The type that a word names, as `AAAA`, by its number.
+    /// Returns the number of a query type given by name, such as `AAAA`.
     pub fn type_of(word: &str) -> Option<u16> {
         let word = word.trim();
         let asked = Self::ASKED.iter().find(|(_, known)| known.eq_ignore_ascii_case(word));

@@ -1,4 +1,4 @@
-//! What several kinds of checks read and write alike.
+//! Readers and writers for fields that several kinds of check share.
 
 use crate::dns::name::DnsName;
 use crate::document::input::Fields;
@@ -6,7 +6,7 @@ use crate::document::write::quoted;
 use crate::limits;
 use std::fmt::{Display, Write as _};
 
-/// The port of a check; without a default it must be given.
+/// Reads the `port` of a check. The field is required if there is no default.
 pub(super) fn port(fields: &Fields<'_, '_>, default: Option<u16>) -> Option<u16> {
     if default.is_none() && !fields.has("port") {
         fields.fault("port", "a monitor of this kind needs a port");
@@ -14,7 +14,7 @@ pub(super) fn port(fields: &Fields<'_, '_>, default: Option<u16>) -> Option<u16>
     Some(fields.number("port", 1, 65_535, i64::from(default.unwrap_or(1))) as u16)
 }
 
-/// A text that a check sends or looks for.
+/// Reads a text that a check sends or expects.
 pub(super) fn text(fields: &Fields<'_, '_>, key: &'static str) -> Option<String> {
     let text = fields.text(key)?;
     if text.is_empty() || text.len() > limits::CHECK_TEXT_MAX {
@@ -23,7 +23,7 @@ pub(super) fn text(fields: &Fields<'_, '_>, key: &'static str) -> Option<String>
     Some(text.to_owned())
 }
 
-/// A host name, perhaps with a port, or an address.
+/// Reads a host name or an address, optionally with a port.
 pub(super) fn host(fields: &Fields<'_, '_>, key: &'static str) -> Option<String> {
     let host = in_ascii(fields.text(key)?.trim());
     let fits = |b: u8| b.is_ascii_alphanumeric() || b".-_:[]".contains(&b);
@@ -33,7 +33,7 @@ pub(super) fn host(fields: &Fields<'_, '_>, key: &'static str) -> Option<String>
     Some(host)
 }
 
-/// A host name with letters beyond ASCII as HTTP and TLS take it: `xn--...`.
+/// Converts an internationalized host name to the `xn--...` form that HTTP and TLS require.
 fn in_ascii(host: &str) -> String {
     let (name, port) = host.split_once(':').unwrap_or((host, ""));
     let ascii = Some(name).filter(|name| !name.is_ascii()).and_then(|name| name.parse().ok());

@@ -1,4 +1,4 @@
-//! `grpc` and `grpcs`: a call of gRPC's health service, version 1.
+//! The `grpc` and `grpcs` checks: call the gRPC health service, version 1.
 
 use super::fields::{field, host, number, optional, port};
 use super::table::{About, Kind};
@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrpcCheck {
-    /// How TLS is spoken; none: HTTP/2 in clear.
+    /// The TLS settings. `None` means cleartext HTTP/2.
     pub tls: Option<TlsOptions>,
-    /// Port; an endpoint's own probe port goes before it.
+    /// The port to probe, unless the endpoint has its own probe port.
     pub port: u16,
-    /// The authority that is called, and TLS server name unless that is given.
+    /// The HTTP/2 `:authority`, which is also the default TLS server name.
     pub host: Option<String>,
-    /// The service that is asked about; empty: the server as a whole.
+    /// The service to check. An empty string checks the server as a whole.
     pub service: String,
 }
 

@@ -1,4 +1,4 @@
-//! `tls`: a TLS handshake.
+//! The `tls` check: performs a TLS handshake.
 
 use super::fields::{field, number, port};
 use super::table::{About, Kind};
@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsCheck {
-    /// Port; an endpoint's own probe port goes before it.
+    /// The port to probe, unless the endpoint has its own probe port.
     pub port: u16,
     pub tls: TlsOptions,
-    /// The protocol in which TLS is asked for first.
+    /// The protocol in which STARTTLS is negotiated before the handshake, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starttls: Option<StartTls>,
 }
 
-/// A protocol that begins in clear.
+/// A protocol that starts in cleartext and upgrades with STARTTLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StartTls {
@@ -46,7 +46,7 @@ impl StartTls {
     }
 }
 
-/// The fields that it has beside those of TLS.
+/// The fields of a `tls` check, in addition to the common TLS settings.
 pub(super) const FIELDS: &[&str] = &["port", "starttls"];
 
 pub(super) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<TlsCheck> {

@@ -1,4 +1,4 @@
-//! `http` and `https`: a request, and what must come back.
+//! The `http` and `https` checks: send a request and validate the response.
 
 use super::fields::{field, host, list, number, optional, port, text};
 use super::table::{About, Kind};
@@ -12,23 +12,23 @@ use std::str::FromStr;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HttpCheck {
-    /// How TLS is spoken; none: HTTP in clear.
+    /// The TLS settings. `None` means cleartext HTTP.
     pub tls: Option<TlsOptions>,
-    /// Port; an endpoint's own probe port goes before it.
+    /// The port to probe, unless the endpoint has its own probe port.
     pub port: u16,
     pub method: HttpMethod,
-    /// Path and query, from the slash on.
+    /// The path and query, starting with a slash.
     pub path: String,
-    /// Host header, and TLS server name unless that is given; the endpoint's address if none.
+    /// The `Host` header, which is also the default TLS server name. If `None`, the endpoint's address is used.
     pub host: Option<String>,
-    /// Further header fields, name and value.
+    /// Additional request headers, as name and value.
     pub headers: Vec<(String, String)>,
-    /// Status ranges that mean success, both ends included.
+    /// The inclusive ranges of status codes that count as success.
     pub status: Vec<StatusRange>,
-    /// What the first 64 KiB of the body must hold.
+    /// The pattern that must occur in the first 64 KiB of the response body.
     pub body: Option<BodyMatch>,
     pub version: HttpVersion,
-    /// How many redirects are followed, on the same address and to the same host only.
+    /// Maximum number of redirects to follow. Only redirects to the same address and host are followed.
     pub redirects: u8,
     /// The body of a POST request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,7 +62,7 @@ pub enum HttpVersion {
 #[serde(rename_all = "kebab-case")]
 pub enum BodyMatch {
     Text(String),
-    /// Something that this expression matches.
+    /// A regular expression that must match part of the body.
     Regex(String),
 }
 
@@ -75,7 +75,7 @@ pub struct StatusRange {
 }
 
 impl BodyMatch {
-    /// The expression that finds it; its size and its time for each byte are bounded.
+    /// Compiles the pattern to a regular expression, whose size and matching time per byte are bounded.
     pub fn regex(&self) -> Result<regex::bytes::Regex, String> {
         let source = match self {
             Self::Text(text) => regex::escape(text),
@@ -106,7 +106,7 @@ impl FromStr for StatusRange {
         let (first, last) = match text.strip_suffix("xx") {
             Some(class) => (format!("{class}00"), format!("{class}99")),
             None => {
-                // A dash of a word processor means the same.
+                // Also accept the en dash that word processors substitute for a hyphen.
                 let (first, last) = text.split_once(['-', '\u{2013}']).unwrap_or((&text, &text));
                 (first.trim().to_owned(), last.trim().to_owned())
             }
@@ -175,7 +175,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, tls: Option<TlsOptions>) -> Option<H
     })
 }
 
-/// Header fields, each written as `"name: value"`.
+/// Reads the request headers, each written as `"name: value"`.
 fn headers(fields: &Fields<'_, '_>) -> Vec<(String, String)> {
     let lines: Vec<String> = fields.list("headers");
     if lines.len() > limits::HEADERS_MAX {

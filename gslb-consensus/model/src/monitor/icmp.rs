@@ -1,4 +1,4 @@
-//! `icmp`: an ICMP echo.
+//! The `icmp` check: sends an ICMP echo request.
 
 use super::table::{About, Kind};
 

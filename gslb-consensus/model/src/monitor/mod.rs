@@ -1,4 +1,4 @@
-//! Monitors: what a probe does, and when a verdict changes.
+//! Monitors, which define how endpoints are probed and when their health verdict changes.
 //!
 //! ```text
 //! Monitor -- check ---- Http  Tcp  Tls  Dns  Grpc  Icmp    one probe
@@ -9,7 +9,7 @@
 //!    \-- quorum, vantages                                  what the cluster makes of its probing nodes
 //! ```
 //!
-//! A kind of check is one file here, and a row in `table.rs`.
+//! Each kind of check has one file in this module and one row in `table.rs`.
 
 mod agent;
 mod balancer;

@@ -1,4 +1,4 @@
-//! `push`: the endpoint reports in; silence for `fall` intervals is down.
+//! The `push` check: the endpoint sends heartbeats, and is down after `fall` intervals without a heartbeat.
 
 use super::table::{About, Kind};
 

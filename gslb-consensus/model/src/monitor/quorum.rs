@@ -8,23 +8,23 @@ use std::str::FromStr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Quorum {
-    /// How many must say that an endpoint is down.
+    /// How many probing nodes must report an endpoint as down.
     pub rule: QuorumRule,
-    /// With fewer verdicts than this, what was agreed stays.
+    /// Minimum number of verdicts. With fewer, the committed health stays unchanged.
     pub min_vantages: u16,
-    /// With verdicts from fewer sites than this, what was agreed stays.
+    /// Minimum number of sites that the verdicts must come from. With fewer, the committed health stays unchanged.
     pub min_regions: u16,
 }
 
-/// How many probing nodes must say that an endpoint is down; it is up when fewer say so.
+/// How many probing nodes must report an endpoint as down. With fewer down verdicts, the endpoint is up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum QuorumRule {
-    /// More than half; a tie keeps what was.
+    /// More than half of the nodes. A tie leaves the health unchanged.
     Majority,
     All,
     Any,
-    /// So many.
+    /// At least this many nodes.
     Count(u16),
 }
 
@@ -35,7 +35,8 @@ impl Default for Quorum {
 }
 
 impl Quorum {
-    /// Whether an endpoint is up by so many verdicts from so many sites; none: what was agreed stays.
+    /// Returns whether an endpoint is up, given the verdict counts and the number of sites. `None` leaves the committed
+    /// health unchanged.
     pub fn decides(self, ups: usize, downs: usize, sites: usize) -> Option<bool> {
         let total = ups + downs;
         if total == 0
@@ -49,7 +50,7 @@ impl Quorum {
             QuorumRule::Majority => total / 2 + 1,
             QuorumRule::All => total,
             QuorumRule::Any => 1,
-            // With fewer than so many left, all that are left decide: one probing node alone still does.
+            // If fewer than `count` nodes report, they must all agree, so even a single node can decide.
             QuorumRule::Count(count) => usize::from(count).clamp(1, total),
         };
         Some(downs < need)
@@ -84,7 +85,7 @@ impl FromStr for QuorumRule {
 mod tests {
     use super::*;
 
-    /// Rule, ups, downs, and whether it is up; none: what was stays.
+    /// Test cases: the rule, the up and down verdicts, and the expected result, where `None` means unchanged.
     const TABLE: &[(QuorumRule, usize, usize, Option<bool>)] = &[
         (QuorumRule::Majority, 0, 0, None),
         (QuorumRule::Majority, 1, 0, Some(true)),

@@ -1,4 +1,4 @@
-//! The list of check kinds, and their trait.
+//! The registry of check kinds, and the trait that they implement.
 
 use super::agent::{self, AgentCheck};
 use super::balancer::{self, BalancerCheck, Program};
@@ -15,7 +15,7 @@ use crate::document::Sources;
 use crate::document::input::Fields;
 use serde::{Deserialize, Serialize};
 
-/// What one probe does.
+/// The kind of check that a monitor performs, with its settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Check {
@@ -31,10 +31,10 @@ pub enum Check {
     Agent(AgentCheck),
 }
 
-/// How a check is read from its fields; none: what is missing was told.
+/// Parses a check from its fields. Returns `None` after recording an error.
 type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Option<Check>;
 
-/// The word of each kind in files, since which format generation members know it, its fields, and how it is read.
+/// For each check kind: its keyword, the first format generation that supports it, its fields, and its parser.
 const READERS: [(&str, u16, &[&str], Reader); 14] = [
     ("http", 1, http::FIELDS, |fields, _| http::read(fields, None).map(Check::Http)),
     ("https", 1, tls::FIELDS, |fields, sources| {
@@ -66,21 +66,21 @@ const READERS: [(&str, u16, &[&str], Reader); 14] = [
     ("agent", 14, agent::FIELDS, |fields, _| agent::read(fields).map(Check::Agent)),
 ];
 
-/// What is known of a check.
+/// Properties that every check has.
 pub(super) struct About<'c> {
-    /// Its word in files.
+    /// The keyword for the check's kind in traffic files.
     pub(super) word: &'static str,
-    /// The port that probes go to unless the endpoint declares its own; none: there is no port.
+    /// The port to probe unless the endpoint has its own. `None` if the check uses no port.
     pub(super) port: Option<u16>,
     pub(super) tls: Option<&'c TlsOptions>,
-    /// Whether a packet goes out to the endpoint.
+    /// Whether the check sends packets to the endpoint.
     pub(super) is_sent: bool,
 }
 
-/// What each kind of check must answer. No method has a default.
+/// The interface of a check kind. No method has a default, so each kind must implement all of them.
 pub(super) trait Kind {
     fn about(&self) -> About<'_>;
-    /// Writes its fields as TOML.
+    /// Writes the check's settings as TOML.
     fn write(&self, out: &mut String);
 }
 
@@ -100,11 +100,11 @@ impl Check {
         }
     }
 
-    /// Reads the check that `kind` names.
+    /// Reads a check of the type given by the table's `kind` field.
     pub(crate) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Self> {
         let word = fields.kind(&READERS.map(|(word, ..)| word));
         let Some((.., read)) = READERS.iter().find(|(known, ..)| Some(*known) == word) else {
-            // Where the kind is not known, the fields of every kind are no faults of their own.
+            // The kind is invalid, so do not also report the fields of any kind as unknown.
             READERS.iter().for_each(|(_, _, known, _)| fields.also(known));
             return None;
         };
@@ -115,7 +115,7 @@ impl Check {
         self.kind().write(out);
     }
 
-    /// The first format generation whose members know it.
+    /// Returns the first format generation that supports this kind of check.
     pub fn since(&self) -> u16 {
         READERS.iter().find(|(word, ..)| *word == self.word()).map_or(1, |(_, since, ..)| *since)
     }

@@ -1,4 +1,4 @@
-//! `tcp`: a TCP connection, with optional text to send and expect.
+//! The `tcp` check: opens a TCP connection, and optionally sends and expects text.
 
 use super::fields::{number, optional, port, text};
 use super::table::{About, Kind};
@@ -10,13 +10,13 @@ use std::fmt::Write as _;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TcpCheck {
-    /// Port; an endpoint's own probe port goes before it.
+    /// The port to probe, unless the endpoint has its own probe port.
     pub port: u16,
-    /// What is sent once it is connected.
+    /// Text to send after connecting.
     pub send: Option<String>,
-    /// What must come back within its first 64 KiB.
+    /// Text that must occur in the first 64 KiB of the response.
     pub expect: Option<String>,
-    /// What is said after that, in turn.
+    /// Further send and expect steps, performed in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<TcpStep>,
 }

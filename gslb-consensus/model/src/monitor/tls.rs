@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsOptions {
-    /// The server name that is asked for and verified; none: the host of the check.
+    /// The server name to send in SNI and to verify. If `None`, the check's host is used.
     pub server_name: Option<String>,
     pub verify: bool,
-    /// PEM of the authorities trusted for this check instead of the system's.
+    /// CA certificates in PEM format, trusted for this check instead of the system's roots.
     pub ca: Option<String>,
-    /// A certificate that ends within so many days is warned of; it still passes.
+    /// A certificate that expires within this many days causes a warning, but the check still passes.
     pub expiry_days: u16,
 }
 
@@ -33,7 +33,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> TlsOptions 
 }
 
 impl TlsOptions {
-    /// Reads what says whom to trust.
+    /// Reads the settings for certificate verification: `ca`, `ca_file`, `verify` and `server_name`.
     pub(crate) fn read_trust(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Self {
         let ca = match (fields.text("ca"), fields.text("ca_file")) {
             (Some(_), Some(_)) => {

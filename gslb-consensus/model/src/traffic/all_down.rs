@@ -1,4 +1,4 @@
-//! What is answered when no region of a pool is up.
+//! The answer to give when no region of a pool is up.
 
 use super::pool::Families;
 use crate::config::Config;
@@ -6,32 +6,33 @@ use crate::id::PoolId;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// What a name is answered with while no region of its pool is up.
+/// The answer for a steered name while no region of its pool is up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllDown {
-    /// The endpoints that no operator took out, sick or not, in policy order; without such, all.
+    /// All endpoints that no operator has taken out, healthy or not, in policy order. If there are none, every
+    /// endpoint.
     #[default]
     All,
-    /// Those that were given out when a region was last up.
+    /// The endpoints that were returned when a region was last up.
     LastGood,
-    /// Something else that is declared.
+    /// A configured fallback: fixed addresses or another pool.
     Fallback(Fallback),
     /// No records (NODATA, RFC 2308 2.2).
     Nodata,
     Servfail,
 }
 
-/// What is given out instead of a pool.
+/// The fallback that is returned instead of a pool's endpoints.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fallback {
-    /// These addresses, probed by nobody.
+    /// Fixed addresses, which are not probed.
     Addresses(Vec<IpAddr>),
-    /// What another pool gives by region weight; all of it if nothing there is up.
+    /// The endpoints of another pool, chosen by region weight. If that pool is down too, all of its endpoints.
     Pool(PoolId),
 }
 
 impl AllDown {
-    /// Its word in files, warnings and explanations.
+    /// Returns the keyword for this setting, as used in traffic files, warnings and explanations.
     pub fn word(&self) -> &'static str {
         match self {
             Self::All => "all",
@@ -55,14 +56,14 @@ impl AllDown {
 }
 
 impl Config {
-    /// Whether a name of this pool has a fallback, which clients get while no region of the pool is up.
+    /// Returns whether any name of the pool has a fallback, which clients get while no region of the pool is up.
     pub fn has_fallback(&self, pool: &PoolId) -> bool {
         let mut policies = self.names.index().of_pool(pool).filter_map(|id| self.policies.get(id));
         policies.any(|policy| matches!(policy.all_down, AllDown::Fallback(_)))
     }
 }
 
-/// The types that these addresses are answered with.
+/// Returns the address families that occur in `addresses`.
 pub fn families_of(addresses: &[IpAddr]) -> Families {
     Families {
         v4: addresses.iter().any(IpAddr::is_ipv4),

@@ -1,4 +1,4 @@
-//! One address, or alias host name, that can be given out.
+//! Endpoints: the addresses and alias host names that answers can contain.
 
 use crate::dns::name::DnsName;
 use crate::id::{EndpointId, RegionId};
@@ -20,14 +20,15 @@ pub struct Endpoint {
     pub id: EndpointId,
     pub region: RegionId,
     pub target: Target,
-    /// Share among the endpoints of its region when fewer are given than there are, 0 to 1000.
+    /// Relative weight within the region, 0 to 1000. It applies when an answer contains only some of the region's
+    /// endpoints.
     pub weight: u16,
-    /// Where probes go instead of the target.
+    /// The address to probe instead of the target, if any.
     pub probe: Option<ProbeAddress>,
 }
 
 impl Endpoint {
-    /// Where probes go: an address, or a host name that is looked up.
+    /// Returns the probe target: an address, or a host name to resolve.
     pub fn probed_at(&self) -> Target {
         match &self.probe {
             Some(ProbeAddress { address: ProbeHost::Address(address), .. }) => {
@@ -45,18 +46,18 @@ impl Endpoint {
 #[serde(deny_unknown_fields)]
 pub struct ProbeAddress {
     pub address: ProbeHost,
-    /// The port; the monitor's if none.
+    /// The port to probe. `None` means the monitor's port.
     pub port: Option<u16>,
 }
 
-/// Stored where older versions have an `IpAddr`, so an address has the form of one.
+/// The host to probe. Older versions store an `IpAddr` here, so an address is serialized exactly like an `IpAddr`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProbeHost {
     Address(IpAddr),
     Name(DnsName),
 }
 
-/// Its form in bytes, which begins with that of an `IpAddr`.
+/// The binary encoding of a probe host. The first two variants match those of `IpAddr`.
 #[derive(Serialize, Deserialize)]
 enum InBytes {
     V4(Ipv4Addr),

@@ -1,9 +1,9 @@
-//! The operator's location for a prefix, which overrides the place data.
+//! Operator-defined locations for prefixes, which override the GeoIP database.
 
 use geo::{Continent, Country, Point, Prefix, Subdivision};
 use serde::{Deserialize, Serialize};
 
-/// Fields of the place of a prefix; those not given are taken from the place data.
+/// An operator-defined location for a prefix. Fields that are `None` are taken from the GeoIP database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlacePatch {

@@ -1,4 +1,4 @@
-//! What the load balancers of a region may report before traffic is moved away from it.
+//! Limits on the load that a region's load balancers report. Above a limit, traffic is moved away from the region.
 
 use crate::document::input::Fields;
 use crate::document::units::format_ms;
@@ -6,7 +6,7 @@ use crate::limits;
 use crate::traffic::share;
 use serde::{Deserialize, Serialize};
 
-/// At least one is declared.
+/// The load limits of a region. At least one limit is set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LoadLimits {
@@ -19,7 +19,7 @@ pub struct LoadLimits {
 }
 
 impl LoadLimits {
-    /// The `limits` of a region, as `{ connections = 20000, response_time = "300ms", errors = "2%" }`.
+    /// Reads the `limits` of a region, such as `{ connections = 20000, response_time = "300ms", errors = "2%" }`.
     pub(crate) fn read(region: &Fields<'_, '_>) -> Option<Self> {
         let fields = region.table("limits")?;
         let most = i64::from(limits::CONNECTIONS_MAX);

@@ -1,4 +1,4 @@
-//! Host names of endpoints whose addresses are looked up: those that are answered with addresses, or probed.
+//! Endpoint host names that must be resolved, either to answer with their addresses or to probe them.
 //!
 //! ```text
 //! alias alone below the apex                        answered with a CNAME
@@ -14,20 +14,21 @@ use crate::traffic::steered::SteeredName;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// As many aliases as the nodes follow within their zones.
+/// Maximum number of CNAME records that a node follows within the cluster's zones.
 const CHAIN_MAX: usize = 10;
 
-/// Where a host name leads.
+/// The result of resolving a host name within the cluster's zones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HostName {
-    /// The zones of the cluster have these addresses for it. A steered name has none: its answer depends on who asks.
+    /// The addresses of the name in the cluster's zones. The list is empty for a steered name, whose answer depends on
+    /// the client.
     Own(Vec<IpAddr>),
-    /// Others have the addresses of this name.
+    /// A name whose addresses are not in the configuration and must be looked up.
     Foreign(DnsName),
 }
 
 impl Config {
-    /// Whether a name is answered with the addresses behind the aliases of its pool.
+    /// Returns whether the aliases in a name's pool are resolved to addresses instead of being returned as a CNAME.
     pub fn resolves_aliases(&self, name: &DnsName, pool: &Pool) -> bool {
         let of = pool.families(None);
         let has_records = || {
@@ -37,7 +38,7 @@ impl Config {
         of.alias && (of.v4 || of.v6 || has_records())
     }
 
-    /// The types of a steered name, as far as the configuration decides them.
+    /// Returns the record types of a steered name, as far as the configuration determines them.
     pub fn families_of(&self, name: &DnsName, pool: &Pool) -> Families {
         match self.resolves_aliases(name, pool) {
             true => Families { v4: true, v6: true, alias: false },
@@ -45,7 +46,7 @@ impl Config {
         }
     }
 
-    /// The steered names that are answered with the addresses behind aliases.
+    /// Returns the steered names whose aliases are resolved to addresses.
     pub fn resolved_names(&self) -> Vec<&SteeredName> {
         let has_alias =
             |pool: &Pool| pool.endpoints.iter().any(|of| matches!(of.target, Target::Alias(_)));
@@ -64,7 +65,7 @@ impl Config {
         self.names.values().map(AsRef::as_ref).filter(is_resolved).collect()
     }
 
-    /// The endpoints of which the addresses behind a host name are needed, with that name.
+    /// Returns each endpoint with a host name that must be resolved, together with its pool and that host name.
     pub fn looked_up(&self) -> Vec<(&Pool, &Endpoint, DnsName)> {
         let answered: BTreeSet<_> = self.resolved_names().into_iter().map(|of| &of.pool).collect();
         let mut found = Vec::new();
@@ -85,14 +86,14 @@ impl Config {
         found
     }
 
-    /// Follows a host name through the zones of the cluster.
+    /// Resolves a host name within the cluster's zones, following CNAME records.
     pub fn host_name(&self, host: &DnsName) -> HostName {
         let mut host = host.clone();
         for _ in 0..CHAIN_MAX {
             if self.names.contains_key(&host) {
                 break;
             }
-            // The records of a secondary zone are no part of the configuration.
+            // The records of a secondary zone are not part of the configuration.
             let Some(zone) = self.zone_of(&host).filter(|zone| !zone.is_secondary()) else {
                 return HostName::Foreign(host);
             };

@@ -1,4 +1,4 @@
-//! How one region is chosen for a client.
+//! Policies, which define how a region is chosen for a client.
 
 use super::all_down::AllDown;
 use crate::filter::{Client, Failover, Filter, Latency};
@@ -8,21 +8,21 @@ use geo::Place;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// An ordered list of filters from weighted candidates to weighted candidates, then a choice.
+/// A policy: an ordered list of filters that narrow down the weighted candidate regions, followed by a final choice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Policy {
     pub id: PolicyId,
-    /// The filters, first to last. Each splits what the ones before it left tied.
+    /// The filters, in the order in which they apply. Each filter breaks the ties that the previous filters left.
     pub filters: Vec<Filter>,
-    /// Most addresses of the chosen region in one answer, 1 to 8.
+    /// Maximum number of addresses from the chosen region in one answer, 1 to 8.
     pub max_answers: u8,
     #[serde(default, skip_serializing_if = "AllDown::is_usual")]
     pub all_down: AllDown,
 }
 
 impl Policy {
-    /// What its filters know of a client that has this address in that place.
+    /// Builds the filter input for a client with the given location and address.
     pub fn client<'c>(
         &self,
         place: &'c Place,
@@ -36,7 +36,7 @@ impl Policy {
         Client { place, network: around.max_by_key(|network| network.length()), measured }
     }
 
-    /// Its filter of round trips, if it has one.
+    /// Returns the policy's `latency` filter, if any.
     pub fn latency(&self) -> Option<&Latency> {
         self.filters.iter().find_map(|filter| match filter {
             Filter::Latency(latency) => Some(latency),
@@ -44,22 +44,22 @@ impl Policy {
         })
     }
 
-    /// Whether some clients may not get every region.
+    /// Returns whether the policy has a `fence` filter, which restricts some clients to certain regions.
     pub fn has_fence(&self) -> bool {
         self.filters.iter().any(|filter| matches!(filter, Filter::Fence(_)))
     }
 
-    /// Whether an answer holds endpoints of every region that is up.
+    /// Returns whether answers contain endpoints from every region that is up.
     pub fn answers_all(&self) -> bool {
         self.filters.contains(&Filter::All)
     }
 
-    /// Whether each client keeps its region and endpoint.
+    /// Returns whether each client always gets the same region and endpoint.
     pub fn is_sticky(&self) -> bool {
         self.filters.contains(&Filter::Sticky)
     }
 
-    /// Its filter of tiers, if it has one.
+    /// Returns the policy's first `failover` filter, if any.
     pub fn failover(&self) -> Option<&Failover> {
         self.filters.iter().find_map(|filter| match filter {
             Filter::Failover(failover) => Some(failover),

@@ -1,4 +1,4 @@
-//! The endpoints that serve one thing.
+//! Pools: the sets of endpoints that provide one service.
 
 use super::endpoint::{Endpoint, Target};
 use super::share::Share;
@@ -8,34 +8,35 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 
-/// The endpoints that serve one thing, over any regions, with their monitor and threshold.
+/// The endpoints that provide one service, across any number of regions, with their monitor and health thresholds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pool {
     pub id: PoolId,
-    /// How its endpoints are probed; none: they count as up.
+    /// The monitor that probes the endpoints. If `None`, all endpoints count as up.
     pub monitor: Option<MonitorId>,
-    /// How many endpoints of a region must be up for the region to count as up in this pool.
+    /// Minimum number of a region's endpoints that must be up for the region to be up in this pool.
     pub min_healthy: u16,
-    /// Which share of them must be, beside.
+    /// Minimum share of a region's endpoints that must be up, in addition to `min_healthy`.
     #[serde(default, skip_serializing_if = "Share::is_none")]
     pub min_share: Share,
-    /// The weight of each region in this pool; empty: its own counts.
+    /// The weight of each region in this pool. If empty, the regions' own weights apply.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub weights: BTreeMap<RegionId, u16>,
-    /// Whether a region that is up in part has its weight in proportion.
+    /// Whether a partially healthy region has its weight reduced in proportion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial_weight: bool,
-    /// If more than this share of every region falls at once, verdicts freeze; 100 %: never.
+    /// Threshold of the mass-failure brake: verdicts freeze if more than this share of every region fails at once. 100%
+    /// disables the brake.
     #[serde(default = "Pool::brake", skip_serializing_if = "Pool::is_usual")]
     pub brake: Share,
-    /// How long a region that comes back takes until it has all its answers again, ms; 0: none.
+    /// Time over which a recovered region ramps up to its full share of answers, in ms. 0 disables slow start.
     #[serde(default, skip_serializing_if = "Pool::is_none")]
     pub slow_start_ms: u64,
     pub endpoints: Vec<Endpoint>,
 }
 
-/// What the endpoints of a pool are answered with: it decides the types that a name has.
+/// The kinds of targets in a pool, which determine the record types of its steered names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Families {
     pub v4: bool,
@@ -52,7 +53,7 @@ impl fmt::Display for Families {
 }
 
 impl Pool {
-    /// A pool with what is not declared at its default.
+    /// Creates a pool with default settings.
     pub fn new(id: PoolId, monitor: Option<MonitorId>, endpoints: Vec<Endpoint>) -> Self {
         let (min_share, brake) = (Share::default(), Self::brake());
         Self {
@@ -68,7 +69,7 @@ impl Pool {
         }
     }
 
-    /// The brake of a pool that declares none.
+    /// Returns the default threshold of the mass-failure brake.
     pub fn brake() -> Share {
         Share::HALF
     }
@@ -81,7 +82,7 @@ impl Pool {
         *brake == Self::brake()
     }
 
-    /// How many of `count` endpoints of a region must be up for the region to count as up.
+    /// Returns how many of a region's `count` endpoints must be up for the region to be up.
     pub fn needs(&self, count: usize) -> usize {
         usize::from(self.min_healthy).max(self.min_share.of(count))
     }
@@ -99,7 +100,7 @@ impl Pool {
         regions
     }
 
-    /// What its endpoints in `region` are answered with, or in every region if `None`.
+    /// Returns the kinds of targets among the pool's endpoints in `region`, or in all regions if `region` is `None`.
     pub fn families(&self, region: Option<&RegionId>) -> Families {
         let mut families = Families { v4: false, v6: false, alias: false };
         for endpoint in self.endpoints.iter().filter(|e| region.is_none_or(|r| *r == e.region)) {

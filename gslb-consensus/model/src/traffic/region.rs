@@ -1,4 +1,4 @@
-//! A place that takes traffic.
+//! Regions: the sites that receive traffic.
 
 use super::load_limits::LoadLimits;
 use crate::id::RegionId;
@@ -11,30 +11,31 @@ pub type PerRegion<T> = SmallVec<[T; 256]>;
 
 const _: () = assert!(crate::limits::REGIONS_MAX <= 256);
 
-/// What an operator moves traffic between.
+/// A region: the unit between which operators move traffic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Region {
     pub id: RegionId,
-    /// Where it is, for `proximity`.
+    /// The region's coordinates, used by the `proximity` filter.
     pub location: Option<Point>,
-    /// Declared share among regions that tie, 0 to 1000; 0: only if nothing else is left.
+    /// Relative weight among tied regions, 0 to 1000. A region with weight 0 is used only if no other region is left.
     pub weight: u16,
-    /// Percent by which `proximity` draws it nearer (positive) or pushes it away, -99 to 99.
+    /// Percentage by which the `proximity` filter treats the region as nearer (positive) or farther (negative), -99 to
+    /// 99.
     pub bias: i8,
-    /// Load that it can take, clients a second; none: not known, and never found too much.
+    /// The region's capacity, in clients per second. If `None`, the region is never considered overloaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<u32>,
-    /// Clients that one answer of this cluster brings there, for resolvers give it to many.
+    /// Number of clients that one DNS answer brings to the region, because resolvers share cached answers.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     pub clients_per_answer: u32,
-    /// Above these, what its load balancers report moves traffic away.
+    /// Limits on the load reported by the region's load balancers. Above a limit, traffic is moved away.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<LoadLimits>,
 }
 
 impl Region {
-    /// A region with what is not declared at its default.
+    /// Creates a region with default settings.
     pub fn new(id: RegionId, location: Option<Point>) -> Self {
         Self {
             id,
@@ -47,13 +48,13 @@ impl Region {
         }
     }
 
-    /// How many answers a second bring it as much as it can take.
+    /// Returns the number of answers per second at which the region reaches its capacity.
     pub fn answers_max(&self) -> Option<f64> {
         self.capacity.map(|most| f64::from(most) / f64::from(self.clients_per_answer.max(1)))
     }
 }
 
-/// The weight of a region that declares none.
+/// The default weight of a region.
 const WEIGHT: u16 = 100;
 
 fn one() -> u32 {

@@ -1,4 +1,5 @@
-//! Records that a steered name has beside its addresses: clients get those of the region that they are led to.
+//! Per-region records of a steered name, in addition to its addresses. A client gets the records of the region that it
+//! is steered to.
 
 use crate::dns::record::{RecordRef, rtype};
 use crate::document::input::Fields;
@@ -9,19 +10,19 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use toml::de::DeValue;
 
-/// By type, such as `HTTPS`.
+/// The per-region records of a steered name, keyed by type name, such as `HTTPS`.
 pub type RegionRecords = BTreeMap<String, RecordData>;
 
-/// The data of the records of one type, as in a zone file with full names.
+/// The RDATA of one record type, in zone file format with fully qualified names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum RecordData {
-    /// In every region.
+    /// The same records in every region.
     Same(Vec<String>),
     Own(BTreeMap<RegionId, Vec<String>>),
 }
 
-/// One record, and the families of which it gets the addresses of its region as hints (RFC 9460 7.3).
+/// A parsed record, and the address families for which the region's addresses are added as hints (RFC 9460 7.3).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Record {
     pub rdata: Vec<u8>,
@@ -30,7 +31,7 @@ pub struct Record {
 }
 
 impl RecordData {
-    /// Those of a region; what could not be read was refused before.
+    /// Returns the records for a region. Invalid records are skipped, since validation has already rejected them.
     pub fn of(&self, rtype: u16, region: &RegionId) -> Vec<Record> {
         let texts = match self {
             Self::Same(texts) => Some(texts),
@@ -39,7 +40,7 @@ impl RecordData {
         texts.into_iter().flatten().filter_map(|text| record(rtype, text).ok()).collect()
     }
 
-    /// Those of every region.
+    /// Returns the records of all regions.
     pub fn of_all(&self, rtype: u16) -> Vec<Record> {
         self.texts().filter_map(|text| record(rtype, text).ok()).collect()
     }
@@ -53,7 +54,7 @@ impl RecordData {
     }
 }
 
-/// Types that cannot differ by region: addresses come from endpoints, the others make up the zone itself.
+/// Types that cannot vary by region. Addresses come from endpoints, and the other types define the zone itself.
 const NOT_THESE: [u16; 14] = [
     rtype::A,
     rtype::AAAA,
@@ -63,7 +64,7 @@ const NOT_THESE: [u16; 14] = [
     rtype::DNAME,
     rtype::DS,
     rtype::CDS,
-    // RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM and CDNSKEY: the cluster has its own.
+    // RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM and CDNSKEY, which the cluster generates itself.
     rtype::RRSIG,
     rtype::NSEC,
     rtype::DNSKEY,
@@ -72,10 +73,10 @@ const NOT_THESE: [u16; 14] = [
     rtype::CDNSKEY,
 ];
 
-/// Most bytes of the records of one type, all regions together: with them an answer still fits into a message.
+/// Maximum RDATA size of one type across all regions, in bytes, so that an answer still fits in a message.
 const BYTES_MAX: usize = 16 << 10;
 
-/// Reads one record; `ipv4hint=auto` and `ipv6hint=auto` stand for the addresses of the region.
+/// Parses one record. `ipv4hint=auto` and `ipv6hint=auto` are placeholders for the region's addresses.
 fn record(rtype: u16, text: &str) -> Result<Record, String> {
     let (mut has_v4_hint, mut has_v6_hint) = (false, false);
     let mut is_data = |word: &&str| {
@@ -100,13 +101,14 @@ fn record(rtype: u16, text: &str) -> Result<Record, String> {
     Ok(Record { rdata, has_v4_hint, has_v6_hint })
 }
 
-/// The `records` of a name, as `{ HTTPS = "1 . alpn=h2", SRV = { fra = "0 5 5060 sip.fra.example.net" } }`.
+/// Reads the `records` of a steered name, such as `{ HTTPS = "1 . alpn=h2", SRV = { fra = "0 5 5060
+/// sip.fra.example.net" } }`.
 pub(crate) fn read(name: &Fields<'_, '_>) -> RegionRecords {
     let Some(fields) = name.table("records") else { return RegionRecords::new() };
     fields.reject_duplicate_keys(type_number);
     let mut found = RegionRecords::new();
     for (word, value) in fields.entries() {
-        // Types of questions and of the transport are no data (RFC 6895 3.1).
+        // Query types and meta types cannot hold data (RFC 6895 3.1).
         let is_data =
             |rtype: &u16| !matches!(rtype, 0 | 41 | 128..=255) && !NOT_THESE.contains(rtype);
         let known = type_number(word).filter(is_data);
@@ -145,7 +147,7 @@ pub(crate) fn read(name: &Fields<'_, '_>) -> RegionRecords {
     found
 }
 
-/// The data of one record or several.
+/// Reads and validates the RDATA text of one record or of an array of records.
 fn texts(rtype: u16, value: &DeValue<'_>) -> Result<Vec<String>, String> {
     let one = |value: &DeValue<'_>| {
         let text = value.as_str().ok_or("expected the data of a record, in quotes")?.trim();
@@ -158,7 +160,7 @@ fn texts(rtype: u16, value: &DeValue<'_>) -> Result<Vec<String>, String> {
     }
 }
 
-/// The field of a traffic file; empty without records.
+/// Formats the `records` field of a traffic file. Returns an empty string if there are no records.
 pub(crate) fn write(records: &RegionRecords) -> String {
     let list = |texts: &Vec<String>| {
         format!("[{}]", texts.iter().map(quoted).collect::<Vec<_>>().join(", "))

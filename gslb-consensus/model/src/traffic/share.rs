@@ -1,10 +1,10 @@
-//! A fraction.
+//! Shares, expressed as percentages.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// A part of a whole, in percent: 0 to 100.
+/// A share, as a whole percentage from 0 to 100.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "u8", into = "u8")]
 pub struct Share(u8);
@@ -21,7 +21,7 @@ impl Share {
         self.0 == 0
     }
 
-    /// The least whole number that is this share of `count`.
+    /// Returns this share of `count`, rounded up.
     pub fn of(self, count: usize) -> usize {
         (count * usize::from(self.0)).div_ceil(100)
     }
@@ -60,10 +60,11 @@ impl FromStr for Share {
 
 const EXPECTED: &str = "expected a share from 1% to 100%, such as \"50%\"";
 
-/// The percent that a text means, 0 to 100: `50%`, `50 %`, `50`, or as a part of one, `0.5`.
+/// Parses a percentage from 0 to 100, written as `50%`, `50 %`, `50`, or as the fraction `0.5`.
 ///
 /// # Errors
-/// What was expected; the number 1 alone could mean two things.
+///
+/// Returns a message with the expected format. A bare `1` is rejected as ambiguous.
 pub fn percent(text: &str) -> Result<u8, &'static str> {
     let text = text.trim();
     let (number, is_percent) = match text.strip_suffix('%') {
@@ -86,10 +87,11 @@ pub fn percent(text: &str) -> Result<u8, &'static str> {
     }
 }
 
-/// The same in thousandths, from 1: `0.5%`, `2 %`.
+/// Parses a percentage such as `0.5%` or `2 %`, and returns it in thousandths, from 1 to 1000.
 ///
 /// # Errors
-/// What was expected.
+///
+/// Returns a message with the expected format.
 pub fn per_mille(text: &str) -> Result<u16, &'static str> {
     let expected = "expected a percentage from 0.1% to 100%, such as \"2%\"";
     let tenths = |text: &str| {

@@ -1,4 +1,4 @@
-//! An owner name whose answer is decided per client.
+//! Steered names: owner names whose answer is chosen for each client.
 
 use super::region_records::RegionRecords;
 use crate::dns::name::DnsName;
@@ -9,23 +9,24 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SteeredName {
-    /// The owner name; its first label may be `*`.
+    /// The owner name. Its first label may be `*`.
     pub name: DnsName,
     pub pool: PoolId,
-    /// How a region is chosen; none: by region weight.
+    /// The policy that chooses a region. If `None`, regions are chosen by weight.
     pub policy: Option<PolicyId>,
-    /// TTL of its answers, seconds.
+    /// The TTL of answers, in seconds.
     pub ttl: u32,
-    /// TTL while what is answered may change soon, seconds, at most the usual one; none: 10 or the usual one.
+    /// The TTL used while the answer may change soon, in seconds, at most `ttl`. `None` means the lower of 10 and
+    /// `ttl`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_min: Option<u32>,
-    /// What it has beside addresses, by the region that a client is led to.
+    /// Records other than addresses, which can depend on the region that a client is steered to.
     #[serde(default, skip_serializing_if = "RegionRecords::is_empty")]
     pub records: RegionRecords,
 }
 
 impl SteeredName {
-    /// TTL while what is answered may change soon, seconds.
+    /// Returns the TTL to use while the answer may change soon, in seconds.
     pub fn ttl_min(&self) -> u32 {
         self.ttl_min.unwrap_or(TTL_FLOOR_DEFAULT).min(self.ttl)
     }

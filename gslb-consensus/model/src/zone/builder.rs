@@ -1,4 +1,4 @@
-//! Puts the records of a zone together.
+//! Builds the packed records of a zone.
 
 use super::records::{Records, record_at};
 use crate::dns::record::RecordRef;
@@ -12,7 +12,7 @@ pub struct RecordsBuilder {
     starts: Vec<u32>,
 }
 
-/// Why records cannot be packed, or bytes are no packed records.
+/// The reason why records cannot be packed, or why bytes are not valid packed records.
 pub type PackError = &'static str;
 
 const LONG_RDATA: PackError = "RDATA has at most 65,535 bytes";
@@ -22,7 +22,7 @@ pub(super) const NOT_CANONICAL: PackError =
     "the records are not in canonical order with one TTL an RRset";
 
 impl RecordsBuilder {
-    /// Adds a record, or nothing after an error; its owner is a whole lower-cased name.
+    /// Adds a record, whose owner must be a complete lower-case name. On error, nothing is added.
     pub fn push(&mut self, record: RecordRef<'_>) -> Result<(), PackError> {
         geo::checkpoint::step();
         let rdata_length = u16::try_from(record.rdata.len()).map_err(|_| LONG_RDATA)?;
@@ -38,7 +38,7 @@ impl RecordsBuilder {
         Ok(())
     }
 
-    /// The records in canonical order, each once, every RRset with the smallest TTL in it (RFC 2181 5.2).
+    /// Sorts the records into canonical order, removes duplicates, and gives each RRset its lowest TTL (RFC 2181 5.2).
     pub fn finish(mut self) -> Records {
         if self.is_ordered() {
             return Records::from_ordered(self.bytes, self.starts);
@@ -47,7 +47,7 @@ impl RecordsBuilder {
         let read = |start: &u32| record_at(bytes, *start);
         starts.sort_unstable_by(|a, b| match (read(a), read(b)) {
             (Some(a), Some(b)) => a.compare(&b),
-            // Each start is that of a whole record.
+            // Unreachable, because every offset points to a complete record.
             _ => a.cmp(b),
         });
         let mut packed = Self {
@@ -60,7 +60,7 @@ impl RecordsBuilder {
             let mut last = None;
             for record in set.iter().filter_map(read) {
                 if last.replace(record.rdata) != Some(record.rdata) {
-                    // What was packed once fits again.
+                    // This cannot fail, because the record was already packed once.
                     let _ = packed.push(RecordRef { ttl, ..record });
                 }
             }
@@ -82,7 +82,7 @@ impl RecordsBuilder {
         Ok(Self { bytes, starts })
     }
 
-    /// The records, if they were added as they stand in a zone.
+    /// Returns the records, or an error if they were not added in canonical order.
     pub fn finish_ordered(self) -> Result<Records, PackError> {
         if self.is_ordered() {
             Ok(Records::from_ordered(self.bytes, self.starts))
@@ -91,7 +91,7 @@ impl RecordsBuilder {
         }
     }
 
-    /// Whether the records are in canonical order, each once, with one TTL in each RRset.
+    /// Returns whether the records are in canonical order, without duplicates, and with one TTL per RRset.
     fn is_ordered(&self) -> bool {
         let records = || self.starts.iter().filter_map(|start| record_at(&self.bytes, *start));
         records().zip(records().skip(1)).all(|(one, next)| {

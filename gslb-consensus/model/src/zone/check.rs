@@ -1,4 +1,4 @@
-//! The rules that a zone must keep (RFC 1034, 1035, 2181).
+//! Zone validation (RFC 1034, 1035, 2181).
 
 use super::declared::Zone;
 use super::digests::fault_of_digest;
@@ -10,7 +10,7 @@ use crate::dns::record::{RecordRef, rtype};
 use crate::error::{Fault, Faults};
 use crate::limits;
 
-/// Everything that is wrong with a zone, by the rules that every version has.
+/// Reports violations of the zone rules that every version enforces.
 pub(crate) fn check(zone: &Zone, faults: &mut Faults) {
     let count = |rtype: u16| zone.rrset(&zone.name, rtype).count();
     if count(rtype::SOA) != 1 {
@@ -46,7 +46,7 @@ pub(crate) fn check(zone: &Zone, faults: &mut Faults) {
     }
 }
 
-/// What versions refuse that do not keep records which a delegation hides.
+/// Reports records occluded by a delegation, which older versions reject.
 pub(crate) fn hidden_records(zone: &Zone, faults: &mut Faults) {
     for (records, cut) in with_cuts(zone) {
         let Some(cut) = cut else { continue };
@@ -61,8 +61,8 @@ pub(crate) fn hidden_records(zone: &Zone, faults: &mut Faults) {
     }
 }
 
-/// What a new document may not say: name servers without an address, digests that are cut off, and data below a
-/// DNAME.
+/// Runs the zone checks that apply only to new traffic files: name servers without an address, truncated digests, and
+/// data below a DNAME.
 pub(crate) fn check_new(zone: &Zone, config: &Config, faults: &mut Faults) {
     for server in zone.rrset(&zone.name, rtype::NS) {
         if let Some(what) = fault_of_server(zone, config, &target(server)) {
@@ -111,8 +111,7 @@ fn below_dname(owner: &DnsName) -> String {
     format!("no records are allowed below {owner}, because it has a DNAME record (RFC 6672 2.4)")
 }
 
-/// What the owner of a zone may want to know: records that are never answered, that lead nowhere, or that belong
-/// elsewhere.
+/// Returns warnings about records that are never served, point to names that do not exist, or belong in another zone.
 pub(crate) fn warnings(zone: &Zone, config: &Config) -> Vec<Fault> {
     let mut hidden: Vec<(DnsName, usize)> = Vec::new();
     let mut warnings = Vec::new();
@@ -158,11 +157,11 @@ fn doubt_of_ds(zone: &Zone, record: &RecordRef<'_>) -> Option<String> {
     (record.rtype == rtype::DS && record.owner == zone.name.wire()).then(|| what.to_owned())
 }
 
-/// The records of each owner, with the delegation at or above it.
+/// Returns the records of each owner, together with the delegation at or above that owner, if any.
 fn with_cuts(
     zone: &Zone,
 ) -> impl Iterator<Item = (impl Iterator<Item = RecordRef<'_>> + Clone, Option<RecordRef<'_>>)> {
-    // In canonical order a zone cut stands before all that lies below it, and nothing else between.
+    // In canonical order, the names below a zone cut follow it directly, with no other names in between.
     let mut cut: Option<RecordRef<'_>> = None;
     zone.records.by_owner().filter_map(move |records| {
         let first = records.clone().next()?;
@@ -175,14 +174,14 @@ fn with_cuts(
     })
 }
 
-/// Whether a record at or below a delegation is never given out.
+/// Returns whether a record at or below a delegation is occluded, and therefore never served.
 fn is_hidden(record: &RecordRef<'_>, cut: &RecordRef<'_>) -> bool {
     let is_glue = [rtype::A, rtype::AAAA].contains(&record.rtype);
     let is_cut = [rtype::NS, rtype::DS].contains(&record.rtype) && record.owner == cut.owner;
     !is_glue && !is_cut
 }
 
-/// The name that the data of an NS record is.
+/// Returns the target name of an NS record.
 fn target(record: RecordRef<'_>) -> DnsName {
     DnsName::from_wire(record.rdata).unwrap_or_else(|_| DnsName::root())
 }
@@ -191,7 +190,7 @@ fn path(zone: &Zone, record: RecordRef<'_>) -> String {
     format!("zones[{}].{}", zone.name, record.owner_name())
 }
 
-/// The same with the type: an owner may have many records.
+/// Returns the error path of a record, including its type, because an owner can have many records.
 fn path_of_set(zone: &Zone, record: RecordRef<'_>) -> String {
     format!("{} {}", path(zone, record), type_word(record.rtype))
 }
@@ -201,7 +200,7 @@ mod tests {
     use super::*;
     use crate::zone;
 
-    /// A zone with one line more, alone in its configuration.
+    /// Builds a configuration with one minimal zone plus the given line.
     fn config(line: &str) -> Config {
         let apex: DnsName = "example.org.".parse().unwrap();
         let text = format!("$TTL 60\n@ SOA ns host 1 2 3 4 5\n@ NS ns\nns A 192.0.2.1\n{line}\n");

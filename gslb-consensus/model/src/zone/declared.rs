@@ -1,4 +1,4 @@
-//! A zone as declared.
+//! A zone as declared in the configuration.
 
 use super::check::check;
 use super::records::Records;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// A zone: its apex and its static records, in canonical order and without repetition.
+/// A zone: its apex and its static records, in canonical order and without duplicates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zone {
     pub name: DnsName,
@@ -17,17 +17,17 @@ pub struct Zone {
     pub records: Records,
 }
 
-/// What the nodes need of a SOA record.
+/// The TTL and the numeric fields of a SOA record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Soa {
-    /// TTL of the record itself, seconds.
+    /// The TTL of the SOA record itself, in seconds.
     pub ttl: u32,
     pub serial: u32,
-    /// How secondary servers keep it, seconds (RFC 1035 3.3.13).
+    /// The REFRESH, RETRY and EXPIRE timers for secondary servers, in seconds (RFC 1035 3.3.13).
     pub refresh: u32,
     pub retry: u32,
     pub expire: u32,
-    /// The MINIMUM field, seconds (RFC 2308 4).
+    /// The MINIMUM field, in seconds (RFC 2308 4).
     pub minimum: u32,
 }
 
@@ -39,19 +39,19 @@ impl Soa {
         Some(Self { ttl: record.ttl, serial, refresh, retry, expire, minimum })
     }
 
-    /// TTL of negative answers (RFC 2308 3).
+    /// Returns the TTL of negative answers (RFC 2308 3).
     pub fn negative_ttl(self) -> u32 {
         self.ttl.min(self.minimum)
     }
 }
 
-/// Whether one serial comes after another (RFC 1982 3.2).
+/// Returns whether `serial` is newer than `than` in serial number arithmetic (RFC 1982 3.2).
 pub fn is_newer(serial: u32, than: u32) -> bool {
     (1..1 << 31).contains(&serial.wrapping_sub(than))
 }
 
 impl Zone {
-    /// The records of one owner, by type.
+    /// Returns the records of one owner, sorted by type.
     pub fn records_of<'a>(
         &'a self,
         owner: &DnsName,
@@ -67,7 +67,7 @@ impl Zone {
         self.records_of(owner).filter(move |r| r.rtype == rtype)
     }
 
-    /// The SOA record at the apex; checked configurations have exactly one.
+    /// Returns the SOA record at the apex. A validated zone has exactly one.
     pub fn soa_record(&self) -> Option<RecordRef<'_>> {
         self.rrset(&self.name, rtype::SOA).next()
     }
@@ -76,7 +76,7 @@ impl Zone {
         Soa::of(self.soa_record()?)
     }
 
-    /// The hosts of the NS records at the apex, with the addresses that the zone itself has for them.
+    /// Returns the targets of the apex NS records, each with the addresses that this zone has for it.
     pub fn name_servers(&self) -> BTreeMap<DnsName, Vec<IpAddr>> {
         let hosts =
             self.rrset(&self.name, rtype::NS).filter_map(|of| DnsName::from_wire(of.rdata).ok());
@@ -92,7 +92,7 @@ impl Zone {
         self.records_of(name).filter_map(address).collect()
     }
 
-    /// Everything that is wrong with it, by the rules that every version has.
+    /// Validates the zone by the rules that every version enforces, and returns the errors.
     pub fn faults(&self) -> Faults {
         let mut faults = Faults::default();
         check(self, &mut faults);

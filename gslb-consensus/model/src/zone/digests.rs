@@ -1,11 +1,12 @@
-//! Digests in records: resolvers drop a whole answer if one has another length than its type says.
+//! Checks the length of digests in records. Resolvers drop the whole answer if a digest's length does not match its
+//! type.
 
 use crate::dns::record::{RecordRef, rtype};
 
-/// Digest types with their names and lengths.
+/// A list of digest types, each with its number, name and length in bytes.
 type Known = &'static [(u8, &'static str, usize)];
 
-/// RFC 4034, 4509, 6605 and 9558.
+/// Digest types of DS and CDS records (RFC 4034, 4509, 6605 and 9558).
 const OF_KEYS: Known = &[
     (1, "SHA-1", 20),
     (2, "SHA-256", 32),
@@ -13,14 +14,14 @@ const OF_KEYS: Known = &[
     (4, "SHA-384", 48),
     (5, "GOST R 34.11-2012", 32),
 ];
-/// RFC 4255 and 6594.
+/// Fingerprint types of SSHFP records (RFC 4255 and 6594).
 const OF_HOSTS: Known = &[(1, "SHA-1", 20), (2, "SHA-256", 32)];
-/// RFC 6698; type 0 is the data itself.
+/// Matching types of TLSA and SMIMEA records (RFC 6698). Type 0 is the full data, which has no fixed length.
 const OF_CERTIFICATES: Known = &[(1, "SHA-256", 32), (2, "SHA-512", 64)];
-/// RFC 8976.
+/// Hash algorithms of ZONEMD records (RFC 8976).
 const OF_ZONES: Known = &[(1, "SHA-384", 48), (2, "SHA-512", 64)];
 
-/// What is wrong with the digest of a record, if it has one.
+/// Returns an error message if the record has a digest whose length does not match its type.
 pub fn fault_of_digest(record: &RecordRef<'_>) -> Option<String> {
     let (known, type_at) = match record.rtype {
         rtype::DS | rtype::CDS => (OF_KEYS, 3),

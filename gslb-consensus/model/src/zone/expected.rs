@@ -1,19 +1,20 @@
-//! Whether a record holds what somebody expects of it.
+//! Compares the RDATA of a record with an expected value given as text.
 
 use super::rdata;
 use super::read::{Lexer, Word};
 use crate::dns::record::rtype;
 use crate::encoding::Encoding;
 
-/// Whether `expected` means the data of a record: as in a zone file, where names may lack their last dot; of a TXT
-/// record also its text as it is, without quotes and however it is cut into strings.
+/// Returns whether a record's RDATA matches `expected`, which is in zone file format with optional final dots.
+///
+/// A TXT record also matches its unquoted text, regardless of how it is split into strings.
 pub fn is_meant(expected: &str, rtype: u16, data: &[u8]) -> bool {
     let meant = read(expected, rtype);
     if rtype == rtype::TXT {
         let text = joined(data);
         return text == expected.as_bytes() || meant.is_some_and(|meant| joined(&meant) == text);
     }
-    // Names may come in any case, and both forms of a type that has two are one.
+    // Normalize the RDATA through its text form, so that the case of names and alternative encodings do not matter.
     let mut usual = String::new();
     rdata::write(rtype, data, &mut usual);
     let (_, usual) = usual.split_once(' ').unwrap_or_default();
@@ -22,7 +23,7 @@ pub fn is_meant(expected: &str, rtype: u16, data: &[u8]) -> bool {
 
 fn read(text: &str, rtype: u16) -> Option<Vec<u8>> {
     let mut words: Vec<Word<'_>> = Vec::new();
-    // It may not begin a line: what stands there is an owner.
+    // Indent the text, because a word at the start of a line would be an owner name.
     let text = format!(" {}", text.trim());
     Lexer::new(text.as_bytes()).next(&mut words).ok()?;
     let input = rdata::Input { words: &words, origin: &[0], encoding: Encoding::Utf8 };

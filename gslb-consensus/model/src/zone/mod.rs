@@ -1,6 +1,7 @@
-//! Zones: static records by RFC 1035, read from zone files ([`mod@read`]) and written back in one
-//! canonical form ([`mod@write`]). What the types of records hold is in `rdata`. The rules that a zone
-//! must keep are in `check`; how its records lie in memory is told at [`Records`].
+//! Zones and their static records (RFC 1035).
+//!
+//! [`mod@read`] parses zone files, and [`mod@write`] writes them in a canonical form. `rdata` defines the record types,
+//! `check` validates zones, and [`Records`] describes the memory layout.
 
 pub mod read;
 pub mod write;

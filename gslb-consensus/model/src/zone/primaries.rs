@@ -1,7 +1,8 @@
-//! A secondary zone as it is declared: no records, but the servers that have them.
+//! The declaration of a secondary zone, which lists primary servers instead of records.
 //!
-//! Its settings stand in the place of its records, as one record of type 0 at the apex. No other zone looks like that,
-//! since each has a SOA and an NS record. So history, chunks and the feed carry it as they carry any zone.
+//! The settings are stored as the zone's only record, with type 0 at the apex. No other zone can look like that,
+//! because every zone has a SOA and an NS record. The history, chunks and the feed therefore carry a secondary zone
+//! like any other zone.
 
 use super::{RecordsBuilder, Zone};
 use crate::dns::server_address::{DNS_PORT, ServerAddress, TLS_PORT};
@@ -14,24 +15,24 @@ use crate::{DnsName, RecordRef};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
-/// Reserved, and never data (RFC 6895 3.1).
+/// The type of the settings record. Type 0 is reserved and never used for data (RFC 6895 3.1).
 const SETTINGS: u16 = 0;
 
-/// Where a zone is transferred from.
+/// The primary servers of a secondary zone, and the settings for zone transfers from them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Primaries {
     pub addresses: Vec<SocketAddr>,
-    /// The TSIG key that requests are signed with.
+    /// The name of the TSIG key that signs requests.
     pub key: Option<DnsName>,
-    /// RFC 9103.
+    /// The settings for zone transfers over TLS (RFC 9103). `None` means cleartext.
     pub tls: Option<TlsOptions>,
-    /// Whether the zone lists further zones of these servers (RFC 9432).
+    /// Whether this is a catalog zone, which lists further zones of the same primaries (RFC 9432).
     pub is_catalog: bool,
 }
 
 impl Primaries {
-    /// None: the zone has no `primaries`.
+    /// Reads the transfer settings of a zone. Returns `None` if the zone has no `primaries` field.
     pub(crate) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Self> {
         if !fields.has("primaries") {
             for field in ["key", "catalog", "tls"].into_iter().filter(|field| fields.has(field)) {
@@ -50,7 +51,7 @@ impl Primaries {
         Some(Self { addresses, key, tls, is_catalog })
     }
 
-    /// The lines of the traffic file.
+    /// Writes the transfer settings as lines of a traffic file.
     pub fn write(&self, out: &mut String) {
         list(out, "primaries", self.addresses.iter());
         if let Some(key) = &self.key {
@@ -67,7 +68,7 @@ impl Primaries {
 }
 
 impl Zone {
-    /// None: the settings take more than 64 KiB.
+    /// Creates a secondary zone. Returns `None` if the settings exceed 64 KiB.
     pub fn secondary(name: DnsName, primaries: &Primaries) -> Option<Self> {
         let rdata = serde_json::to_vec(primaries).ok()?;
         let mut records = RecordsBuilder::default();

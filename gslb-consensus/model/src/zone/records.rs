@@ -1,4 +1,4 @@
-//! The records of a zone, packed.
+//! Compact storage for the records of a zone.
 
 use super::builder::{PackError, RecordsBuilder};
 use crate::dns::name::DnsName;
@@ -11,29 +11,29 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
 
-/// Every static record of a zone, in canonical order and without repetition.
+/// All static records of a zone, in canonical order and without duplicates.
 ///
-/// They lie in one piece of memory, for a node may hold a million: about 20 bytes each beside
-/// owner and RDATA. A [`RecordsBuilder`] puts them there.
+/// The records are packed into one buffer, because a node may hold a million of them. Each takes about 20 bytes in
+/// addition to its owner and RDATA. Use a [`RecordsBuilder`] to create the buffer.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Records {
-    /// One behind the other: `owner length u8 | owner | type u16 | TTL u32 | RDATA length u16 | RDATA`.
+    /// The concatenated records, each as `owner length u8 | owner | type u16 | TTL u32 | RDATA length u16 | RDATA`.
     bytes: Box<[u8]>,
     starts: Box<[u32]>,
 }
 
 impl Records {
-    /// From parts that a builder has put in order.
+    /// Wraps a buffer and record offsets that a builder has already put in canonical order.
     pub(super) fn from_ordered(bytes: Vec<u8>, starts: Vec<u32>) -> Self {
         Self { bytes: bytes.into(), starts: starts.into() }
     }
 
-    /// From what [`Self::packed`] gave.
+    /// Parses and validates the bytes returned by [`Self::packed`].
     pub fn from_packed(bytes: Vec<u8>) -> Result<Self, PackError> {
         RecordsBuilder::of_packed(bytes)?.finish_ordered()
     }
 
-    /// All of them as one piece of bytes; equal records give equal bytes.
+    /// Returns all records as one byte slice. Equal records produce equal bytes.
     pub fn packed(&self) -> &[u8] {
         &self.bytes
     }
@@ -50,7 +50,7 @@ impl Records {
         self.all_at(&self.starts)
     }
 
-    /// The records from the first on whose owner is `owner` or follows it.
+    /// Returns the records whose owner is `owner` or sorts after it.
     pub fn from_owner<'a>(
         &'a self,
         owner: &DnsName,
@@ -58,7 +58,7 @@ impl Records {
         self.all_at(self.starts.get(self.first_at(owner)..).unwrap_or_default())
     }
 
-    /// The records of one owner, by type.
+    /// Returns the records of one owner, sorted by type.
     pub fn of_owner<'a>(
         &'a self,
         owner: &DnsName,
@@ -68,13 +68,13 @@ impl Records {
         self.all_at(rest.get(..count).unwrap_or_default())
     }
 
-    /// The records owner by owner, none of them empty.
+    /// Returns the records grouped by owner. No group is empty.
     pub fn by_owner(&self) -> impl Iterator<Item = impl Iterator<Item = RecordRef<'_>> + Clone> {
         let owner = |start: &u32| record_at(&self.bytes, *start).map(|r| r.owner);
         self.starts.chunk_by(move |a, b| owner(a) == owner(b)).map(|of| self.all_at(of))
     }
 
-    /// These records with those of `others` in between.
+    /// Returns these records merged with `others`.
     pub fn with(&self, others: &Self) -> Result<Self, PackError> {
         let (mut builder, mut others) = (RecordsBuilder::default(), others.iter().peekable());
         for record in self.iter() {
@@ -88,7 +88,7 @@ impl Records {
         Ok(builder.finish())
     }
 
-    /// The records that `other` has not, or has with another TTL.
+    /// Returns the records that are missing from `other` or have a different TTL there.
     pub fn missing_in<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = RecordRef<'a>> {
         let mut others = other.iter().peekable();
         self.iter().filter(move |record| {
@@ -97,17 +97,17 @@ impl Records {
         })
     }
 
-    /// The same, packed.
+    /// Returns the records that are missing from `other` or have a different TTL there, as a new packed set.
     pub fn without(&self, other: &Self) -> Self {
         let mut builder = RecordsBuilder::default();
         for record in self.missing_in(other) {
-            // What was packed once fits again.
+            // This cannot fail, because the record was already packed once.
             let _ = builder.push(record);
         }
         builder.finish()
     }
 
-    /// How many records have an owner before `owner`.
+    /// Returns the number of records whose owner sorts before `owner`.
     fn first_at(&self, owner: &DnsName) -> usize {
         self.starts.partition_point(|start| {
             record_at(&self.bytes, *start)
@@ -115,7 +115,7 @@ impl Records {
         })
     }
 
-    /// The records that begin there: all of them, for each start is that of a whole record.
+    /// Returns the records at the given offsets. None is skipped, because every offset points to a complete record.
     fn all_at<'a>(
         &'a self,
         starts: &'a [u32],
@@ -172,7 +172,7 @@ impl<'de> Deserialize<'de> for Records {
     }
 }
 
-/// Packs the rows as they come.
+/// A serde visitor that packs each record as it is deserialized.
 struct RowsVisitor;
 
 impl<'de> Visitor<'de> for RowsVisitor {
@@ -223,7 +223,7 @@ mod tests {
         ]
     }
 
-    /// The serial form of the time when each record was an object of its own.
+    /// The serialized form of a record as a standalone struct, which the packed form must stay compatible with.
     #[derive(Serialize)]
     struct OwnRow {
         owner: DnsName,

@@ -1,4 +1,4 @@
-//! Checks that names which records point to within their zone exist.
+//! Checks that records do not point to nonexistent names within their own zone.
 
 use super::declared::Zone;
 use crate::config::Config;
@@ -6,7 +6,7 @@ use crate::dns::name::DnsName;
 use crate::dns::record::{RecordRef, rtype};
 use crate::dns::wire_name;
 
-/// Why a name server of the zone cannot be found, if it lies in the zone itself.
+/// Returns an error message if a name server inside the zone has no address or is an alias.
 pub(super) fn fault_of_server(zone: &Zone, config: &Config, server: &DnsName) -> Option<String> {
     if !is_of(zone, config, server) {
         return None;
@@ -26,7 +26,7 @@ pub(super) fn fault_of_server(zone: &Zone, config: &Config, server: &DnsName) ->
     })
 }
 
-/// What a record says that is most likely meant otherwise: a name without its final dot, or a mailbox with an `@`.
+/// Returns a warning for a likely mistake in a record: a target without its final dot, or a SOA mailbox with an `@`.
 pub(super) fn doubt_of_target(
     zone: &Zone,
     config: &Config,
@@ -44,11 +44,11 @@ pub(super) fn doubt_of_target(
         return None;
     }
     let meant = meant(zone, &target).filter(|meant| is_elsewhere(zone, meant))?;
-    // In quotes, so that many are counted as one kind.
+    // Quote the names, so that the summary counts all such warnings as one kind.
     Some(format!("\"{target}\" does not exist: if you mean \"{meant}\", add the final dot"))
 }
 
-/// The mailbox of a SOA record with an `@`, as people write addresses.
+/// Returns a warning if the mailbox of a SOA record is written with an `@`, like an email address.
 fn doubt_of_mailbox(rdata: &[u8]) -> Option<String> {
     let names = rdata.get(..rdata.len().checked_sub(20)?)?;
     let server: usize = wire_name::labels(names).map(|label| label.len() + 1).sum();
@@ -59,23 +59,24 @@ fn doubt_of_mailbox(rdata: &[u8]) -> Option<String> {
     has_at.then(|| format!("{advice}: hostmaster.example.com."))
 }
 
-/// Whether a name lies in this zone and in none below it.
+/// Returns whether a name belongs to this zone rather than to a zone below it.
 fn is_of(zone: &Zone, config: &Config, name: &DnsName) -> bool {
     name.is_in(&zone.name) && config.zone_of(name).is_some_and(|of| of.name == zone.name)
 }
 
-/// The name that was written without its final dot, if it looks like that.
+/// Returns the name that was probably intended, if `name` looks like a full name that lacked its final dot.
 fn meant(zone: &Zone, name: &DnsName) -> Option<String> {
     let shown = name.to_string();
     let meant = shown.strip_suffix(&zone.name.to_string())?;
     meant.trim_end_matches('.').contains('.').then(|| meant.to_owned())
 }
 
-/// Ends of host names that hardly anybody uses within a zone.
+/// Top-level domains that are rarely used as the last label of a relative name.
 const ELSEWHERE: [&str; 12] =
     ["com", "net", "org", "info", "biz", "io", "dev", "app", "cloud", "edu", "gov", "arpa"];
 
-/// Whether a name that lacks its final dot looks like a whole one, and not like one of a zone with several levels.
+/// Returns whether a name without a final dot looks fully qualified, rather than like a relative name with several
+/// labels.
 fn is_elsewhere(zone: &Zone, meant: &str) -> bool {
     let (meant, own) = (meant.trim_end_matches('.'), zone.name.to_string());
     let own = own.trim_end_matches('.');
@@ -83,7 +84,7 @@ fn is_elsewhere(zone: &Zone, meant: &str) -> bool {
     is_own || ELSEWHERE.contains(&meant.rsplit('.').next().unwrap_or_default())
 }
 
-/// Whether a name of the zone has an address, of its own or by a wildcard.
+/// Returns whether a name in the zone has an address, directly or through a wildcard.
 pub(super) fn has_address(zone: &Zone, config: &Config, name: &DnsName) -> bool {
     let is_address = |r: RecordRef<'_>| [rtype::A, rtype::AAAA].contains(&r.rtype);
     self_or_wildcard(zone, name, |name| {
@@ -91,7 +92,7 @@ pub(super) fn has_address(zone: &Zone, config: &Config, name: &DnsName) -> bool 
     })
 }
 
-/// Whether a name of the zone has any record, or is looked for elsewhere.
+/// Returns whether a name in the zone has any record, or is below a delegation or DNAME.
 fn is_there(zone: &Zone, config: &Config, name: &DnsName) -> bool {
     let leads_on = |r: RecordRef<'_>| [rtype::NS, rtype::DNAME].contains(&r.rtype);
     let above = std::iter::successors(name.parent(), DnsName::parent);
@@ -101,7 +102,7 @@ fn is_there(zone: &Zone, config: &Config, name: &DnsName) -> bool {
     }) || above.any(|above| zone.records_of(&above).any(leads_on))
 }
 
-/// Whether something holds for a name or for a wildcard above it.
+/// Returns whether `predicate` is true for a name or for any wildcard above it.
 fn self_or_wildcard(zone: &Zone, name: &DnsName, here: impl Fn(&DnsName) -> bool) -> bool {
     let above = std::iter::successors(name.parent(), DnsName::parent);
     let mut wildcards = above

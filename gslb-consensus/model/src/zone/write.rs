@@ -1,11 +1,11 @@
-//! Writes a zone in its one canonical text form: absolute names, one record a line, in order.
+//! Writes a zone in canonical text form: absolute names, one record per line, in canonical order.
 
 use super::{Zone, rdata};
 use crate::dns::record::{RecordRef, rtype};
 use crate::dns::wire_name;
 use std::fmt::Write as _;
 
-/// The canonical text of a zone; reading it gives the same zone.
+/// Returns the canonical text of a zone, which parses back to the same zone.
 pub fn write(zone: &Zone) -> String {
     let mut text = String::with_capacity(zone.records.len() * 48);
     zone.records.iter().for_each(|record| line(record, &mut text));
@@ -18,7 +18,8 @@ pub fn line(record: RecordRef<'_>, text: &mut String) {
     text.push('\n');
 }
 
-/// The same, as every released version reads it: the first one misread escapes in data, and knew fewer types.
+/// Appends a record as a line that every released version parses correctly. The first release misread escapes in RDATA
+/// and supported fewer types.
 pub fn portable_line(record: RecordRef<'_>, text: &mut String) {
     const READ_BY_ALL: [u16; 10] = [
         rtype::A,
@@ -43,13 +44,13 @@ pub fn portable_line(record: RecordRef<'_>, text: &mut String) {
     text.push('\n');
 }
 
-/// Owner, TTL and class.
+/// Writes the owner, TTL and class of a record.
 fn head(record: RecordRef<'_>, text: &mut String) {
     let _ = wire_name::write(record.owner, text);
     let _ = write!(text, " {} IN ", record.ttl);
 }
 
-/// Type word and RDATA of a record as text; the generic form of RFC 3597 where there is no other.
+/// Returns a record's type mnemonic and RDATA as text. Falls back to the generic form of RFC 3597.
 pub fn presentation(record: RecordRef<'_>) -> (String, String) {
     let mut text = String::new();
     rdata::write(record.rtype, record.rdata, &mut text);

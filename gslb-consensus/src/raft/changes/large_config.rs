@@ -1,4 +1,4 @@
-//! Logs a large configuration: dry run, split, stage chunk by chunk, then apply at once.
+//! Commits a large configuration: dry run, split into chunks, stage each chunk, then apply atomically.
 //!
 //! ```text
 //!  newest state -> trial -> cut -> StageChunk, those that are not staged yet, a few at a time
@@ -6,8 +6,8 @@
 //!       +--- another one was applied ---+-> prepare -> PutStaged -> Reply
 //! ```
 //!
-//! Until the last command nothing of it shows. What was staged when an attempt breaks off is there for
-//! the next one, from any node, and ends by itself.
+//! The configuration has no effect until the last command. Chunks staged by an interrupted attempt can be reused by the
+//! next attempt from any node, and expire automatically.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
@@ -25,24 +25,24 @@ use gslb_model::limits::CHUNK_BYTES_MAX;
 use gslb_state::command::{PutConfig, StageChunk};
 use gslb_state::{ChunkBytes, Command, CutConfig, Proposal, RefusalCode, Reply, State};
 
-/// How many chunks are on their way at once: a follower that lags by them is no later than by one message.
+/// Maximum number of chunks in flight. A follower that lags by this many chunks can catch up with one message.
 const AT_ONCE: usize = 4;
 
-/// How often a configuration is cut anew because another one came between.
+/// Maximum number of attempts. The configuration is split again if another configuration was applied in the meantime.
 const TRIES: usize = 5;
 
-/// How long the last command may take at least: the leader tries what it has not tried itself.
+/// Minimum timeout for the final command, because the leader repeats the trial if another node ran it.
 const PUT: Duration = Duration::from_secs(60);
 
 impl Core {
-    /// Brings a configuration into the log in chunks; each command of it has the whole time of the caller.
+    /// Commits a configuration in chunks. The timeout `within` applies separately to each command.
     pub(crate) async fn propose_in_chunks(
         self: &Arc<Self>,
         put: PutConfig,
         origin: Origin,
         within: Duration,
     ) -> Result<Reply, ProposeError> {
-        // One after the other: each is cut by what the one before made.
+        // Stage one configuration at a time, because each is encoded as a difference from the previous one.
         let turn = tokio::time::timeout(within.max(PUT), self.staging.acquire()).await;
         let Ok(Ok(_turn)) = turn else { return Err(ProposeError::Busy) };
         let mut last = Err(ProposeError::NoLeader);
@@ -55,7 +55,8 @@ impl Core {
                 Ok(cut) => cut,
                 Err(refused) => return Ok(refused),
             };
-            // The clock of this state may be behind: what an earlier attempt missed is sent again.
+            // The state's clock may lag, so a chunk that looks staged may have expired. A retry therefore sends all
+            // chunks again.
             let known = |chunk: &ChunkBytes| {
                 attempt == 0 && state.staged.holds(&chunk.name(), self.now_ms())
             };
@@ -73,7 +74,8 @@ impl Core {
         last
     }
 
-    /// Tries a configuration and cuts it, away from the threads that keep Raft's time.
+    /// Runs the trial of a configuration and splits it into chunks. Uses a background thread, so that Raft's timers are
+    /// not delayed.
     async fn try_and_cut(
         &self,
         state: &Arc<State>,
@@ -94,7 +96,7 @@ impl Core {
         Ok(done)
     }
 
-    /// Stages chunks; gives the first refusal.
+    /// Stages the chunks. Returns the first refusal, if any.
     async fn stage(
         self: &Arc<Self>,
         chunks: Vec<ChunkBytes>,
@@ -110,7 +112,7 @@ impl Core {
             match reply {
                 Ok(Reply::Done { .. }) => {}
                 Ok(refused) => return Ok(Some(refused)),
-                // What is not known of a chunk does not matter: nothing shows.
+                // An unknown outcome for a chunk is harmless, because staged chunks have no visible effect.
                 Err(ProposeError::Unknown { .. }) => return Err(ProposeError::NoLeader),
                 Err(error) => return Err(error),
             }
@@ -118,8 +120,8 @@ impl Core {
         Ok(None)
     }
 
-    /// Whether this is a member and all of them read a configuration and the chunks that it comes in; until then it
-    /// comes in one command.
+    /// Returns whether a configuration can be sent in chunks. This node must be a member, and all members must support
+    /// both the configuration and chunk staging. Otherwise the configuration is sent as one command.
     pub(crate) fn may_stage(&self, put: &Proposal) -> bool {
         let stage = Command::StageChunk(StageChunk { bytes: ChunkBytes::default() });
         let generation = self.view.state().generation;
@@ -139,20 +141,22 @@ impl Core {
         }
     }
 
-    /// Whether this node has just tried what a command puts, so that it need not again.
+    /// Returns whether this node has just run the trial for this staged configuration, so that the trial can be
+    /// skipped.
     pub(crate) fn has_tried(&self, command: &Command) -> bool {
         let tried = self.tried.lock().ignore_poison();
         matches!((command, &*tried), (Command::PutStaged(put), Some(tried)) if put == tried)
     }
 }
 
-/// What a name or an endpoint takes at least in a command: its own name, another one and the words around them.
+/// Minimum encoded size of a steered name or an endpoint in a command: its own name, one referenced name, and the
+/// surrounding fields.
 const OBJECT_BYTES_MIN: usize = 50;
 
-/// Whether a configuration is larger than what comes in one command: a chunk would be no smaller.
+/// Returns whether a configuration exceeds the chunk size, so that it should not be sent as one command.
 pub(crate) fn is_large(config: &Config) -> bool {
     let zones = config.zones.values().map(|zone| zone.records.packed().len());
-    // None takes less. Where there are many, what they take need not be found out.
+    // Check a lower bound first, to avoid encoding a configuration that has many objects.
     let objects = (config.names.len() + config.endpoints().count()) * OBJECT_BYTES_MIN;
     zones.sum::<usize>() + objects > CHUNK_BYTES_MAX
         || postcard::to_slice(config, &mut vec![0; CHUNK_BYTES_MAX]).is_err()

@@ -1,4 +1,4 @@
-//! Large configurations on their way through real logs.
+//! Tests the replication of large configurations through real Raft logs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use gslb_slowdown::scaled;
 use gslb_state::command::{PutConfig, StageChunk};
 use gslb_state::{Command, Envelope, Reply};
 
-/// A configuration of one zone with these records.
+/// Builds a configuration with one zone that contains the given records.
 pub(in crate::raft) fn one_zone(records: impl Iterator<Item = String>) -> PutConfig {
     let head = "$TTL 60\n@ SOA ns host 1 2 3 4 5\n@ NS ns\nns A 192.0.2.1\n".to_owned();
     let text: String = std::iter::once(head).chain(records).collect();
@@ -22,7 +22,7 @@ pub(in crate::raft) fn one_zone(records: impl Iterator<Item = String>) -> PutCon
     PutConfig::new(Arc::new(config))
 }
 
-/// So many records, of about 40 bytes each.
+/// Builds a configuration with `records` records of about 40 bytes each.
 fn config(records: u32, first: u8) -> PutConfig {
     one_zone((0..records).map(|n| format!("record-{n} A {first}.{}.{}.1\n", n / 256, n % 256)))
 }
@@ -35,7 +35,7 @@ async fn put(cluster: &Cluster, put: &PutConfig) -> u64 {
     }
 }
 
-/// The longest time without the leader that a node's status told until `done`.
+/// Awaits `done`. Also returns the highest quorum age, in ms, that the node reported in the meantime.
 async fn oldest<T>(node: &Cluster, done: impl Future<Output = T>) -> (T, u64) {
     let mut oldest = 0;
     let mut look = tokio::time::interval(Duration::from_millis(2));
@@ -57,7 +57,7 @@ async fn a_large_configuration_goes_in_small_entries_from_any_node_and_the_next_
     }
     let most = Timers::Patient.election().as_millis() as u64;
     let mut number = 0;
-    // A machine that is busy with something else may delay heartbeats too, but not each time.
+    // A busy machine can delay heartbeats too, so retry a few times before failing.
     let (first, index) = loop {
         number += 1;
         let (before, next) = (write(&nodes[0]).await, config(60_000, number));
@@ -103,7 +103,7 @@ async fn what_an_attempt_that_broke_off_has_staged_is_not_sent_again() {
     }
     assert!(one.state().config.zones.is_empty());
     assert_eq!(one.state().staged.len(), there.len());
-    // It is in the log, or in a snapshot, after a restart.
+    // Staged chunks survive a restart, in the log or in a snapshot.
     one.shutdown().await;
     let one = lab.start(1);
     assert_eq!(one.state().staged.len(), there.len());

@@ -10,11 +10,12 @@ use crate::raft::core::Core;
 use crate::raft::leader::membership_steps::{Sight, has_majority, may_lead};
 use gslb_state::{Command, RefusalCode, Reply, State};
 
-/// How often a new leader looks whether it has heard of the others by now.
+/// Interval at which a new leader rechecks whether the other voters have responded.
 const LOOK: Duration = Duration::from_millis(50);
 
 impl Core {
-    /// Refuses a command that would leave too few voters; a new leader first hears of the others.
+    /// Refuses a command that would leave too few live voters. Waits up to one election timeout first, because a new
+    /// leader may not have heard from the other voters yet.
     pub(in crate::raft) async fn guard_majority(&self, command: &Command) -> Result<(), Reply> {
         let deadline = Instant::now() + self.timers.election();
         loop {
@@ -63,7 +64,7 @@ fn check(
             name(&id)
         ));
     }
-    // Others that are on their way out already do not count.
+    // Do not count voters that are already being removed or demoted.
     let stays = |voter: &&u64| {
         **voter != id
             && state.nodes.contains_key(voter)

@@ -1,4 +1,4 @@
-//! How a change gets into the log, and how the newest state is read.
+//! Proposing changes to the Raft log, and linearizable reads of the state.
 
 pub(in crate::raft) mod large_config;
 pub(in crate::raft) mod majority_guard;

@@ -15,7 +15,8 @@ use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 use gslb_state::{Command, Envelope, Proposal};
 
-/// After a shorter preparation, the leader does not wait for the other members: the round trip would cost more.
+/// Minimum preparation time at which the leader waits for the other members. Below it, the network round trip would
+/// cost more than it saves.
 const WORTH_WAITING: Duration = Duration::from_millis(25);
 
 /// How long a member waits for the chunks of a staged configuration.
@@ -62,7 +63,7 @@ impl Core {
         }
     }
 
-    /// Prepares a command for the leader, once this node has applied the log up to `index`.
+    /// Prepares a command at the leader's request, once this node has applied the log up to `index`.
     pub(in crate::raft) async fn prepare_at(&self, index: u64, proposal: Proposal) {
         let mut applied = self.view.watch_applied();
         let reached = applied.wait_for(|applied| *applied >= Some(index));
@@ -76,7 +77,7 @@ impl Core {
         let work = move || {
             let state = view.state();
             let prepared = state.prepare(&proposal);
-            // If the command was applied meanwhile, nothing would free the result.
+            // Discard the result if the command was applied in the meantime, because nothing would free it later.
             if view.state().config_index == state.config_index {
                 view.set_prepared(prepared);
             }

@@ -1,4 +1,4 @@
-//! Proposes a command: to the leader, once, within a deadline.
+//! Proposes a command to the leader, with a deadline. The command takes effect at most once.
 //!
 //! ```text
 //!  propose -> leader here?  yes -> gate -> stamp -> log -> applied -> Reply
@@ -24,27 +24,27 @@ use crate::raft::transport::client::{CallError, Lane};
 use crate::raft::types::LogData;
 use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
 
-/// How long one attempt at the leader may take before it is made again; a trial comes on top.
+/// Timeout for one attempt at the leader, after which the command is retried. The time of a trial is not included.
 const ATTEMPT: Duration = Duration::from_secs(5);
 
-/// How long a node waits for the leader's trial of a configuration. The loss of the leader ends the wait sooner.
+/// How long a node waits for the leader's trial of a configuration. The wait ends early if the leader changes.
 const TRIAL: Duration = Duration::from_secs(170);
 
-/// Who proposes a command; a retry under the same client and seq takes effect once.
+/// The sender of a command. Retries with the same `client` and `seq` take effect only once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
     pub client: u128,
-    /// Rises with each command of one sender.
+    /// Sequence number, which increases with each command of a client.
     pub seq: u64,
     pub actor: String,
-    /// How it proved that; by default it is a node itself, which may do everything.
+    /// How the sender authenticated. The default is a node, which has all permissions.
     pub caller: Caller,
 }
 
 impl Origin {
-    /// A sender that has not been before, for one command.
+    /// Creates an origin with a new client ID, for a single command.
     pub fn new(actor: impl Into<String>) -> Self {
-        // Each has keys of its own from the system; only uniqueness is asked of the number.
+        // `RandomState` is randomly seeded, and the ID only has to be unique.
         let half = || u128::from(RandomState::new().hash_one(Instant::now()));
         Self {
             client: (half() << 64) | half(),
@@ -54,7 +54,7 @@ impl Origin {
         }
     }
 
-    /// A command as it is sent to the leader, which stamps it.
+    /// Wraps a command for sending to the leader, which adds the timestamp.
     pub(in crate::raft) fn envelope(self, proposal: impl Into<Proposal>) -> Envelope {
         let Self { client, seq, actor, caller } = self;
         let (caller, proposal) = (Some(caller), proposal.into());
@@ -62,18 +62,18 @@ impl Origin {
     }
 }
 
-/// What became of one attempt.
+/// The outcome of one attempt to propose a command.
 #[derive(Debug)]
 pub(crate) enum Attempt {
-    /// It was applied or refused: that is the answer.
+    /// The command was applied or refused, with this final reply.
     Done(Reply),
-    /// Not here; perhaps there. Nothing has changed.
+    /// The node is not the leader, and may know the leader's ID. The command had no effect.
     NotLeader(Option<u64>),
-    /// It may or may not take effect.
+    /// The command may or may not take effect.
     Unknown(String),
-    /// Raft does not run here. Nothing has changed.
+    /// Raft is not running on the node. The command had no effect.
     Stopped(String),
-    /// Its format is not known there. Nothing has changed.
+    /// The receiving node does not support the command's format. The command had no effect.
     Unsupported(String),
 }
 
@@ -100,7 +100,7 @@ impl Attempt {
         postcard::to_stdvec(&v1).map_err(|error| error.to_string())
     }
 
-    /// Reads the answer to a forwarded command; what cannot be read leaves its fate open.
+    /// Decodes the response to a forwarded command. An undecodable response gives `Unknown`.
     fn decode(bytes: &[u8]) -> Self {
         match postcard::from_bytes::<AttemptV1>(bytes) {
             Ok(AttemptV1 { kind: 0, reply: Some(reply), .. }) => Self::Done(reply),
@@ -114,7 +114,7 @@ impl Attempt {
 }
 
 impl Core {
-    /// Brings a command to the leader and waits for its reply, until a deadline.
+    /// Sends a command to the leader and waits for the reply, retrying until the deadline.
     pub(crate) async fn propose(
         self: &Arc<Self>,
         proposal: impl Into<Proposal>,
@@ -138,7 +138,7 @@ impl Core {
                 Attempt::Done(reply) => return Ok(reply),
                 Attempt::NotLeader(leader) => hint = leader,
                 Attempt::Unknown(why) => unknown = Some(why),
-                // A rebuild is under way, here or there: wait for it like for an election.
+                // Raft is restarting on this node or on the leader. Keep retrying, as during an election.
                 Attempt::Stopped(why) if Instant::now() >= deadline => {
                     return Err(unknown.map_or(ProposeError::Stopped { why }, unknown_error));
                 }
@@ -152,14 +152,14 @@ impl Core {
                     if lost { ProposeError::NoQuorum { leader } } else { ProposeError::NoLeader };
                 return Err(unknown.map_or(refused, unknown_error));
             }
-            // A change of the status may be the new leader; else ask again, less and less often.
+            // Retry when the status changes, which may mean a new leader, or else after an exponential backoff.
             let rest = deadline.saturating_duration_since(Instant::now()).min(pause);
             let _ = timeout(rest, status.changed()).await;
             pause = (pause * 2).min(Duration::from_millis(400));
         }
     }
 
-    /// Brings a command into the log if this node leads, and nowhere else.
+    /// Proposes a command if this node is the leader. Never forwards the command.
     pub(in crate::raft) async fn propose_as_leader(
         self: &Arc<Self>,
         proposal: impl Into<Proposal>,
@@ -181,7 +181,8 @@ impl Core {
     ) -> Attempt {
         let Some(metrics) = self.metrics() else {
             let why = self.view.halted().unwrap_or_else(|| "it is starting or stopping".to_owned());
-            // Raft rests here, as it does while a disk fails: any other member knows who leads.
+            // Raft is not running on this node, for example because of a disk failure. Any other member can name the
+            // leader.
             let Some(other) = hint.or_else(|| self.another_member()) else {
                 return Attempt::Stopped(why);
             };
@@ -199,7 +200,7 @@ impl Core {
         }
     }
 
-    /// Some other member, another one each time.
+    /// Returns a randomly chosen other member.
     fn another_member(&self) -> Option<u64> {
         let state = self.view.state();
         let others: Vec<u64> =
@@ -260,16 +261,17 @@ impl Core {
         }
     }
 
-    /// What was refused before it came into the log, unless an attempt before this one has applied: then
-    /// the refusal may be by what that one did.
+    /// Returns the outcome for a command that was refused before it reached the log. If an earlier attempt of the same
+    /// command was applied, returns that attempt's reply, because its effect may have caused the refusal.
     fn refused(&self, client: u128, seq: u64, refusal: Reply) -> Attempt {
         Attempt::Done(self.view.state().sessions.seen(client, seq).cloned().unwrap_or(refusal))
     }
 
-    /// Whether a command about another node must wait until the founder has recorded itself and those that
-    /// the cluster begins with.
+    /// Returns whether a command about another node must wait until the founder has recorded itself and the other
+    /// initial members.
     ///
-    /// Before that their numbers would be given away, or taken for ones that were removed.
+    /// Otherwise the IDs of those members could be assigned to other nodes, or be mistaken for the IDs of removed
+    /// nodes.
     fn awaits_founder(&self, command: &Command) -> bool {
         let state = self.view.state();
         let founders = || self.identity.founders.iter().map(|founder| founder.id);
@@ -278,7 +280,7 @@ impl Core {
             Command::AddNode(_) | Command::AddObserver(_) => {
                 is_early() || founders().any(|id| id > state.last_node_id)
             }
-            // One that says itself where it is must not pass a smaller number that is still to come.
+            // A node that records its own address must wait for initial members with a lower ID.
             Command::PutNode(put) if put.id != self.identity.node_id => {
                 is_early() || founders().any(|id| id > state.last_node_id && id < put.id)
             }
@@ -286,7 +288,8 @@ impl Core {
         }
     }
 
-    /// Asks the gate, which may take long, away from the threads that keep Raft's time.
+    /// Runs the quorum guard and the gate. The gate can be slow, so it runs on a background thread to keep Raft's
+    /// timers on time.
     async fn pass_gate(&self, envelope: Envelope) -> Result<Envelope, Box<Attempt>> {
         if let Err(refused) = self.guard_majority(&envelope.proposal.command).await {
             return Err(Box::new(Attempt::Done(refused)));
@@ -310,7 +313,7 @@ impl Core {
         }
     }
 
-    /// Sends a command to the leader: one hop, for the leader does not send it on.
+    /// Forwards a command to the leader. The receiving node never forwards the command again.
     pub(in crate::raft) async fn forward(
         &self,
         leader: u64,
@@ -349,9 +352,9 @@ impl Core {
         }
     }
 
-    /// Waits until another node has become leader.
+    /// Waits until a node other than `leader` becomes leader in a later term.
     ///
-    /// A leader that froze or was cut off says nothing: the next one is asked as soon as it leads.
+    /// A frozen or partitioned leader never replies, so callers use this to switch to the new leader immediately.
     pub(in crate::raft) async fn succeeded(&self, leader: u64) {
         let mut status = self.status.subscribe();
         let term = status.borrow().term;
@@ -362,7 +365,7 @@ impl Core {
         }
     }
 
-    /// Waits a little, for loops that try again.
+    /// Sleeps between retries. Returns early if the node is shutting down.
     pub(crate) async fn rest(&self, time: Duration) {
         tokio::select! {
             () = sleep(time) => {}
@@ -376,7 +379,7 @@ fn is_tried(command: &Command) -> bool {
     matches!(command, Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_))
 }
 
-/// An outcome that is not known, with the last reason.
+/// Returns the error for a command whose outcome is unknown, with the reason from the last attempt.
 fn unknown_error(why: String) -> ProposeError {
     ProposeError::Unknown { why }
 }

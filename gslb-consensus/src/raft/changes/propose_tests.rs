@@ -1,4 +1,4 @@
-//! Commands that are sent again.
+//! Tests for retried and forwarded commands.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,7 +11,7 @@ use gslb_state::{Command, RefusalCode, Reply};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_of_what_has_applied_is_told_so_although_it_would_be_refused_now() {
     let lab = TestCluster::new();
-    // As a configuration with an expectation, which does not hold any more once it has applied.
+    // The gate mimics a configuration whose precondition no longer holds once the configuration is applied.
     let is_shut = Arc::new(AtomicBool::new(false));
     let of_gate = Arc::clone(&is_shut);
     let gate: Gate = Arc::new(move |_, proposal| match &proposal.command {

@@ -1,4 +1,4 @@
-//! Reads of the newest state.
+//! Linearizable reads of the replicated state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use gslb_state::State;
 const READ: Duration = Duration::from_secs(5);
 
 impl Core {
-    /// The newest state: a quorum confirms how far it goes, then this node applies up to there.
+    /// Returns the latest state. A quorum confirms the commit index, and this node waits until it has applied that
+    /// index.
     pub(in crate::raft) async fn read_newest(&self) -> Result<Arc<State>, ReadError> {
         if self.observer.is_some() {
             let why = "this node is an observer: use a member".to_owned();
@@ -44,7 +45,7 @@ impl Core {
         }
     }
 
-    /// How far the log was committed when this was called, by the leader's word and a quorum's.
+    /// Returns the leader's commit index at the time of the call, as confirmed by a quorum (ReadIndex).
     async fn read_index(&self) -> Result<u64, String> {
         let raft = self.raft().ok_or("Raft is not running")?;
         let leader = self.metrics().and_then(|metrics| metrics.current_leader);

@@ -1,17 +1,17 @@
-//! When a log that hardly grows is due for a snapshot, and how much of it may go then.
+//! Decides when a slowly growing log is due for a snapshot, and how much of the log may then be purged.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How long an entry may be in the log alone.
+/// Maximum time that a log entry may remain outside a snapshot.
 const ALONE: Duration = Duration::from_secs(3_600);
 
-/// Follows the snapshots of one Raft.
+/// Tracks the age of the newest snapshot.
 ///
-/// Counts and bytes bring a snapshot about where much is written; this does where little is, so
-/// that no entry is older than two of these times: a start replays little, and what was changed
-/// long ago is not kept for ever.
+/// Limits on entry count and size trigger snapshots in a busy cluster. This timer triggers them in a quiet cluster, so
+/// that no log entry is older than two intervals. A restart then replays few entries, and old changes are not kept
+/// forever.
 pub(crate) struct LogAge {
     newest: Option<u64>,
     since: Instant,
@@ -28,9 +28,9 @@ impl LogAge {
         }
     }
 
-    /// Whether entries have been in the log alone for too long; then up to where it may be purged.
+    /// Returns `Some` if a snapshot is due, with the index up to which the log may be purged.
     ///
-    /// What the new snapshot will hold stays for followers that lag; what the last one holds goes.
+    /// Only the entries covered by the previous snapshot are purged. Newer entries stay for lagging followers.
     pub(crate) fn due(&mut self, applied: Option<u64>, now: Instant) -> Option<Option<u64>> {
         let is_due = applied > self.newest && now.duration_since(self.since) >= ALONE;
         is_due.then(|| {

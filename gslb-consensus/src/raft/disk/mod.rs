@@ -1,4 +1,4 @@
-//! A node's disk: log, snapshots, and what happens when space runs low.
+//! A node's storage: the Raft log, snapshots, and the handling of low disk space.
 
 pub(in crate::raft) mod log;
 pub(in crate::raft) mod log_age;

@@ -1,4 +1,4 @@
-//! Puts a backup into a data folder: the node goes on from it alone, in a higher history.
+//! Restores a backup into a data directory. The node then continues as the only member, with a higher history number.
 //!
 //! ```text
 //!  backup + identity --> data/restoring/: snapshot, log, data.toml (a new folder id)
@@ -21,7 +21,8 @@ use gslb_state::{NodeRecord, RestoreAct, Revision, State};
 
 const TERM: u64 = 1;
 
-/// The files that a node works with; `data.toml` is the last to come, for it says that all is there.
+/// The files that a node needs. `data.toml` is moved into place last, because its presence marks the directory as
+/// complete.
 const FILES: [&str; 3] = ["snapshots", "log.redb", "data.toml"];
 
 #[derive(Clone)]
@@ -30,13 +31,14 @@ pub struct Restore<'a> {
     pub identity: &'a Identity,
     pub record: NodeRecord,
     pub backup: Backup,
-    /// Start above this history, if one is known that is higher than that of backup and folder.
+    /// A lower bound that the new history number must exceed, for a known history that is higher than those of the
+    /// backup and the data directory.
     pub above: u32,
-    /// Whether somebody confirmed that the cluster that was is given up.
+    /// Whether the operator confirmed that the existing cluster is abandoned.
     pub gives_up: bool,
-    /// Who asks: for the audit trail, as the two below.
+    /// The user who requests the restore. Recorded in the audit trail, together with `from` and `reason`.
     pub by: String,
-    /// The machine where it is asked.
+    /// The host on which the restore is requested.
     pub from: String,
     pub reason: String,
     pub at_ms: u64,
@@ -45,16 +47,16 @@ pub struct Restore<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     pub revision: Revision,
-    /// Where what was in the data folder lies now.
+    /// The directory to which the previous data was moved, if there was any.
     pub before: Option<PathBuf>,
-    /// Whether this begins a new cluster: its other founders then join by themselves.
+    /// Whether the restore starts a new cluster, whose other initial members then join automatically.
     pub new_cluster: bool,
 }
 
 #[derive(Debug)]
 pub enum RestoreError {
-    /// The node has worked before, or is not the one that begins a cluster: what the cluster has
-    /// agreed on since the backup would be given up.
+    /// The node has run before, or is not the founder of a new cluster. The restore would discard everything that the
+    /// cluster has committed since the backup.
     NeedsConfirmation,
     Open(OpenError),
     File(PathBuf, io::Error),
@@ -81,23 +83,24 @@ impl From<OpenError> for RestoreError {
     }
 }
 
-/// Puts a backup into a data folder.
+/// Restores a backup into a data directory.
 ///
 /// # Errors
-/// The node runs, the cluster has begun and nobody confirmed, or a file cannot be written. What was
-/// there is then still there, under `before-H` if it was moved already.
+/// Fails if the node is running, if the cluster has already started and the restore is not confirmed, or if a file
+/// cannot be written. The previous data is then preserved, under `before-H` if it was already moved.
 pub fn restore(ask: Restore<'_>) -> Result<Restored, RestoreError> {
     let dir = ask.data_dir;
     fs::create_dir_all(dir).map_err(|error| RestoreError::File(dir.to_path_buf(), error))?;
     let _lock = lock(dir)?;
     let used = FILES.iter().any(|name| dir.join(name).exists());
-    // What was restored into a new cluster may be restored again until that has begun.
+    // A restore into a new cluster may be repeated without confirmation until that cluster has started.
     let has_begun = !is_untouched(dir, ask.identity)
         && (used || ask.identity.has_founded() || !ask.identity.founder);
     if has_begun && !ask.gives_up {
         return Err(RestoreError::NeedsConfirmation);
     }
-    // Nodes of the backup's cluster, and those that have joined this one, may still have their certificates.
+    // IDs may be reused only in a new cluster. Nodes of the backup's cluster, and nodes that have joined this cluster,
+    // may still hold certificates for their IDs.
     let new_cluster = !has_begun && is_of_another(&ask);
     let was = history_of(dir);
     let history = ask.backup.state.history.max(ask.above).max(was) + 1;
@@ -111,7 +114,7 @@ pub fn restore(ask: Restore<'_>) -> Result<Restored, RestoreError> {
     let state = state(&ask, history, held, new_cluster);
     write(&work, &ask, &state)?;
     let before = if used { Some(set_aside(dir, history)?) } else { None };
-    // A founder that has begun once starts nothing anew if its data is lost again.
+    // Mark the cluster as founded, so that the founder does not create another cluster if it loses its data again.
     ask.identity.set_founded().map_err(|error| {
         RestoreError::File(dir.to_path_buf(), io::Error::other(error.to_string()))
     })?;
@@ -123,13 +126,13 @@ pub fn restore(ask: Restore<'_>) -> Result<Restored, RestoreError> {
     Ok(Restored { revision: Revision { history, index }, before, new_cluster })
 }
 
-/// The history of what is in the folder, or was before an earlier restore; 0 if that cannot be read.
+/// Returns the highest history number in the data directory, including earlier restores. Returns 0 if none can be read.
 fn history_of(dir: &Path) -> u32 {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let earlier = entries.filter_map(|entry| {
         entry.file_name().to_str()?.strip_prefix("before-")?.parse::<u32>().ok()
     });
-    // What is set aside as `before-H` made place for history H.
+    // A directory `before-H` was created by the restore that started history H.
     let restored = earlier.max().unwrap_or(0);
     let snapshots = SnapshotFolder::look(dir.join("snapshots"));
     let newest = snapshots.newest().ok().flatten().map_or(0, |(_, state, _)| state.history);
@@ -140,7 +143,7 @@ fn is_of_another(ask: &Restore<'_>) -> bool {
     ask.backup.about.cluster_uuid != ask.identity.cluster_uuid
 }
 
-/// Whether the folder holds what was restored into a new cluster, and the node has not started since.
+/// Returns whether the directory holds a restore into a new cluster, and the node has not started since.
 fn is_untouched(dir: &Path, identity: &Identity) -> bool {
     let newest = SnapshotFolder::look(dir.join("snapshots")).newest().ok().flatten();
     identity.founder
@@ -202,7 +205,7 @@ fn write(work: &Path, ask: &Restore<'_>, state: &State) -> Result<(), RestoreErr
 fn set_aside(dir: &Path, history: u32) -> Result<PathBuf, RestoreError> {
     let before = dir.join(format!("before-{history}"));
     fs::create_dir(&before).map_err(|error| RestoreError::File(before.clone(), error))?;
-    // `data.toml` goes first: without it no node takes the rest for its own.
+    // Move `data.toml` first, because without it no node accepts the remaining files.
     for name in FILES.iter().rev() {
         let from = dir.join(name);
         if from.exists() {
@@ -212,7 +215,7 @@ fn set_aside(dir: &Path, history: u32) -> Result<PathBuf, RestoreError> {
     Ok(before)
 }
 
-/// Renames, and makes that durable.
+/// Renames a file and syncs the target directory.
 fn move_in(from: &Path, to: &Path) -> Result<(), RestoreError> {
     let moved = fs::rename(from, to).and_then(|()| match to.parent() {
         Some(dir) => File::open(dir)?.sync_all(),

@@ -1,11 +1,11 @@
-//! A node that goes on from a backup: in a new cluster, and in one that lost its majority.
+//! Tests restoring a backup, both into a new cluster and into a cluster that has lost its quorum.
 
 use crate::raft::test_cluster::{TestCluster, shutdown, until, write};
 use crate::raft::*;
 use gslb_backup::{About, Backup};
 use gslb_state::{AuditEntry, Generation, Reply, State};
 
-/// A backup of what a node has now.
+/// Returns a backup of a node's current state.
 fn backup(cluster: &Cluster) -> Backup {
     backup_of(State::clone(&cluster.state()))
 }
@@ -64,12 +64,12 @@ async fn a_new_cluster_begins_with_the_state_of_a_backup_in_a_higher_history() {
     until(&one, "it leads alone", |s, state| s.role == Role::Leader && state.nodes.len() == 1)
         .await;
     assert!(write(&one).await > index);
-    // Numbers that were given stay given, and the newcomer gets the whole state.
+    // Node IDs from the backup are not reused, and a new node receives the whole state.
     let two = lab.start(4);
     one.add_node(Some(4), lab.record(4), Origin::new("test")).await.unwrap();
     until(&two, "it has the new history", |_, state| state.history == 1).await;
     shutdown([one, two]).await;
-    // It outlives a restart, and a founder that lost it begins no other.
+    // The restored state survives a restart.
     let one = lab.start(1);
     assert_eq!(one.state().history, 1);
     one.shutdown().await;
@@ -82,7 +82,7 @@ async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
     write(&one).await;
     one.close().await;
     two.close().await;
-    // What a node has can be saved without a quorum.
+    // A node's local state can be backed up without a quorum.
     let mut saved = backup(&three);
     saved.about.cluster_uuid = lab.identity(3).cluster_uuid.clone();
     let running = restored(&lab, 3, &saved, true).unwrap_err();
@@ -102,12 +102,12 @@ async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
             .await;
         write(&three).await;
         let added = three.add_node(None, lab.record(4), Origin::new("test")).await.unwrap();
-        // No number that may have been given since.
+        // The new ID is above any ID that may have been assigned since the backup.
         let fresh = u64::from(history) * 1_000 + 1;
         assert!(matches!(added, Reply::Done { id: Some(id), .. } if id == fresh), "{added:?}");
         three.shutdown().await;
     }
-    // A node of the old history comes back by mistake: neither takes the other for a member.
+    // If a node from the old history is started by mistake, neither node accepts the other as a member.
     let (two, three) = (lab.start(2), lab.start(3));
     until(&three, "it leads", |s, _| s.role == Role::Leader).await;
     let index = write(&three).await;
@@ -117,7 +117,7 @@ async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
     three.shutdown().await;
 }
 
-/// The record of the restore: the first one behind those of the backup.
+/// Returns the audit record of the restore, which is the first record after those in the backup.
 fn told(cluster: &Cluster, backup: &Backup) -> AuditEntry {
     let state = cluster.state();
     let entry = state.audit.after(backup.state.audit.count).next().unwrap();
@@ -130,7 +130,7 @@ fn told(cluster: &Cluster, backup: &Backup) -> AuditEntry {
     AuditEntry::clone(entry)
 }
 
-/// A backup of a state of generation 1.
+/// Returns a backup of a state in format generation 1.
 fn of_generation_1() -> Backup {
     let state = State { index: 7, ..State::default() };
     assert_eq!((state.generation, state.encode()[0]), (Generation::FIRST, 3));

@@ -1,4 +1,4 @@
-//! Snapshots as files: written whole beside the old ones, checked whole when read.
+//! Snapshot files. A new snapshot is written atomically next to the old ones, and is fully verified when read.
 //!
 //! ```text
 //! "GSLBSNP1" | meta length u32 | meta (wire v1) | body length u64 | State::encode() | CRC-32
@@ -14,10 +14,10 @@ use crate::raft::types::SnapshotMeta;
 use gslb_identity::write_atomic;
 use gslb_state::State;
 
-/// What a snapshot file begins with; the last character is the version of the layout.
+/// The first bytes of a snapshot file. The last character is the format version.
 const MAGIC: &[u8; 8] = b"GSLBSNP1";
 
-/// How many snapshots are kept; the older one is the way back if the newest is damaged.
+/// Number of snapshots that are kept. The older snapshot is the fallback if the newest is corrupt.
 const KEPT: usize = 2;
 
 pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 4 << 30;
@@ -28,7 +28,7 @@ pub(crate) struct SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// Reads and checks the file, and gives what it says of itself and the state.
+    /// Reads and verifies the snapshot, and returns its metadata and state.
     pub(crate) fn read(&self) -> io::Result<(SnapshotMeta, State)> {
         let bytes = fs::read(&self.path)?;
         let (meta, body) = split(&bytes).map_err(|why| damaged(&self.path, &why))?;
@@ -49,7 +49,7 @@ pub(crate) struct SnapshotFolder {
 }
 
 impl SnapshotFolder {
-    /// Opens the folder and clears away what an earlier run left half done.
+    /// Opens the snapshot directory and deletes temporary files left by an earlier run.
     pub(crate) fn open(dir: PathBuf) -> io::Result<Self> {
         for path in files(&dir, "tmp")? {
             fs::remove_file(path)?;
@@ -57,7 +57,7 @@ impl SnapshotFolder {
         Ok(Self::look(dir))
     }
 
-    /// Changes nothing in the folder.
+    /// Opens the snapshot directory without modifying it.
     pub(crate) fn look(dir: PathBuf) -> Self {
         Self { dir, received: AtomicU64::new(0) }
     }
@@ -67,7 +67,7 @@ impl SnapshotFolder {
         self.dir.join(format!("received-{count}.tmp"))
     }
 
-    /// Writes a snapshot and forgets the oldest.
+    /// Writes a snapshot and deletes the oldest surplus snapshots.
     pub(crate) fn write(&self, meta: &SnapshotMeta, state: &State) -> io::Result<SnapshotFile> {
         let bytes = join(meta, state).map_err(io::Error::other)?;
         let path = self.dir.join(file_name(meta));
@@ -76,7 +76,7 @@ impl SnapshotFolder {
         Ok(SnapshotFile { path })
     }
 
-    /// Takes in a received file, which has been read and found good.
+    /// Moves a received and already verified snapshot file into the directory.
     pub(crate) fn adopt(
         &self,
         meta: &SnapshotMeta,
@@ -92,9 +92,9 @@ impl SnapshotFolder {
         Ok(SnapshotFile { path })
     }
 
-    /// The newest snapshot that is whole; none if there never was one.
+    /// Returns the newest intact snapshot, or `None` if there is none.
     ///
-    /// A damaged one is passed over: whether an older one is enough is for the caller to say.
+    /// Corrupt snapshots are skipped. The caller must decide whether an older snapshot is sufficient.
     pub(crate) fn newest(&self) -> io::Result<Option<(SnapshotMeta, State, SnapshotFile)>> {
         for path in self.list()?.into_iter().rev() {
             let file = SnapshotFile { path };
@@ -112,7 +112,7 @@ impl SnapshotFolder {
         lens.filter_map(|path| fs::metadata(path).ok()).map(|meta| meta.len()).max().unwrap_or(0)
     }
 
-    /// All snapshots, oldest first.
+    /// Returns the paths of all snapshots, oldest first.
     fn list(&self) -> io::Result<Vec<PathBuf>> {
         files(&self.dir, "snp")
     }
@@ -127,7 +127,7 @@ impl SnapshotFolder {
     }
 }
 
-/// The files of a kind, in the order of their names.
+/// Returns the files with the given extension, sorted by name.
 fn files(dir: &Path, extension: &str) -> io::Result<Vec<PathBuf>> {
     let paths = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path()));
     let mut paths = paths.collect::<io::Result<Vec<_>>>()?;
@@ -136,9 +136,9 @@ fn files(dir: &Path, extension: &str) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// Refuses a snapshot of another folder: one that names this node with another folder's id.
+/// Rejects a snapshot whose membership lists this node with another data directory's UUID.
 ///
-/// One that was made before the node became a member does not name it.
+/// A snapshot taken before the node became a member does not list the node, and is accepted.
 pub(crate) fn check_owner(meta: &SnapshotMeta, node: u64, data_uuid: &str) -> Result<(), String> {
     match meta.last_membership.membership().get_node(&node) {
         Some(dial) if dial.data_uuid != data_uuid => Err(format!(
@@ -149,7 +149,7 @@ pub(crate) fn check_owner(meta: &SnapshotMeta, node: u64, data_uuid: &str) -> Re
     }
 }
 
-/// A name that sorts by log index, then term.
+/// Returns a snapshot's file name, which sorts by log index and then by term.
 pub(crate) fn file_name(meta: &SnapshotMeta) -> String {
     let (index, term, node) = meta
         .last_log_id
@@ -175,7 +175,7 @@ fn join(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
-/// The parts of a snapshot file, if every bit is as it was written.
+/// Verifies the checksum of a snapshot file, and splits the file into metadata and body.
 fn split(bytes: &[u8]) -> Result<(SnapshotMeta, &[u8]), String> {
     let short = || "it is incomplete".to_owned();
     let (content, crc) = bytes.split_last_chunk::<4>().ok_or_else(short)?;

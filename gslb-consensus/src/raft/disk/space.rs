@@ -1,4 +1,4 @@
-//! Free space in the data folder, and what a node does when it runs low.
+//! Free disk space in the data directory, and the steps that a node takes when space runs low.
 //!
 //! ```text
 //!  roomy --> low: snapshot, purge, compact; then refuse configurations
@@ -14,26 +14,27 @@ use gslb_state::{Command, RefusalCode, Reply};
 
 const MIB: u64 = 1 << 20;
 
-/// Free bytes below which a node takes each step.
+/// Free-space thresholds in bytes. A node takes a protective step below each threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpaceLimits {
-    /// Compact, then refuse configurations.
+    /// Threshold below which the node compacts its log and then refuses configurations.
     pub low_bytes: u64,
-    /// Let another node lead.
+    /// Threshold below which the node transfers leadership.
     pub short_bytes: u64,
-    /// Stop Raft.
+    /// Threshold below which the node stops Raft.
     pub stop_bytes: u64,
 }
 
 impl Default for SpaceLimits {
-    /// A full control state and its snapshots fit above the second step.
+    /// Returns thresholds for which a maximum-size state and its snapshots fit above `short_bytes`.
     fn default() -> Self {
         Self { low_bytes: 256 * MIB, short_bytes: 64 * MIB, stop_bytes: 16 * MIB }
     }
 }
 
 impl SpaceLimits {
-    /// The level at so much room; a step is taken back only with a quarter to spare.
+    /// Returns the space level for `free` bytes. The node leaves a level only when free space is a quarter above that
+    /// level's threshold.
     pub(crate) fn level(&self, free: u64, before: SpaceLevel) -> SpaceLevel {
         let steps = [
             (self.stop_bytes, SpaceLevel::Full),
@@ -48,13 +49,13 @@ impl SpaceLimits {
 
     pub(crate) fn look(&self, folder: &Path, before: Space) -> Space {
         let free_bytes = free_bytes(folder);
-        // A system that does not say is no reason to stop: a write that fails still stops Raft.
+        // Unknown free space is no reason to stop, because a failed write stops Raft anyway.
         let level = free_bytes.map_or(SpaceLevel::Roomy, |free| self.level(free, before.level));
         Space { free_bytes, level, wanted_bytes: with_margin(self.low_bytes) }
     }
 }
 
-/// A limit and a quarter, so that a node does not go back and forth at the limit itself.
+/// Adds a quarter to a threshold. This hysteresis keeps a node from flapping at the threshold.
 const fn with_margin(limit: u64) -> u64 {
     limit.saturating_add(limit / 4)
 }
@@ -65,9 +66,10 @@ pub fn free_bytes(folder: &Path) -> Option<u64> {
     Some(found.f_bavail.saturating_mul(found.f_frsize))
 }
 
-/// The refusal of a command that would write much, if the room is low.
+/// Returns a refusal if the command would write a lot of data while disk space is low.
 ///
-/// What is small goes on: verdicts, weights and overrides are what an operator needs just now.
+/// Small commands are still accepted, because an operator needs health verdicts, weights and overrides especially in
+/// this situation.
 pub(crate) fn refusal(space: &Space, command: &Command) -> Option<Reply> {
     let is_large =
         matches!(command, Command::PutConfig(_) | Command::StageChunk(_) | Command::PutStaged(_));

@@ -1,4 +1,4 @@
-//! Watches the free space of the data folder, and takes the steps of [`super::space`].
+//! Monitors the free space of the data directory, and takes the steps described in [`super::space`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use gslb_state::nodes::{Space, SpaceLevel};
 
 const ROUND: Duration = Duration::from_secs(1);
 
-/// How long after one compaction the next may follow, and one attempt to hand over the other.
+/// Minimum intervals between two compactions, and between two leadership transfers.
 const AGAIN: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(60));
 
-/// How long a snapshot may take before compaction goes on without it.
+/// How long compaction waits for a snapshot before it continues without one.
 const SNAPSHOT: Duration = Duration::from_secs(60);
 
 pub(crate) async fn run(core: Arc<Core>) {
@@ -27,7 +27,8 @@ pub(crate) async fn run(core: Arc<Core>) {
         if seen.level == SpaceLevel::Roomy {
             compacted = None;
         } else if seen.level < SpaceLevel::Full && due(compacted, AGAIN.0) {
-            // Before anything is refused: it may be enough. While Raft starts there is nothing to ask.
+            // Compact before publishing the level, because compaction may avoid any refusal. Skip it while Raft is
+            // still starting.
             if let (Some(raft), Some(store)) = (core.raft(), core.store())
                 && core.compact(&seen, &raft, &store).await
             {
@@ -36,7 +37,8 @@ pub(crate) async fn run(core: Arc<Core>) {
             }
         }
         core.set_space(seen);
-        // Where all are short the lead stays: looked at again, for one of them may get room.
+        // If all voters are short of space, this node stays leader. Retry later, because another voter may regain
+        // space.
         if seen.level >= SpaceLevel::Short
             && due(handed_over, AGAIN.1)
             && core.step_aside(Aside::Short).await
@@ -62,7 +64,7 @@ impl Core {
         self.refresh_status();
     }
 
-    /// Resolves once the room is no longer full, or the node closes.
+    /// Waits until the disk is no longer full, or until the node shuts down.
     pub(crate) async fn room(&self) {
         let mut space = self.space.subscribe();
         tokio::select! {
@@ -71,10 +73,10 @@ impl Core {
         }
     }
 
-    /// Gives back what the log takes and a snapshot holds: snapshot, purge, a smaller file. Whether it came
-    /// to something.
+    /// Frees disk space by taking a snapshot, purging the log and compacting the log file. Returns `false` if there is
+    /// too little space to try.
     async fn compact(&self, seen: &Space, raft: &Raft, store: &LogStore) -> bool {
-        // The new snapshot lies beside the old ones for a while.
+        // The new snapshot temporarily needs space in addition to the old snapshots.
         let needed = self.snapshots.largest().saturating_mul(2);
         if seen.free_bytes.is_none_or(|free| free < needed + self.space_limits.stop_bytes) {
             tracing::debug!(needed, "not enough disk space to compact the log");
@@ -82,8 +84,8 @@ impl Core {
         }
         let applied = self.view.applied();
         let written = async {
-            // What is asked for while another is being made, which holds less, comes to nothing: it is asked
-            // for again.
+            // A snapshot request is ignored while an older snapshot is still being built, so repeat the request until a
+            // snapshot covers the applied index.
             while raft.trigger().snapshot().await.is_ok() {
                 let is_whole = |raft: &Metrics| raft.snapshot.map(|id| id.index) >= applied;
                 let whole = raft.wait(Some(ROUND)).metrics(is_whole, "a snapshot").await;

@@ -1,4 +1,4 @@
-//! Log, snapshots and state machine together: openraft's own suite, and what a disk may do.
+//! Tests the log, snapshots and state machine together, with openraft's storage suite and with disk corruption.
 
 use std::io;
 use std::path::Path;
@@ -18,19 +18,19 @@ use crate::raft::types::{Entry, LeaderId, LogData, LogId, SnapshotMeta, TypeConf
 use gslb_identity::{Authority, Identity};
 use gslb_state::State;
 
-/// The identity of a node, made in a folder of its own.
+/// Issues a node identity and stores it in its own directory.
 pub(in crate::raft) fn identity(dir: &Path, authority: &Authority, id: u64) -> Identity {
     let folder = dir.join(format!("identity-{id}"));
     authority.issue_node(id, &format!("node-{id}"), id == 1, &[]).unwrap().save(&folder).unwrap();
     Identity::load(&folder).unwrap()
 }
 
-/// A watch for a disk that may take a second.
+/// Returns a write stopwatch that treats writes over one second as slow.
 pub(in crate::raft) fn stopwatch() -> Arc<Stopwatch> {
     Arc::new(Stopwatch::new(std::time::Duration::from_secs(1)))
 }
 
-/// A data folder of node 1, and who node 1 is.
+/// The data directory and the identity of node 1.
 struct Disk {
     dir: TempDir,
     identity: Identity,
@@ -53,7 +53,7 @@ impl Disk {
         Ok((folder, store))
     }
 
-    /// Has a node begin to work there, and end.
+    /// Initialises the data directory by opening and closing the log.
     fn make(&self) {
         let (folder, store) = self.open().unwrap();
         close(folder, store);
@@ -85,7 +85,7 @@ fn close(folder: Folder, store: LogStore) {
     drop((folder, store));
 }
 
-/// Builds the stores that openraft's suite tries.
+/// Builds the stores for openraft's test suite.
 struct Builder;
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, Disk> for Builder {
@@ -158,7 +158,7 @@ fn a_log_that_is_gone_is_refused_and_not_begun_anew() {
     let error = disk.refused();
     assert!(matches!(error, OpenError::Missing { .. }), "{error}");
     assert!(error.to_string().contains("gslbctl node remove"), "{error}");
-    // Nor is one that was emptied.
+    // An emptied log file is refused too.
     std::fs::write(disk.data().join("log.redb"), b"").unwrap();
     assert!(matches!(disk.refused(), OpenError::Missing { .. }));
 }
@@ -245,7 +245,7 @@ async fn a_torn_snapshot_is_never_installed() {
         machine.install_snapshot(&meta, received.clone()).await.unwrap_err();
         assert!(received.read_meta().is_err(), "turned away before Raft hears of it");
     }
-    // Nor is one that is whole, but not the one that was announced.
+    // An intact snapshot is also rejected if it differs from the announced metadata.
     std::fs::write(&received.path, &bytes).unwrap();
     let other = SnapshotMeta { last_log_id: Some(log_id(1, 8)), ..SnapshotMeta::default() };
     machine.install_snapshot(&other, received.clone()).await.unwrap_err();

@@ -1,7 +1,7 @@
 //! The latency of log writes over the last minute.
 //!
-//! Every change waits for the disks of a majority, and a leader whose disk stands still for longer
-//! than an election takes loses the lead: a slow disk is told before it comes to that.
+//! Every change waits for the disks of a majority, and a leader whose disk stalls for longer than an election timeout
+//! loses leadership. These measurements let a node report a slow disk before that happens.
 
 use gslb_sync::IgnorePoison;
 use std::collections::VecDeque;
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::raft::leader::wall_clock::ms;
 use gslb_state::nodes::DiskPace;
 
-/// What is remembered, and in which steps it is forgotten.
+/// Length of the measurement window, and of the slots in which old measurements expire.
 const MINUTE: Duration = Duration::from_secs(60);
 const SLOT: Duration = Duration::from_secs(5);
 
@@ -27,11 +27,11 @@ struct Inner {
     commits: u64,
     total: Duration,
     under_way: Option<Instant>,
-    /// The last minute, oldest first.
+    /// The slots of the last minute, oldest first.
     slots: VecDeque<Slot>,
 }
 
-/// What ended within one step of time.
+/// Statistics of the commits that finished within one time slot.
 struct Slot {
     since: Instant,
     commits: u64,
@@ -40,7 +40,7 @@ struct Slot {
 }
 
 impl Stopwatch {
-    /// Nothing was timed yet; what takes longer than `limit` is slow.
+    /// Creates a stopwatch that counts commits longer than `limit` as slow.
     pub(crate) fn new(limit: Duration) -> Self {
         Self { limit, inner: Mutex::default() }
     }
@@ -112,7 +112,7 @@ mod tests {
 
     const LIMIT: Duration = Duration::from_millis(50);
 
-    /// Commits that begin so many seconds after the start, and how many ms each takes.
+    /// Returns a stopwatch that has timed the given commits, each as (start offset in seconds, duration in ms).
     fn timed(commits: &[(u64, u64)]) -> (Stopwatch, Instant) {
         let (watch, start) = (Stopwatch::new(LIMIT), Instant::now());
         for (at_s, took_ms) in commits {

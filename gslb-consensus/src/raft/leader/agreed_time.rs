@@ -1,4 +1,5 @@
-//! The timestamp of a command: the leader's clock, if the other voters' clocks agree.
+//! Cluster time. A command's timestamp is the leader's wall clock, provided that the other voters' clocks agree with
+//! it.
 //!
 //! ```text
 //!            clocks of a majority were read
@@ -9,8 +10,8 @@
 //!     +--- another leads; the clock was set ---+
 //! ```
 //!
-//! While nothing is known the stamp is that of `apart`: a leader whose clock is a year ahead must
-//! not end a single override before it was found out.
+//! While the status is unknown, timestamps are computed as for a skewed clock. A leader whose clock is a year ahead
+//! must not expire any override before the skew is detected.
 
 use super::wall_clock::{WallClock, has_jumped, ms};
 use gslb_sync::IgnorePoison;
@@ -20,40 +21,43 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How far a clock may be from the median of the voters' clocks, ms.
+/// Maximum allowed distance of a clock from the median of the voters' clocks, in ms.
 const APART_MS: i64 = 2_000;
 
-/// How long a reading of another node's clock counts.
+/// How long a reading of another node's clock stays valid.
 const FRESH: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::raft) enum Verdict {
-    /// Too few other clocks were read.
+    /// Too few of the other voters' clocks have been read.
     Unknown,
-    /// It may stamp commands, as long as it is not set: what it was, and when.
+    /// This node's clock may stamp commands until it is stepped. Holds the wall time in ms and the instant of the
+    /// check.
     Agrees(u64, Instant),
-    /// It may not. The voter whose clock is nearest to the median, if that can be told.
+    /// This node's clock is skewed and must not stamp commands. Holds the voter whose clock is the median, if that is
+    /// known.
     Apart(Option<u64>),
 }
 
 pub(crate) struct Timekeeper {
     pub(in crate::raft) clock: WallClock,
     inner: Mutex<Inner>,
-    /// Held by who reads the other clocks.
+    /// Lock held while reading the other nodes' clocks.
     pub(in crate::raft) turn: tokio::sync::Mutex<()>,
 }
 
 struct Inner {
-    /// Agreed time as last learnt, and when.
+    /// The last known cluster time in ms, and the instant at which it was learnt.
     learnt: (u64, Instant),
-    /// Compared with this clock only when it is judged: it may have been set since.
+    /// The latest clock reading of each peer. Offsets are computed only at evaluation, because the local clock may be
+    /// stepped in between.
     readings: BTreeMap<u64, PeerClock>,
     verdict: Verdict,
     judged: Option<Instant>,
     apart_s: BTreeMap<u64, i64>,
 }
 
-/// What another node's clock and this one showed at a moment, ms since 1970.
+/// Simultaneous readings of another node's clock and the local clock, in ms since the Unix epoch.
 struct PeerClock {
     theirs_ms: i64,
     own_ms: u64,
@@ -89,7 +93,7 @@ impl Timekeeper {
         self.with(|inner| inner.readings.extend([(id, reading)]));
     }
 
-    /// Judges this node's clock by those of the voters that were read lately.
+    /// Evaluates this node's clock against the recent readings of the voters' clocks.
     pub(in crate::raft) fn judge(&self, own: u64, voters: &BTreeSet<u64>, now: Instant) -> Verdict {
         let wall = self.clock.ms();
         self.with(|inner| {
@@ -103,11 +107,13 @@ impl Timekeeper {
             ahead.insert(own, 0);
             inner.judged = Some(now);
             inner.apart_s = apart_s(&ahead);
-            // A node that has not joined yet knows of no voters, and a learner is none.
+            // Count only voters. A node that has not joined yet knows no voters, and a learner's own clock does not
+            // count.
             let mut of_voters = ahead.clone();
             of_voters.retain(|id, _| voters.contains(id));
             let is_majority = of_voters.len() * 2 > voters.len();
-            // If this clock jumped because the machine was suspended, earlier readings are behind by as much.
+            // If the local clock jumped because the machine was suspended, earlier readings lag by the same amount, so
+            // discard them.
             let is_outdated = |read: &PeerClock| has_jumped(read.own_ms, age(read), wall);
             of_voters.retain(|id, _| !inner.readings.get(id).is_some_and(is_outdated));
             if of_voters.len() * 2 > voters.len() {
@@ -123,7 +129,7 @@ impl Timekeeper {
         })
     }
 
-    /// Forgets what the other clocks said: another node leads.
+    /// Discards all clock readings. Called while another node is the leader.
     pub(in crate::raft) fn rest(&self) {
         self.with(|inner| {
             inner.readings.clear();
@@ -132,7 +138,7 @@ impl Timekeeper {
         });
     }
 
-    /// Whether reading the other clocks now would tell nothing new.
+    /// Returns whether the clock status is known or was just checked, so that the other clocks need not be read again.
     pub(in crate::raft) fn is_settled(&self, now: Instant) -> bool {
         let wall = self.clock.ms();
         let second = Duration::from_secs(1);
@@ -145,12 +151,12 @@ impl Timekeeper {
         })
     }
 
-    /// The stamp of a command; never before agreed time.
+    /// Returns the timestamp for a command, which is never earlier than the current cluster time.
     pub(in crate::raft) fn stamp(&self, agreed_ms: u64, now: Instant) -> u64 {
         let wall = self.clock.ms();
         let stamp = self.with(|inner| match inner.trusted(wall, now) {
-            // All clocks were ahead and were set back: what waits for its time is not to wait till they are
-            // there again. At half the speed it comes nearer to them.
+            // If all clocks were ahead and have been set back, pending expiries must not stall until the clocks catch
+            // up. Cluster time therefore advances at half speed until it meets the wall clock.
             Verdict::Agrees(..) => wall.max(inner.learnt_and(now, 2)),
             Verdict::Unknown | Verdict::Apart(_) => inner.elapsed_ms(now),
         });
@@ -167,7 +173,7 @@ impl Inner {
         self.learnt_and(now, 1)
     }
 
-    /// Agreed time as last learnt, and this part of what has passed since.
+    /// Returns the last known cluster time plus the time elapsed since then, divided by `divisor`.
     fn learnt_and(&self, now: Instant, part: u32) -> u64 {
         let (agreed_ms, at) = self.learnt;
         match agreed_ms {
@@ -176,7 +182,7 @@ impl Inner {
         }
     }
 
-    /// The verdict, unless the clock was set since.
+    /// Returns the clock status, or `Unknown` if the wall clock has been stepped since the evaluation.
     fn trusted(&self, wall: u64, now: Instant) -> Verdict {
         match self.verdict {
             Verdict::Agrees(was, at) => {
@@ -189,14 +195,14 @@ impl Inner {
     }
 }
 
-/// The time that is in the middle of all clocks; of two in the middle the earlier, unless it was passed already: a clock
-/// that is wrong is more often one that was never set.
+/// Returns the median time of all clocks. With two middle values, returns the earlier unless cluster time has already
+/// passed it. A clock that is behind cluster time was most likely never set.
 fn middle_ms(ahead: &BTreeMap<u64, i64>, wall: u64, agreed_ms: u64) -> u64 {
     let [low, high] = middle(ahead).map(|by| wall.saturating_add_signed(by));
     if low < agreed_ms { high } else { low }
 }
 
-/// The two clocks that are in the middle; of an odd number both are the same one.
+/// Returns the two middle clock offsets. For an odd number of clocks, both are the same.
 fn middle(ahead: &BTreeMap<u64, i64>) -> [i64; 2] {
     let mut sorted: Vec<i64> = ahead.values().copied().collect();
     sorted.sort_unstable();
@@ -204,12 +210,12 @@ fn middle(ahead: &BTreeMap<u64, i64>) -> [i64; 2] {
     places.map(|at| sorted.get(at).copied().unwrap_or(0))
 }
 
-/// The clocks that are too far from the median of all, by how many seconds.
+/// Returns the nodes whose clocks are too far from the median, each with its offset in seconds.
 fn apart_s(ahead: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
     let [low, high] = middle(ahead);
     let from_median = |own: i64| {
-        // Of an even number two are in the middle: the farther one counts, for which of two clocks
-        // is wrong cannot be told.
+        // With an even number of clocks, use the farther of the two middle values, because it is impossible to tell
+        // which of two clocks is wrong.
         let (low, high) = (own.saturating_sub(low), own.saturating_sub(high));
         if low.unsigned_abs() > high.unsigned_abs() { low } else { high }
     };
@@ -217,7 +223,7 @@ fn apart_s(ahead: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
     all.filter(|(_, by)| by.abs() > APART_MS).map(|(id, by)| (id, by / 1_000)).collect()
 }
 
-/// The other voter whose clock is in the middle, if more than two were read.
+/// Returns the voter with the median clock, if more than two clocks were read and that voter is not this node.
 fn nearest(ahead: &BTreeMap<u64, i64>, own: u64) -> Option<u64> {
     let mut sorted: Vec<(i64, u64)> = ahead.iter().map(|(id, ahead)| (*ahead, *id)).collect();
     sorted.sort_unstable();
@@ -233,7 +239,7 @@ mod tests {
 
     const FAR: i64 = 400 * 86_400_000;
 
-    /// A clock that tests set, and its keeper.
+    /// Returns a wall clock that the test can set, and a timekeeper that reads it.
     fn keeper(wall_ms: u64) -> (Arc<AtomicU64>, Timekeeper) {
         let wall = Arc::new(AtomicU64::new(wall_ms));
         let read = Arc::clone(&wall);
@@ -291,7 +297,7 @@ mod tests {
         keeper_back.judge(1, &voters, begin);
         wall_back.store(60_000, Ordering::Relaxed);
         assert_eq!(keeper_back.stamp(7_250_000, later(10)), 7_255_000, "time goes on");
-        // Set 400 days ahead: found out at the next stamp, before the others were asked.
+        // Step the clock 400 days ahead. The next timestamp detects the step before the other clocks are read.
         wall.store(50_000 + FAR.unsigned_abs(), Ordering::Relaxed);
         keeper.learn(51_000, later(4));
         assert!(!keeper.is_settled(later(4)));
@@ -299,11 +305,11 @@ mod tests {
         assert!(matches!(read(-FAR, later(5)), Verdict::Apart(Some(_))));
         assert_eq!(keeper.apart_s(), BTreeMap::from([(1, FAR / 1_000)]));
         assert_eq!(keeper.stamp(51_000, later(9)), 56_000);
-        // And 400 days back: time goes on all the same.
+        // Step the clock 400 days back. Cluster time still advances.
         wall.store(0, Ordering::Relaxed);
         read(FAR, later(9));
         assert_eq!(keeper.stamp(51_000, later(10)), 57_000);
-        // Readings grow old.
+        // The clock readings expire.
         assert_eq!(keeper.judge(1, &voters, later(30)), Verdict::Unknown);
         assert!(keeper.apart_s().is_empty());
     }
@@ -332,7 +338,7 @@ mod tests {
             }
             keeper.judge(1, &(1..=voters).collect(), now);
             assert_eq!(told.borrow_and_update().map(|of| of.voters_ms), wanted, "{what}");
-            // Another node leads now, and somebody sets the clock.
+            // Another node becomes leader, and then the local clock is stepped.
             keeper.rest();
             wall.store(0, Ordering::Relaxed);
             let since = keeper.clock.voters_ms().abs_diff(wanted.unwrap_or(0));
@@ -359,7 +365,7 @@ mod tests {
         );
         read(100_000);
         assert_eq!((clock.own_ms(190_000), clock.forget_if_set()), (90_000, false));
-        // The monotonic clock stood still.
+        // Simulate a suspend: the wall clock jumps, while the monotonic clock does not.
         wall.store(50_000 + FAR.unsigned_abs(), Ordering::Relaxed);
         assert!(clock.voters_ms() < 200_000);
         assert!(clock.forget_if_set() && !clock.forget_if_set());
@@ -374,7 +380,7 @@ mod tests {
         let (now, voters) = (Instant::now(), BTreeSet::from([1, 2, 3]));
         [2, 3].iter().for_each(|id| keeper.read(*id, 50_000, now));
         keeper.judge(1, &voters, now);
-        // This machine resumes first, and nobody answers yet.
+        // This machine resumes first, before any other node responds.
         wall.store(50_000 + FAR.unsigned_abs(), Ordering::Relaxed);
         keeper.judge(1, &voters, now);
         assert_eq!(keeper.clock.own_ms(90_000), 90_000, "signatures expire by this clock");

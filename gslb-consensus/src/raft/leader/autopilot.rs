@@ -1,10 +1,11 @@
 //! Autopilot: a standby learner replaces a dead voter.
 //!
-//! It acts only if all of this holds: it is switched on; one voter has been silent for the declared
-//! time while this node led; the other voters are a majority that was heard; a learner that an
-//! operator lets stand by, and that is not drained, is caught up and stable. It acts at most once in
-//! ten minutes, and never makes the voters fewer. The dead node stays a member: when it is back it
-//! stands by in its turn.
+//! Autopilot acts only if all of these conditions hold: it is enabled; a voter has been unreachable for the configured
+//! time while this node was leader; the remaining voters have a reachable majority; and a standby learner that is not
+//! drained has caught up and is stable.
+//!
+//! It acts at most once in ten minutes, and never reduces the number of voters. The dead node remains a member, and
+//! becomes a standby learner when it returns.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::raft::core::{Core, Metrics};
 use gslb_state::command::SetDesiredRole;
 use gslb_state::{Command, State};
 
-/// Once it has acted it waits this long, so that one bad hour does not exhaust what stands by.
+/// Minimum interval between two replacements, so that one bad hour does not use up all standby learners.
 const PAUSE: Duration = Duration::from_secs(600);
 
 #[derive(Debug)]
@@ -66,7 +67,7 @@ impl Autopilot {
     }
 }
 
-/// The dead voter and the learner that takes its vote, if everything allows it.
+/// Returns the dead voter and the learner that replaces it, if all conditions for a replacement are met.
 fn choose(
     state: &State,
     voters: &BTreeSet<u64>,
@@ -96,7 +97,7 @@ mod tests {
     use crate::raft::test_cluster::knowing;
     use gslb_state::DesiredRole;
 
-    /// Nodes 1 to 5, of which 4 and 5 stand by.
+    /// Returns a state with nodes 1 to 5, of which 4 and 5 are standby learners.
     fn state() -> State {
         let mut state = knowing(1..=5);
         for id in [4, 5] {

@@ -1,5 +1,5 @@
-//! The leader reads the other voters' clocks, and hands over if its own is the one that is wrong. The others read them now
-//! and then, to know what time it is ([`WallClock::voters_ms`](super::wall_clock::WallClock::voters_ms)).
+//! The leader reads the other voters' clocks, and transfers leadership if its own clock is skewed. Other nodes read the
+//! clocks occasionally, to learn the voters' time ([`WallClock::voters_ms`](super::wall_clock::WallClock::voters_ms)).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,13 +19,14 @@ use gslb_state::nodes::SpaceLevel;
 
 const ROUND: Duration = Duration::from_secs(2);
 
-/// How often the others do while their clocks agree: after a sleep of all machines they are right one after the other.
+/// Interval at which a follower rereads the clocks while they agree. Rereading is needed because, after all machines
+/// were suspended, their clocks are corrected one after another.
 const NOW_AND_THEN: Duration = Duration::from_secs(600);
 
-/// How long a leader that has handed over in vain waits before it tries again.
+/// Delay before a leader with a skewed clock repeats its error log or a failed leadership transfer.
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Runs until the node closes; idle while another node leads.
+/// Runs the clock checks until the node shuts down. The checks are infrequent while another node is the leader.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut status = core.status.subscribe();
     let (mut told, mut handed): (Option<Instant>, Option<Instant>) = (None, None);
@@ -77,7 +78,7 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 impl Core {
-    /// The stamp of a command that this node is about to propose as the leader.
+    /// Returns the timestamp for a command that this node is about to propose as leader.
     pub(in crate::raft) async fn stamp(&self) -> u64 {
         if !self.time.is_settled(Instant::now()) {
             let _turn = self.time.turn.lock().await;
@@ -92,7 +93,7 @@ impl Core {
         self.time.stamp(agreed_ms, Instant::now())
     }
 
-    /// Reads the clocks of the other voters, all at once, and judges this node's by them.
+    /// Reads the other voters' clocks concurrently, and evaluates this node's clock against them.
     async fn read_clocks(&self, metrics: &Metrics) -> Verdict {
         let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
         let others = voters.iter().filter(|id| **id != metrics.id);
@@ -100,7 +101,7 @@ impl Core {
         self.time.judge(metrics.id, &voters, Instant::now())
     }
 
-    /// Takes down what another node's clock shows, to half a round trip.
+    /// Reads and records another node's clock, compensating for half the RTT.
     async fn read_clock(&self, id: u64) {
         let asked = Instant::now();
         let (own_ms, within) = (self.time.clock.ms(), self.timers.clock_reading());
@@ -109,7 +110,7 @@ impl Core {
             .call(Lane::Urgent, Method::GET, "/cluster/v1/clock", id, "", within)
             .await;
         let Ok((StatusCode::OK, body)) = answer else { return };
-        // The answer may be from before a suspend.
+        // Discard a response that may predate a suspend of this machine.
         if has_jumped(own_ms, asked.elapsed(), self.time.clock.ms()) {
             return;
         }
@@ -128,9 +129,10 @@ impl Core {
         );
     }
 
-    /// Lets the node lead whose clock is right, if it can; whether it was asked to.
+    /// Transfers leadership to the node with the median clock, if that node is eligible. Returns whether a transfer was
+    /// requested.
     async fn leave_lead_to(&self, nearest: Option<u64>) -> bool {
-        // Who is alive shows only some time after this node has come to lead.
+        // A new leader needs some time to learn which nodes are alive.
         let (Some(next_leader), Some(raft), Some(metrics)) = (nearest, self.raft(), self.metrics())
         else {
             return false;

@@ -1,5 +1,5 @@
-//! The leader raises the generation of what is written, once every member reads the next one, and every
-//! observer that was heard within the hour.
+//! The leader raises the cluster's format generation once the newer generation is supported by every member, and by
+//! every observer that has reported within the last hour.
 //!
 //! ```text
 //!  new leader, every 2 s while behind, a command that needs more
@@ -23,15 +23,16 @@ use crate::raft::types::LogData;
 use gslb_state::command::SetGeneration;
 use gslb_state::{Command, Generation, Proposal, RefusalCode, Reply, State};
 
-/// How often the leader asks again while a member is behind.
+/// Interval at which the leader queries the members again while one of them runs an older version.
 const ROUND: Duration = Duration::from_secs(2);
 
 const AGREE: Duration = Duration::from_secs(5);
 
-/// What each member said it reads; none: it was not heard.
+/// The newest generation that each member supports, or `None` for an unreachable member.
 type Readings = BTreeMap<u64, Option<Generation>>;
 
-/// Runs until the node closes; idle while another node leads, and once the newest is written.
+/// Runs until the node shuts down. The task is idle while another node is the leader, and once the cluster is at the
+/// newest generation.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut status = core.status.subscribe();
     let mut told = Vec::new();
@@ -55,7 +56,8 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 impl Core {
-    /// Refuses a command that not every member reads yet, after one more look whether that is so.
+    /// Refuses a command that needs a newer format generation than the cluster has, after first trying to raise the
+    /// generation.
     pub(in crate::raft) async fn refuse_unread(&self, proposal: &Proposal) -> Option<Reply> {
         if proposal.is_known_in(self.view.state().generation) {
             return None;
@@ -78,8 +80,8 @@ impl Core {
         })
     }
 
-    /// Raises the generation as far as every member reads, if this node leads; says who reads less
-    /// than this node.
+    /// Raises the generation as far as all members support, if this node is the leader. Returns a message for each node
+    /// that blocks the upgrade.
     async fn raise_generation(&self) -> Vec<String> {
         let _turn = self.raising.lock().await;
         let state = self.view.state();
@@ -118,13 +120,13 @@ impl Core {
     async fn ask_generation(&self, id: u64) -> Option<Generation> {
         match self.ask(id, "/cluster/v1/generation").await? {
             (StatusCode::OK, body) => String::from_utf8_lossy(&body).parse().ok(),
-            // A version from before there were generations.
+            // A 404 comes from a version that predates format generations.
             (StatusCode::NOT_FOUND, _) => Some(Generation::FIRST),
             _ => None,
         }
     }
 
-    /// Puts the new generation into the log and waits until it is applied here.
+    /// Commits the new generation, and waits until this node has applied it.
     async fn write_generation(&self, to: Generation) -> Result<(), String> {
         let raft = self.raft().ok_or("Raft is not running")?;
         let mut envelope =
@@ -138,7 +140,7 @@ impl Core {
     }
 }
 
-/// The newest generation that all members read, and in words who reads less than this node.
+/// Returns the newest generation that all members support, and a message for each member that is older or unreachable.
 fn judge(readings: &Readings, state: &State) -> (Generation, Vec<String>) {
     let name = |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
     let of_all = readings.values().map(|reads| reads.unwrap_or_default()).min();

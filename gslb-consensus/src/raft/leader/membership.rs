@@ -1,7 +1,7 @@
-//! The leader brings Raft's membership in line with the agreed state.
+//! The leader reconciles Raft's membership with the nodes in the committed state.
 //!
-//! One step at a time (see `membership_steps`), each guarded by the membership that it was thought out for: a
-//! second leader or a second round cannot add a node twice or overtake another change.
+//! It takes one step at a time (see `membership_steps`). Each step has the membership that it was planned for as a
+//! precondition, so a second leader or a second round cannot add a node twice or overtake another change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,13 +19,14 @@ use crate::raft::types::{Dial, Raft};
 use gslb_state::Command;
 use gslb_state::command::RemoveNode;
 
-/// How long a step may take to be agreed before the leader looks again at what is due.
+/// Timeout for committing one membership step, after which the leader plans again.
 const STEP: Duration = Duration::from_secs(10);
 
-/// How often the leader looks what is due; a change of state or status wakes it at once.
+/// Interval at which the leader checks for pending steps. A change of the state or the status triggers a check
+/// immediately.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// Runs until the node closes; idle while another node leads.
+/// Runs until the node shuts down. The task is idle while another node is the leader.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut state = core.view.watch_state();
     let mut status = core.status.subscribe();
@@ -50,10 +51,10 @@ pub(crate) async fn run(core: Arc<Core>) {
     }
 }
 
-/// What the leader remembers from round to round; a new leader begins anew.
+/// State that the leader keeps between rounds. It is reset when leadership changes.
 #[derive(Default)]
 struct Watch {
-    /// Since when each learner has been caught up.
+    /// The instant since which each learner has been continuously caught up.
     caught_up: BTreeMap<u64, Instant>,
     autopilot: Autopilot,
 }
@@ -77,7 +78,7 @@ impl Watch {
 }
 
 impl Core {
-    /// The members that answered lately, as the leader knows it; itself among them.
+    /// Returns the members that have recently responded to this leader, including the leader itself.
     pub(in crate::raft) fn alive(&self, metrics: &Metrics) -> BTreeSet<u64> {
         let heard = metrics.heartbeat.iter().flatten();
         let patience = self.timers.election() * 2;
@@ -85,7 +86,7 @@ impl Core {
         heard.map(|(id, _)| *id).chain([metrics.id]).collect()
     }
 
-    /// Takes the first step that works; an unreachable new node does not hold up the others.
+    /// Executes the first step that succeeds, so that an unreachable new node does not block the other steps.
     async fn reconcile(self: &Arc<Self>, raft: &Raft, metrics: &Metrics, sight: &Sight) {
         for step in steps(&self.view.state(), metrics, sight) {
             let told = format!("{step:?}");

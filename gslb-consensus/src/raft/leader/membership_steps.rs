@@ -1,4 +1,4 @@
-//! The next step from Raft's membership towards that of the agreed state.
+//! Plans the steps that bring Raft's membership in line with the committed state.
 //!
 //! ```text
 //!  recorded --- hello ---> learner --- caught up, stable ---> voter (seven at most)
@@ -8,8 +8,8 @@
 //!  recorded no more ---> no voter ---> no member
 //! ```
 //!
-//! The first three voters, the founders, need not be stable: a cluster of one or two has more to
-//! fear from staying so. No step takes a vote if what is left was not heard to be a majority.
+//! The first three voters (the founders) are promoted without waiting to be stable, because staying at one or two
+//! voters is the greater risk. No step removes a vote unless the remaining voters have a reachable majority.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,58 +17,58 @@ use crate::raft::core::Metrics;
 use crate::raft::types::Dial;
 use gslb_state::State;
 
-/// Most voters: each one more makes every write slower and the quorum larger.
+/// Maximum number of voters. Each additional voter slows every write and enlarges the quorum.
 const VOTERS_MAX: usize = 7;
 
-/// So many voters are made as soon as they have caught up.
+/// Up to this number of voters, learners are promoted as soon as they have caught up.
 const FOUNDERS: usize = 3;
 
-/// A learner that lacks no more entries than this has caught up.
+/// Maximum number of log entries that a learner may lag behind and still count as caught up.
 const CAUGHT_UP: u64 = 20;
 
-/// One step towards the membership that the state asks for.
+/// One step towards the membership that the committed state specifies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::raft) enum Step {
-    /// End a change of voters that a former leader left half done.
+    /// Complete a joint-consensus change that a previous leader left unfinished.
     FinishChange,
-    /// Ask a node which data folder it has, then add it as learner.
+    /// Request a node's data directory UUID, then add the node as a learner.
     Add(u64, String),
-    /// Let a learner that has caught up vote.
+    /// Promote a learner that has caught up to voter.
     Promote(u64),
-    /// Give the vote of the first to the second, in one change.
+    /// Move the vote from the first node to the second in one change.
     Swap(u64, u64),
-    /// Take a voter's vote; it stays as learner.
+    /// Demote a voter to learner.
     Demote(u64),
-    /// Take a voter's vote and membership.
+    /// Remove a voter from the membership.
     RemoveVoter(u64),
     RemoveLearner(u64),
-    /// Have the state forget a node whose place was taken.
+    /// Remove a node that has been replaced from the state.
     Forget(u64),
-    /// This node is not to lead: another one must.
+    /// Transfer leadership to another voter, because this node must not remain leader.
     HandOver(u64),
     Move(u64, Dial),
 }
 
-/// What the leader has seen of the members lately.
+/// The leader's recent observations of the members.
 #[derive(Debug, Default)]
 pub(in crate::raft) struct Sight {
-    /// Members that answer, this node among them.
+    /// The members that are responding, including this node.
     pub(in crate::raft) alive: BTreeSet<u64>,
     /// Learners that have been caught up for a while.
     pub(in crate::raft) stable: BTreeSet<u64>,
 }
 
-/// All steps that are due, the most pressing first.
+/// Returns all pending steps, most urgent first.
 pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, sight: &Sight) -> Vec<Step> {
     let stored = &metrics.membership_config;
-    // One change at a time: the last one must be committed.
+    // Allow only one membership change at a time. The previous change must be committed first.
     if stored.log_id() != metrics.committed_membership_config.log_id() {
         return Vec::new();
     }
     if stored.get_joint_config().len() > 1 {
         return vec![Step::FinishChange];
     }
-    // The founder records itself first; before that the state knows nobody.
+    // The state has no nodes until the founder has recorded itself.
     if state.nodes.is_empty() {
         return Vec::new();
     }
@@ -95,7 +95,7 @@ struct Round<'a> {
 }
 
 impl Round<'_> {
-    /// Another voter leads, if this node is drained, removed, or gives up its vote.
+    /// Returns a leadership transfer if this node is drained, removed, demoted or being replaced.
     fn hand_over(&self) -> Option<Step> {
         let own = self.metrics.id;
         let role = self.state.desired_roles.role(own);
@@ -114,7 +114,7 @@ impl Round<'_> {
     fn of_member(&self, id: u64, dial: &Dial) -> Option<Step> {
         let votes = self.voters.contains(&id);
         let Some(record) = self.state.nodes.get(&id) else {
-            // Itself it hands over first, and never removes itself.
+            // A leader never removes itself. It transfers leadership first.
             let step = if votes { Step::RemoveVoter(id) } else { Step::RemoveLearner(id) };
             return (id != self.metrics.id && (!votes || self.can_spare(id))).then_some(step);
         };
@@ -131,7 +131,8 @@ impl Round<'_> {
             },
             Some(by) if votes && self.is_ready(by) => match id == self.metrics.id {
                 false => Some(Step::Swap(id, by)),
-                // This node leads, and no other voter can: the new one votes beside it, and then leads.
+                // This node is the leader and no other voter can take over. Promote the replacement first, so that it
+                // can become leader.
                 true => self.next_leader().is_none().then_some(Step::Promote(by)),
             },
             Some(_) if votes => None,
@@ -140,18 +141,18 @@ impl Round<'_> {
         }
     }
 
-    /// Takes a vote, unless it is this node's or is needed.
+    /// Returns a demotion step, unless the voter is this node or is needed for the quorum.
     fn demote(&self, id: u64) -> Option<Step> {
         (id != self.metrics.id && self.can_spare(id)).then_some(Step::Demote(id))
     }
 
-    /// Whether the voters that are left without one are a majority that was heard.
+    /// Returns whether the voters other than `id` have a reachable majority.
     fn can_spare(&self, id: u64) -> bool {
         let rest = self.voters.iter().copied().filter(|voter| *voter != id).collect();
         has_majority(&rest, &self.sight.alive)
     }
 
-    /// Whether a learner becomes a voter now, beside those that there are.
+    /// Returns whether a learner should now be promoted as an additional voter.
     fn may_vote(&self, id: u64) -> bool {
         let takes_place =
             self.state.desired_roles.roles.values().any(|s| s.replaced_by == Some(id));
@@ -159,25 +160,25 @@ impl Round<'_> {
         !takes_place && self.voters.len() < VOTERS_MAX && (founds || self.is_ready(id))
     }
 
-    /// Whether a learner has been caught up for a while.
+    /// Returns whether a learner has been caught up for long enough to count as stable.
     fn is_ready(&self, id: u64) -> bool {
         self.sight.stable.contains(&id)
     }
 }
 
-/// Whether a voter may take the lead from this node.
+/// Returns whether the voter `id` is eligible to take over leadership from the node `own`.
 pub(in crate::raft) fn may_lead(state: &State, sight: &Sight, own: u64, id: u64) -> bool {
     let role = state.desired_roles.role(id);
     let stays = state.nodes.contains_key(&id) && !role.drained && !role.learner;
     id != own && stays && role.replaced_by.is_none() && sight.alive.contains(&id)
 }
 
-/// Whether those of the voters that are alive can agree on a change.
+/// Returns whether a majority of the voters is alive.
 pub(in crate::raft) fn has_majority(voters: &BTreeSet<u64>, alive: &BTreeSet<u64>) -> bool {
     voters.intersection(alive).count() > voters.len() / 2
 }
 
-/// Whether a learner has (nearly) all entries.
+/// Returns whether a learner has replicated all or nearly all log entries.
 pub(in crate::raft) fn has_caught_up(id: u64, metrics: &Metrics) -> bool {
     let matched = metrics.replication.as_ref().and_then(|all| all.get(&id)?.as_ref());
     matched.is_some_and(|matched| {
@@ -193,7 +194,7 @@ mod tests {
     use gslb_state::DesiredRole;
     use std::sync::Arc;
 
-    /// What a node 1 measures that leads these voters among these members.
+    /// Builds the Raft metrics of node 1 as leader, with the given voter sets and members.
     fn metrics(voters: &[&[u64]], members: &[u64]) -> Metrics {
         let dial = |id: &u64| (*id, Dial { raft: format!("n{id}:1"), data_uuid: String::new() });
         let nodes: BTreeMap<u64, Dial> = members.iter().map(dial).collect();
@@ -208,7 +209,7 @@ mod tests {
         metrics
     }
 
-    /// The metrics, with how far a node has got.
+    /// Sets a node's replicated log index in the metrics.
     fn with_progress(mut metrics: Metrics, id: u64, index: u64) -> Metrics {
         let log_id = LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
         metrics.replication = Some(BTreeMap::from([(id, Some(log_id))]));
@@ -237,12 +238,12 @@ mod tests {
         (id, DesiredRole { replaced_by: Some(by), ..DesiredRole::default() })
     }
 
-    /// All of 1 to 8 were heard, and these learners are stable.
+    /// Returns a liveness in which nodes 1 to 8 are alive and the given learners are stable.
     fn stable(learners: &[u64]) -> Sight {
         Sight { alive: (1..=8).collect(), stable: learners.iter().copied().collect() }
     }
 
-    /// What is due if all were heard and no learner is stable.
+    /// Returns the pending steps when all nodes are alive and no learner is stable.
     fn due(state: &State, metrics: &Metrics) -> Vec<Step> {
         steps(state, metrics, &stable(&[]))
     }

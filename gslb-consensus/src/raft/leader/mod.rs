@@ -1,4 +1,4 @@
-//! What a node does while it leads: who is a member, who could lead next, agreed time and formats.
+//! The leader's duties: membership, leadership transfer, cluster time and format upgrades.
 
 pub(in crate::raft) mod agreed_time;
 pub(in crate::raft) mod autopilot;

@@ -1,7 +1,7 @@
-//! The formats that observers support, by their reports of the last hour.
+//! Determines the format generation that observers support, from their reports of the last hour.
 //!
-//! One that moves on to another member leaves its old word behind: the newest word of each counts, whoever
-//! has it.
+//! An observer that switches to another member leaves a stale report on the previous member. The newest report of each
+//! observer therefore counts, whichever member holds it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use crate::raft::core::{Core, Metrics};
 use gslb_state::{Generation, State};
 
-/// Until a node that just started has heard of the observers behind it: they report every 5 s, once they
-/// have found it again.
+/// Time after startup by which a node has received reports from its observers. Observers report every 5 s once they
+/// have reconnected.
 const SETTLED: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
@@ -23,12 +23,12 @@ struct ObserverReads {
     reads_generation: Generation,
 }
 
-/// What one member heard of observers, directly or through others.
+/// The format generations that observers have reported to one member, directly or through relays.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::raft) struct Heard {
-    /// Whether it has run for long enough to have heard those that it feeds.
+    /// Whether the member has run long enough to have received reports from all observers that it feeds.
     settled: bool,
-    /// By the number of each: how long ago, ms, and what it reads.
+    /// For each observer ID, the age of its report in ms and the generation that it supports.
     observers: BTreeMap<u64, (u64, Generation)>,
 }
 
@@ -44,7 +44,8 @@ impl Core {
         }
     }
 
-    /// The newest generation that all observers read, and in words what keeps a later one back.
+    /// Returns the newest generation that all observers support, and a message for each reason that blocks a newer
+    /// generation.
     pub(in crate::raft) async fn ask_of_observers(
         &self,
         metrics: &Metrics,
@@ -67,14 +68,15 @@ impl Core {
     }
 }
 
-/// What an observer reads, by its report: one that tells nothing reads what every version does.
+/// Returns the generation that an observer supports according to its report. A report without that field means the
+/// first generation.
 fn read_by(report: &[u8]) -> Generation {
     let reads = serde_json::from_slice::<ObserverReads>(report).map(|told| told.reads_generation);
     reads.unwrap_or_default().min(Generation::NEWEST)
 }
 
-/// The newest generation that all observers read by the newest word of each, and who reads less than this
-/// node; what is written now as long as a member has not told.
+/// Returns the newest generation that all observers support according to their newest reports, and a message for each
+/// blocking node. Returns the current generation while any member has not reported its observers.
 fn judge(told: &BTreeMap<u64, Option<Heard>>, state: &State) -> (Generation, Vec<String>) {
     let silent = told.iter().filter(|(_, heard)| heard.as_ref().is_none_or(|h| !h.settled));
     let silent: Vec<String> = silent
@@ -88,7 +90,7 @@ fn judge(told: &BTreeMap<u64, Option<Heard>>, state: &State) -> (Generation, Vec
         let known = newest.entry(*id).or_insert(*word);
         *known = (*known).min(*word);
     }
-    // One that was removed follows no more.
+    // Ignore removed observers, because they no longer follow the feed.
     let counted = newest.iter().filter_map(|(id, word)| Some((state.observers.get(id)?, word.1)));
     let to = counted.clone().map(|(_, reads)| reads).min().unwrap_or(Generation::NEWEST);
     let late = counted.filter(|(_, reads)| *reads < Generation::NEWEST);

@@ -1,4 +1,5 @@
-//! Background tasks: the leader expires overrides and silent probing nodes; each node records itself.
+//! Background tasks. The leader expires overrides and unresponsive probing nodes, and each node keeps its own record in
+//! the state up to date.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,28 +15,29 @@ use gslb_state::command::{ExpireProbingNode, PassTime, PutNode, SetSite};
 use gslb_state::safety::{Rule, SetRule};
 use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 
-/// How often the leader looks around; a change of state or status wakes it at once.
+/// Interval between runs of the background tasks. A change of the state or the status triggers a run immediately.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// How long a node may be silent before its verdicts count no more.
+/// How long a node may be unresponsive before its health verdicts are discarded.
 const PROBING_NODE_SILENCE: Duration = Duration::from_secs(15);
 
-/// How long a node may be silent before its anycast routes count as gone: about as long as routers wait.
+/// How long a node may be unresponsive before its anycast routes count as withdrawn. Routers wait about as long.
 const ANNOUNCER_SILENCE: Duration = Duration::from_secs(5);
 
 const OWN_COMMAND: Duration = Duration::from_secs(5);
 
-/// How long a node waits after its own record was refused.
+/// Delay before a node retries after the update of its own record was refused.
 const REFUSED: Duration = Duration::from_secs(5);
 
-/// Runs until the node closes; idle while another node leads.
+/// Runs until the node shuts down. While another node is the leader, the task only maintains this node's own record.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut state = core.view.watch_state();
     let mut status = core.status.subscribe();
     let mut leads_since: Option<Instant> = None;
     let mut looked = Instant::now();
     while !*core.closing.borrow() {
-        // Who stood still heard nobody in that time, and knows nothing of their silence.
+        // If this process was stalled, it could not receive responses in that time. Restart the timeouts instead of
+        // blaming the other nodes.
         if looked.elapsed() > PROBING_NODE_SILENCE / 2 {
             leads_since = None;
         }
@@ -80,7 +82,7 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 impl Core {
-    /// Lets another node lead, if this one met a command that it does not know.
+    /// Transfers leadership if this node has halted on a command that it does not support.
     async fn hand_over_if_halted(&self, raft: &Raft, metrics: &Metrics) {
         if self.view.halted().is_some()
             && let Some(next_leader) =
@@ -90,12 +92,12 @@ impl Core {
         }
     }
 
-    /// What a command would be stamped with by what is known of the clocks.
+    /// Returns the current cluster time in ms, which is the timestamp that a command would get now.
     pub(in crate::raft) fn now_ms(&self) -> u64 {
         self.time.stamp(self.view.state().time_ms, Instant::now())
     }
 
-    /// Until when nothing is due that the passing of time brings about.
+    /// Returns the delay until the next run, shortened if something expires before then.
     fn next_round(&self) -> Duration {
         match self.view.state().next_expiry() {
             Some(at) => ROUND.min(Duration::from_millis(at.saturating_sub(self.now_ms()).max(10))),
@@ -103,9 +105,9 @@ impl Core {
         }
     }
 
-    /// Records this node's name and addresses, if the state says otherwise.
+    /// Records this node's name and addresses if they differ from the state.
     ///
-    /// The founder is the first to be recorded; any other node must have been added before.
+    /// The founder records itself as the first node. Any other node must already have been added.
     async fn record_itself(self: &Arc<Self>) {
         let own = self.own_record();
         let (state, id) = (self.view.state(), self.identity.node_id);
@@ -115,18 +117,21 @@ impl Core {
         };
         if due {
             let actor = self.actor();
-            // First, for a cluster that has nodes has begun, and keeps the rules that it has.
+            // Set the default rules before recording the first node. A cluster with nodes counts as started and keeps
+            // its existing rules.
             if state.nodes.is_empty() && !self.begin_with_rules(&state, &actor).await {
                 return;
             }
             if !self.command(Command::PutNode(PutNode { id, record: own }), &actor).await {
-                // As of a name that another node has: nothing that is told soon changes that.
+                // The cause, such as a name that another node uses, is unlikely to go away soon, so wait before
+                // retrying.
                 self.rest(REFUSED).await;
             }
         }
     }
 
-    /// Gives a new cluster the safety rule by which no script removes what clients need.
+    /// Adds the default safety rule to a new cluster. The rule keeps scripts from removing names that clients still
+    /// use.
     async fn begin_with_rules(self: &Arc<Self>, state: &State, actor: &str) -> bool {
         let rule = Rule::MaxRemoval;
         let name = rule.to_string();
@@ -138,7 +143,7 @@ impl Core {
         self.command(Command::SetRule(set), actor).await
     }
 
-    /// Records where this node is, if the state says otherwise and every member reads that.
+    /// Records this node's site if it differs from the state and all members support the command.
     async fn record_site(self: &Arc<Self>) {
         let (state, node) = (self.view.state(), self.identity.node_id);
         let known = state.sites.get(&node).map_or("", String::as_str);
@@ -149,9 +154,9 @@ impl Core {
         }
     }
 
-    /// Records the nodes that the cluster begins with; the leader then takes them in as they appear.
+    /// Records the cluster's initial members. The leader then adds them to the Raft membership as they come up.
     ///
-    /// Only numbers that nobody ever had: one that was removed does not come back.
+    /// Only IDs that have never been used are recorded, so a removed node is not added again.
     async fn record_founders(self: &Arc<Self>) {
         if !self.view.state().nodes.contains_key(&self.identity.node_id) {
             return;
@@ -166,7 +171,7 @@ impl Core {
         }
     }
 
-    /// Lets time pass in the state, if an override has ended.
+    /// Advances cluster time in the state if an override or another timed object has expired.
     async fn end_what_has_expired(self: &Arc<Self>) {
         let state = self.view.state();
         if state.next_expiry().is_some_and(|at| at <= self.now_ms()) {
@@ -174,9 +179,9 @@ impl Core {
         }
     }
 
-    /// Drops the verdicts of nodes that the leader has not heard for long.
+    /// Discards the health verdicts of nodes that have not responded to the leader for too long.
     ///
-    /// The command says which report was the last one: if the node has spoken since, it is void.
+    /// The command identifies the node's last report, and has no effect if the node has reported since.
     async fn drop_silent_probing_nodes(self: &Arc<Self>, metrics: &Metrics) {
         let state = self.view.state();
         for (node, probing_node) in &state.health.probing_nodes {
@@ -188,7 +193,7 @@ impl Core {
             }
             let (node, incarnation, seq) = (*node, probing_node.incarnation, probing_node.seq);
             let expire = ExpireProbingNode { node, incarnation, seq };
-            // Not by way of another leader: this one may have been deposed, and has heard nobody since.
+            // Do not forward the command. This node may have been deposed, which would explain the missing responses.
             let (command, origin) = (Command::ExpireProbingNode(expire), Origin::new("leader"));
             if let Err(error) = self.propose_as_leader(command, origin, OWN_COMMAND).await {
                 return tracing::debug!(node, %error, "cannot expire the probe results of an unreachable node");
@@ -199,7 +204,7 @@ impl Core {
     async fn note_silent_announcers(self: &Arc<Self>) {
         let state = self.view.state();
         for (node, of) in &state.anycast.announcers {
-            // Anew for each: a command may have taken a while.
+            // Reread the metrics for each node, because the previous command may have taken a while.
             let Some(metrics) = self.metrics() else { return };
             let silence = Self::silence(&metrics, *node);
             let is_heard = silence.is_some_and(|age| age < ANNOUNCER_SILENCE);
@@ -215,7 +220,7 @@ impl Core {
         }
     }
 
-    /// Proposes a command of the node's own; whether it was agreed, as far as that is known.
+    /// Proposes an internal command. Returns whether the command is known to have been applied.
     pub(in crate::raft) async fn command(self: &Arc<Self>, command: Command, actor: &str) -> bool {
         let what = command.summary();
         match self.propose(command, Origin::new(actor), OWN_COMMAND).await {

@@ -15,13 +15,15 @@ use crate::raft::transport::client::Lane;
 const ASK: Duration = Duration::from_secs(5);
 
 impl Core {
-    /// Asks another member how it is, as the leader that is about to decide; none: it was not heard.
+    /// Sends an urgent GET request to another member, for a decision of the leader. Returns `None` if there is no
+    /// timely response.
     pub(super) async fn ask(&self, id: u64, path: &str) -> Option<(StatusCode, Bytes)> {
         let within = self.timers.heartbeat() * 2;
         self.messenger.call(Lane::Urgent, Method::GET, path, id, "", within).await.ok()
     }
 
-    /// Hands the lead, if this node has it, to the voter that takes it best; whether it was tried.
+    /// Transfers leadership to the best eligible voter, if this node is the leader. Returns whether a transfer was
+    /// attempted.
     pub(in crate::raft) async fn step_aside(&self, why: Aside) -> bool {
         let leads = |metrics: &Metrics| metrics.state == ServerState::Leader;
         let Some(metrics) = self.metrics().filter(leads) else { return false };
@@ -34,7 +36,7 @@ impl Core {
         true
     }
 
-    /// Hands the lead over and waits until it is so.
+    /// Transfers leadership to `to`, and waits until that node is the leader.
     pub(in crate::raft) async fn transfer(&self, to: u64) -> Result<(), TransferError> {
         let failed = |why: &dyn std::fmt::Display| TransferError::Failed(why.to_string());
         let metrics = self.metrics().ok_or(TransferError::NoLeader)?;

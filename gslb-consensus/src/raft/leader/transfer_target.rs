@@ -1,4 +1,4 @@
-//! Chooses the next leader: a voter with free disk space and all entries, if there is one.
+//! Chooses the next leader, preferring a voter that has free disk space and an up-to-date log.
 //!
 //! ```text
 //!  may lead (not drained, not leaving), heard lately --> asked for its room: /cluster/v1/space
@@ -25,14 +25,14 @@ struct TransferTarget {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::raft) enum Aside {
-    /// This node is not to lead or ends: whoever can leads.
+    /// This node is shutting down or must not remain leader. Any eligible voter may take over.
     Leaves,
-    /// Its disk is short: another one whose disk is short too would be no better.
+    /// This node is short of disk space. Only a voter with more space may take over.
     Short,
 }
 
 impl Core {
-    /// The voter that takes the lead best; none: nobody can, or none better than this node.
+    /// Returns the best voter to transfer leadership to, or `None` if no voter is eligible or better than this node.
     pub(in crate::raft) async fn best_transfer_target(
         &self,
         metrics: &Metrics,
@@ -43,7 +43,7 @@ impl Core {
         let matched = |id: u64| metrics.replication.as_ref().and_then(|all| *all.get(&id)?);
         let others = metrics.membership_config.voter_ids();
         let others = others.filter(|id| may_lead(&state, &sight, metrics.id, *id));
-        // One without an acknowledged entry, or not heard lately, would only cost time.
+        // Skip voters that have not responded recently, because querying them would only waste time.
         let heard = others.filter(|id| {
             Self::silence(metrics, *id).is_some_and(|age| age < self.timers.heartbeat() * 2)
         });
@@ -58,7 +58,7 @@ impl Core {
         choose(&targets, why)
     }
 
-    /// How far the room of another node has run short; none: it was not heard.
+    /// Returns another node's disk space level, or `None` if the node does not respond.
     pub(in crate::raft) async fn ask_space(&self, id: u64) -> Option<SpaceLevel> {
         match self.ask(id, "/cluster/v1/space").await? {
             (StatusCode::OK, body) => {
@@ -70,8 +70,8 @@ impl Core {
     }
 }
 
-/// The target with the most room; of those with as much, the farthest. One that has not caught up is none:
-/// openraft takes no writes until it leads, which would be long.
+/// Returns the target with the best disk space level, breaking ties by the longest log. Targets that have not caught up
+/// are excluded, because openraft accepts no writes until the transfer completes.
 fn choose(targets: &[TransferTarget], why: Aside) -> Option<u64> {
     let has_room = |next_leader: &&TransferTarget| {
         why == Aside::Leaves || next_leader.level < SpaceLevel::Short

@@ -1,4 +1,4 @@
-//! Who gets the lead.
+//! Tests which node receives leadership in a transfer.
 
 use crate::raft::test_cluster::{TestCluster, until, write};
 
@@ -11,7 +11,7 @@ async fn a_leader_whose_disk_is_short_hands_over_to_the_voter_that_has_room() {
         for node in [&one, &two, &three] {
             until(node, "the one with room leads", |s, _| s.leader == Some(next_leader)).await;
         }
-        // Neither does it get the lead back from one that ends.
+        // Shut the leader down last, so that leadership does not return to a node that is short of space.
         let (leader, other) = if next_leader == 2 { (two, three) } else { (three, two) };
         write(&leader).await;
         for node in [one, other, leader] {

@@ -1,4 +1,4 @@
-//! What time it is: by this machine, and by most voters' clocks.
+//! The current time, according to this machine and according to the majority of the voters.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,19 +7,20 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-/// How far the time by the voters' clocks must be from the expected one to count as a correction.
+/// Minimum difference, in ms, between the voters' time and the expected time that counts as a clock correction.
 const CORRECTION_MS: u64 = 60_000;
 
-/// A node's wall clock, ms since 1970, and what the voters' clocks said; copies are the same one.
+/// A node's wall clock in ms since the Unix epoch, together with the last reading of the voters' time. Clones share
+/// their state.
 #[derive(Clone)]
 pub struct WallClock {
     read: Arc<dyn Fn() -> u64 + Send + Sync>,
     voters: Arc<watch::Sender<Option<Reading>>>,
-    /// Has the voters' clocks read at once.
+    /// Requests an immediate reading of the voters' clocks.
     asked: Arc<Notify>,
 }
 
-/// What clocks showed at a moment, ms since 1970.
+/// The voters' time and the local time at one instant, in ms since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reading {
     pub(super) voters_ms: u64,
@@ -35,7 +36,7 @@ impl WallClock {
         })
     }
 
-    /// A clock of the caller's, for tests.
+    /// Creates a clock that reads the time from a function, for tests.
     pub fn of(read: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
         Self { read: Arc::new(read), voters: Arc::default(), asked: Arc::default() }
     }
@@ -44,17 +45,18 @@ impl WallClock {
         (self.read)()
     }
 
-    /// What time it is by most voters' clocks; until they were read, by this one.
+    /// Returns the time according to the majority of the voters, or the local time until their clocks have been read.
     pub fn voters_ms(&self) -> u64 {
         self.confirmed_ms().unwrap_or_else(|| self.ms())
     }
 
-    /// The same; none until they were read.
+    /// Returns the time according to the majority of the voters, or `None` until their clocks have been read.
     pub fn confirmed_ms(&self) -> Option<u64> {
         self.voters.borrow().map(|of| of.voters_ms.saturating_add(ms(of.at.elapsed())))
     }
 
-    /// What this clock shows when it is `voters_ms` by the voters' clocks, if it is not set until then.
+    /// Converts a time on the voters' clocks to the local clock, assuming that the local clock is not stepped in the
+    /// meantime.
     pub fn own_ms(&self, voters_ms: u64) -> u64 {
         let known = *self.voters.borrow();
         known.map_or(voters_ms, |of| {
@@ -62,14 +64,14 @@ impl WallClock {
         })
     }
 
-    /// Forgets what the voters' clocks showed if the machine slept since, or this clock was set: how much time has passed
-    /// is not known then. They are read anew; whether that is so.
+    /// Discards the voters' time if the machine was suspended or the local clock was stepped, because the elapsed time
+    /// is then unknown. In that case, requests a new reading and returns `true`.
     pub fn forget_if_set(&self) -> bool {
         let own_ms = self.ms();
         let is_set = |of: &Reading| has_jumped(of.own_ms, of.at.elapsed(), own_ms);
         let is_set = self.voters.borrow().as_ref().is_some_and(is_set);
         if is_set {
-            // Nobody is told: the clocks are read in a moment.
+            // Do not notify subscribers, because a new reading follows shortly.
             self.voters.send_if_modified(|known| {
                 *known = None;
                 false
@@ -83,7 +85,8 @@ impl WallClock {
         self.asked.notified().await;
     }
 
-    /// Changes when the voters' clocks were read for the first time, or show another time than expected.
+    /// Returns a receiver that is notified when the voters' clocks are first read, and whenever they differ from the
+    /// expected time.
     pub fn corrections(&self) -> watch::Receiver<Option<Reading>> {
         self.voters.subscribe()
     }
@@ -109,7 +112,8 @@ impl fmt::Debug for WallClock {
     }
 }
 
-/// Whether a wall clock was set, or the machine suspended, between two readings; `elapsed` is by the monotonic clock.
+/// Returns whether the wall clock was stepped, or the machine suspended, between two readings. `elapsed` is measured on
+/// the monotonic clock.
 pub(super) fn has_jumped(before_ms: u64, elapsed: Duration, now_ms: u64) -> bool {
     before_ms.saturating_add(ms(elapsed)).abs_diff(now_ms) > CORRECTION_MS
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use redb::StorageBackend;
 
-/// What takes the bytes of a node's log instead of a file.
+/// A simulated disk that stores a node's log instead of a file.
 pub trait Disk: Debug + Send + Sync {
     fn len(&self) -> io::Result<u64>;
 
@@ -15,18 +15,18 @@ pub trait Disk: Debug + Send + Sync {
         Ok(self.len()? == 0)
     }
 
-    /// Fills `out` from a place on; all of it is there.
+    /// Fills `out` with the bytes at `offset`. The whole range must exist.
     fn read(&self, at: u64, out: &mut [u8]) -> io::Result<()>;
 
-    /// Makes it so long; what is new is zero.
+    /// Resizes the disk to `len` bytes. New bytes are zero.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
-    /// Makes what was written outlive a loss of power.
+    /// Makes all previous writes survive a power loss.
     fn sync(&self) -> io::Result<()>;
 
     fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// How long the next commit takes.
+    /// Returns the simulated duration of the next commit.
     fn delay(&self) -> Duration;
 }
 

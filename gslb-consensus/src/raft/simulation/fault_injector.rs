@@ -1,17 +1,17 @@
-//! Nodes that are broken on purpose: an invariant that was never seen to fail proves nothing.
+//! Breaks nodes on purpose, because an invariant check that has never been seen to fail proves nothing.
 
 use std::collections::BTreeSet;
 
 use crate::raft::cluster::Cluster;
 use gslb_state::State;
 
-/// Breaks what a node agreed to, so that it is seen whether the judges of a simulation notice.
+/// Corrupts a node's replicated state, to test that a simulation's invariant checks detect the corruption.
 pub trait FaultInjector: Send + Sync {
-    /// Changes the state that a node has come to, by an entry or by the feed.
+    /// Modifies the state that a node has just reached by applying a log entry or following the feed.
     fn spoil(&self, state: &mut State);
 }
 
-/// Has the node that leads change the voters without asking whether those that are left were heard.
+/// Makes the leader change the voter set without checking that the remaining voters are reachable.
 pub async fn force_voters(cluster: &Cluster, voters: BTreeSet<u64>) -> Result<(), String> {
     let raft = cluster.core.raft().ok_or("Raft does not run")?;
     raft.change_membership(voters, true).await.map(drop).map_err(|error| error.to_string())

@@ -1,4 +1,4 @@
-//! The same node on a network, disk and clock that a test makes.
+//! Runs the production node on a network, disk and clock that a test provides.
 //!
 //! ```text
 //!   start ---> Cluster (the real one: log, state machine, snapshots, supervisor, tasks of the leader)
@@ -9,10 +9,11 @@
 //!   Routes of the other node           look ---> Sight: what it holds, for invariants
 //! ```
 //!
-//! Hidden from the documentation and built always: what is simulated is the product itself, not a second
-//! build of it with other features. It costs a node one branch a message, one a command and one a start.
-//! The runtime has one thread and, as a rule, a paused clock: whatever blocks is done in place, so that
-//! simulated time stands still meanwhile.
+//! This module is hidden from the documentation but always compiled, so that simulations test the product itself rather
+//! than a build with different features. It costs a node one branch per message, per command and per start.
+//!
+//! The runtime has one thread and usually a paused clock. Blocking work runs inline, so that simulated time stands
+//! still during it.
 
 mod disk;
 mod fault_injector;

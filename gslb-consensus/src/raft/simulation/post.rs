@@ -1,4 +1,4 @@
-//! A simulated network: it delivers calls to the routes of a node.
+//! A simulated network that delivers requests to a node's routes.
 
 use std::io;
 use std::sync::Arc;
@@ -19,16 +19,16 @@ use crate::follow::Caller;
 use crate::raft::transport::client::{Callee, DATA_HEADER, Lane};
 use gslb_identity::{Peer, node_of_host};
 
-/// One call of a node to another, encoded as it would be on the wire.
+/// A request from one node to another, encoded as it would be on the wire.
 #[derive(Clone, Debug)]
 pub struct Call {
     pub to: u64,
-    /// Whether it goes ahead of log entries and snapshots.
+    /// Whether the request has priority over log entries and snapshots.
     pub urgent: bool,
     pub method: Method,
     pub path: String,
     pub from_observer: bool,
-    /// Which data folder is meant; empty: whichever.
+    /// The data directory UUID that the receiver must have. Empty if any is accepted.
     pub data_uuid: String,
     pub body: Bytes,
     pub ttl: Duration,
@@ -37,7 +37,7 @@ pub struct Call {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lost {
     Unreachable,
-    /// It was cut off: it may have arrived.
+    /// The connection broke. The request may have arrived.
     Broken,
 }
 
@@ -45,16 +45,16 @@ pub type Answer = Result<(StatusCode, Bytes), Lost>;
 
 pub type Answering = BoxFuture<'static, Answer>;
 
-/// The body of an answer that goes on for as long as both ends want.
+/// A streaming response body, which continues until either side closes it.
 pub type Pieces = BoxStream<'static, Result<Bytes, Lost>>;
 
 pub type Opening = BoxFuture<'static, Result<(StatusCode, Pieces), Lost>>;
 
 pub trait Post: Send + Sync {
-    /// Brings a call to its node, and the answer back; the caller waits no longer than `ttl`.
+    /// Delivers a request and returns its response. The caller waits for at most `ttl`.
     fn bring(&self, call: Call) -> Answering;
 
-    /// Brings a call to its node, and the answer back piece by piece.
+    /// Delivers a request and returns its response as a stream.
     fn open(&self, call: Call) -> Opening;
 }
 
@@ -62,7 +62,7 @@ pub trait Post: Send + Sync {
 pub struct Routes(pub(super) Router);
 
 impl Routes {
-    /// Hands a call to the node, as its listener does once it knows who calls.
+    /// Passes a request to the node, as its listener does after authenticating the sender.
     pub async fn answer(&self, from: u64, call: Call) -> Answer {
         let answered = self.call(from, call).await?;
         let status = answered.status();
@@ -70,7 +70,7 @@ impl Routes {
         body.map(|body| (status, body)).map_err(|_| Lost::Broken)
     }
 
-    /// The same, with the body in pieces.
+    /// Like `answer`, but returns the response body as a stream.
     pub async fn open(&self, from: u64, call: Call) -> Result<(StatusCode, Pieces), Lost> {
         let answered = self.call(from, call).await?;
         let status = answered.status();

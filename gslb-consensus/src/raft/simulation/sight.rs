@@ -1,4 +1,4 @@
-//! A node's Raft state at one moment, for the invariants.
+//! Captures a node's Raft state at one instant, for invariant checks.
 
 use std::collections::BTreeSet;
 
@@ -8,33 +8,34 @@ use openraft::{EntryPayload, ServerState};
 use crate::raft::cluster::Cluster;
 use crate::raft::types::{Entry, LogId};
 
-/// Which entry stands at an index of a log.
+/// Identifies the entry at one index of a Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Line {
-    /// The leader that wrote it: term and node. They are ordered; a term may see more than one.
+    /// The term and node ID of the leader that wrote the entry. These pairs are ordered, and a term may have more than
+    /// one leader.
     pub leader: (u64, u64),
     pub index: u64,
-    /// CRC-32 of what it holds; 0 if only its place is told.
+    /// CRC-32 of the entry's payload. 0 if only the entry's position is known.
     pub content: u32,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sight {
-    /// The vote: term and node.
+    /// The node's vote, as term and node ID.
     pub vote: (u64, u64),
-    /// Whether it takes itself for the leader that it voted for.
+    /// Whether the node considers itself the leader.
     pub leads: bool,
-    /// Members that vote; two sets while a change of them is under way, the new one last.
+    /// The voter sets. There are two during joint consensus, with the new set last.
     pub voters: Vec<BTreeSet<u64>>,
     pub committed: Option<Line>,
     pub applied: Option<Line>,
     pub purged: Option<Line>,
     pub last: Option<u64>,
-    /// Its log from the index on that was asked for.
+    /// The node's log entries from the requested index onwards.
     pub log: Vec<Line>,
 }
 
-/// Looks at a node whose Raft runs, and at its log from an index on.
+/// Captures a node's Raft state and its log from index `from` onwards. Returns `None` if Raft is not running.
 pub fn look(cluster: &Cluster, from: u64) -> Option<Sight> {
     let store = cluster.core.store()?;
     let raft = cluster.core.raft()?;

@@ -17,25 +17,27 @@ use crate::raft::start::{new_core, start_tasks};
 use crate::raft::transport::routes;
 
 pub struct World {
-    /// Brings its calls to other nodes.
+    /// The simulated network that delivers the node's requests to other nodes.
     pub post: Arc<dyn Post>,
-    /// Holds its log. Snapshots, marks and the lock are files of the data folder all the same.
+    /// The simulated disk that holds the node's log. Snapshots, `data.toml` and the lock file are still real files in
+    /// the data directory.
     pub disk: Arc<dyn Disk>,
-    /// Entries after which a snapshot is made, and that are kept for nodes that lag; none: as always.
+    /// Number of log entries between snapshots, and of entries kept for lagging nodes. `None` selects the production
+    /// default.
     pub log_entries: Option<u64>,
     pub fault_injector: Option<Arc<dyn FaultInjector>>,
 }
 
 impl World {
-    /// The network as an observer sees it.
+    /// Returns the simulated network in the form that an observer uses to reach upstream nodes.
     pub(in crate::raft) fn caller(&self) -> Arc<dyn Caller> {
         Arc::new(Feeds(Arc::clone(&self.post)))
     }
 }
 
-/// Starts a node on the runtime of the caller, as [`Cluster::start`] does on one of its own.
+/// Starts a node like [`Cluster::start`], but on the caller's runtime.
 ///
-/// The routes are for the network to bring other nodes' calls to.
+/// The simulated network delivers other nodes' requests to the returned routes.
 pub async fn start(config: ClusterConfig, world: World) -> Result<(Cluster, Routes), StartError> {
     let folder =
         Folder::open(&config.data_dir, &config.identity)?.with_disk(Arc::clone(&world.disk));
@@ -53,7 +55,7 @@ pub async fn start(config: ClusterConfig, world: World) -> Result<(Cluster, Rout
     Ok((Cluster { core, owner, address }, routes))
 }
 
-/// Ends a node at once, as a loss of power would if its network and disk are gone already.
+/// Stops a node immediately. This resembles a power loss if the node's network and disk are already disconnected.
 pub async fn crash(cluster: &Cluster) {
     cluster.close().await;
 }

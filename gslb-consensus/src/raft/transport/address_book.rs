@@ -1,4 +1,4 @@
-//! Where each node is: the pinned host name of a node, resolved without the DNS.
+//! Resolves the pinned host name of each node to its address, without using DNS for that name.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
@@ -8,14 +8,14 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 use gslb_identity::node_of_host;
 
-/// `host:port` of the Raft listener of each node that this node has heard of.
+/// The `host:port` of the Raft listener of each known node.
 #[derive(Debug, Default)]
 pub(crate) struct AddressBook(RwLock<BTreeMap<u64, Place>>);
 
 #[derive(Debug)]
 struct Place {
     recorded: String,
-    /// Where it was found instead; stands until another address is recorded.
+    /// The address at which the node was found instead of its recorded address. Cleared when a new address is recorded.
     found: Option<String>,
 }
 
@@ -33,7 +33,8 @@ impl AddressBook {
         }
     }
 
-    /// Takes down where a node was found that is recorded at an address; whether that is news.
+    /// Records that the node with the address `recorded` was found at `address`. Returns whether this is a newly
+    /// discovered move.
     pub(crate) fn set_found(&self, id: u64, recorded: &str, address: &str) -> bool {
         let found = (address != recorded).then(|| address.to_owned());
         let place = Place { found: found.clone(), ..Place::new(recorded) };
@@ -47,11 +48,11 @@ impl AddressBook {
         book.entry(id).or_insert_with(|| Place::new(address));
     }
 
-    /// Where a node is, the likeliest first.
+    /// Returns a node's possible addresses, most likely first.
     fn get(&self, id: u64) -> Vec<String> {
         let book = self.0.read().ignore_poison();
         let Some(Place { recorded, found }) = book.get(&id) else { return Vec::new() };
-        // It may have moved back.
+        // Include the recorded address too, because the node may have moved back.
         found.iter().chain([recorded]).cloned().collect()
     }
 }

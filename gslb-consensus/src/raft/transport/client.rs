@@ -1,4 +1,4 @@
-//! Calls to other nodes: HTTP/2 over mutual TLS, to the node itself and to no other.
+//! Sends requests to other nodes over HTTP/2 with mutual TLS. The peer's certificate must be that of the intended node.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,38 +17,38 @@ use crate::raft::simulation::{Lost, Post, bring};
 use crate::raft::timers::Timers;
 use gslb_identity::{Identity, IdentityError, NodeTls, tls_trouble};
 
-/// Says which data folder a message is meant for.
+/// The request header that carries the data directory UUID that the receiver must have.
 pub(crate) const DATA_HEADER: &str = "x-gslb-data";
 
-/// Which of the separate connections a message takes, so that none waits behind another kind.
+/// The connection that a message uses. Each kind of message has its own connection, to avoid head-of-line blocking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
-    /// Heartbeats and votes: small and urgent.
+    /// For heartbeats and votes, which are small and urgent.
     Urgent,
-    /// Log entries, forwarded writes and the node's own calls.
+    /// For log entries, forwarded writes and the daemon's own requests.
     Log,
-    /// Snapshots: large and slow.
+    /// For snapshots, which are large and slow.
     Snapshot,
 }
 
-/// How long what was sent before may hold up the answer to a keep-alive: HTTP/2 has at most 1 MiB of
-/// a body on its way. Log entries need 1 MB a second, as their time to get through assumes.
+/// Extra keep-alive timeout on the log connection, where the reply may be queued behind data. HTTP/2 has at most 1 MiB
+/// of a body in flight, and the timeouts for log entries assume at least 1 MB/s.
 const LOG_AHEAD: Duration = Duration::from_secs(2);
 
-/// The same for snapshots, which may come over a line of 64 KiB a second.
+/// Extra keep-alive timeout on the snapshot connection, which may be as slow as 64 KiB/s.
 const SNAPSHOT_AHEAD: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CallError {
-    /// The node was not reached, or would not listen: nothing has happened there.
+    /// The node was not reached, or did not accept the request. The request had no effect.
     Unreachable(String),
-    /// Its machine is there, but nothing listens: nothing has happened there.
+    /// The node's host refused the connection. The request had no effect.
     Refused(String),
-    /// One of the two did not take the other for what it should be: nothing has happened there.
+    /// One of the two nodes rejected the other's certificate. The request had no effect.
     Distrusted(String),
-    /// The call was cut off: it may have taken effect.
+    /// The connection broke during the request, which may have taken effect.
     Broken(String),
-    /// No answer in time: it may have taken effect.
+    /// No response arrived in time. The request may have taken effect.
     Timeout(String),
 }
 
@@ -76,7 +76,7 @@ pub(crate) struct Clients {
     lanes: CurrentClients<Lanes>,
 }
 
-/// One client a lane, each with its own connection to each node.
+/// One HTTP client per lane, each with its own connection to every node.
 struct Lanes {
     urgent: Client,
     log: Client,
@@ -114,7 +114,7 @@ impl Lanes {
 #[derive(Clone, Copy)]
 pub(crate) struct Callee<'a> {
     pub(crate) node: u64,
-    /// The data that it must have; empty: any.
+    /// The data directory UUID that the node must have. Empty if any is accepted.
     pub(crate) data_uuid: &'a str,
 }
 
@@ -136,7 +136,7 @@ impl Messenger {
         Ok(Self::Http(Box::new(Clients { identity: Arc::clone(identity), lanes })))
     }
 
-    /// Calls a node; any status is an answer, but 421 and 503 say that it would not listen.
+    /// Sends a request to a node. Returns the response for any status except 421 and 503, which count as unreachable.
     pub(crate) async fn call<'a>(
         &self,
         lane: Lane,
@@ -169,7 +169,8 @@ impl Messenger {
         Ok((status, body))
     }
 
-    /// Whether a node is at an address, by its certificate; who shows another one is sent nothing.
+    /// Returns whether `node` listens at `address`, as proven by its certificate. Only a TLS handshake is performed,
+    /// and no request is sent.
     pub(crate) async fn answers_at(&self, node: u64, address: &str, within: Duration) -> bool {
         let Self::Http(clients) = self else { return false };
         matches!(timeout(within, clients.shake_hands(node, address)).await, Ok(Ok(())))
@@ -210,17 +211,17 @@ impl Clients {
     }
 }
 
-/// Tells calls that never arrived from calls whose fate is not known.
+/// Classifies a request error, distinguishing requests that never arrived from requests with an unknown outcome.
 fn sort(error: &reqwest::Error) -> CallError {
     let why = with_causes(error);
-    // The refusal of a certificate may come only after the connection stands.
+    // A certificate may be rejected only after the connection is established, so check for TLS errors first.
     if tls_trouble(error).is_some() {
         CallError::Distrusted(why)
     } else if error.is_connect() {
         let system = cause::<std::io::Error>(error).map(std::io::Error::kind);
         match system {
             Some(std::io::ErrorKind::ConnectionRefused) => CallError::Refused(why),
-            // What rustls finds wrong comes as data that is not valid.
+            // rustls reports its errors as `InvalidData`.
             Some(std::io::ErrorKind::InvalidData) => CallError::Distrusted(why),
             _ => CallError::Unreachable(why),
         }
@@ -231,7 +232,7 @@ fn sort(error: &reqwest::Error) -> CallError {
     }
 }
 
-/// The first cause of that type behind an error.
+/// Returns the first error of type `T` in an error's source chain.
 fn cause<T: std::error::Error + 'static>(error: &dyn std::error::Error) -> Option<&T> {
     let mut source = error.source();
     while let Some(cause) = source {

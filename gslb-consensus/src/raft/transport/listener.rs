@@ -1,4 +1,4 @@
-//! The listener for other nodes: TLS handshakes run beside the accepting, within limits.
+//! The listener for other nodes. TLS handshakes run concurrently with accepting, within limits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +14,15 @@ use tokio_rustls::TlsAcceptor;
 
 use gslb_identity::{Identity, Peer};
 
-/// Most connections at once, those in a handshake included.
+/// Maximum number of concurrent connections, including connections in a handshake.
 const CONNECTIONS_MAX: usize = 512;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long the answer to a keep-alive may take: on a slow line it waits behind part of a snapshot.
+/// Timeout for the reply to a keep-alive ping. On a slow link, the reply may be queued behind part of a snapshot.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
-/// How long accepting rests after the system refused a connection, for want of descriptors mostly.
+/// Pause after `accept` fails, which usually means that file descriptors have run out.
 const ACCEPT_REST: Duration = Duration::from_millis(50);
 
 pub(crate) struct Listener {
@@ -33,7 +33,7 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    /// Accepts until the node closes; then all connections are cut and the port is free.
+    /// Accepts connections until the node shuts down, then closes all connections and releases the port.
     pub(crate) async fn run(mut self) {
         let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let mut connections = JoinSet::new();
@@ -70,7 +70,7 @@ impl Listener {
 async fn serve(stream: TcpStream, identity: &Identity, router: Router) -> Result<(), String> {
     let text = |error: std::io::Error| error.to_string();
     stream.set_nodelay(true).map_err(text)?;
-    // The certificate of now: it may have been replaced since the last connection.
+    // Get the current certificate, which may have been replaced since the last connection.
     let tls = TlsAcceptor::from(identity.server_config());
     let stream = tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.accept(stream))
         .await

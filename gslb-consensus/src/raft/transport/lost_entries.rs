@@ -1,8 +1,8 @@
-//! Notices when a node no longer has log entries that it had confirmed.
+//! Detects that a node has lost log entries that it had acknowledged.
 //!
-//! Its disk reported them as written and lost them with the power, or an old copy of its data folder
-//! was put back. The leader sends them again; operators have to know, for a second such loss at a bad
-//! moment could undo an agreed change.
+//! This happens if a disk reports data as written and then loses it in a power failure, or if an old copy of the data
+//! directory is restored. The leader resends the entries. Operators must still be warned, because a second such loss at
+//! the wrong moment could undo a committed change.
 
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,15 +36,15 @@ impl LostEntries {
     }
 }
 
-/// How far a follower has confirmed the log of one leader.
+/// Tracks how much of one leader's log a follower has acknowledged.
 #[derive(Debug, Default)]
 pub(crate) struct Confirmed {
-    /// The index behind the last confirmed entry.
+    /// The index after the last acknowledged entry.
     end: u64,
 }
 
 impl Confirmed {
-    /// Takes in the answer to a request; whether the follower lacks what it had confirmed.
+    /// Processes the response to an append request. Returns whether the follower has lost acknowledged entries.
     pub(crate) fn lacks_some(
         &mut self,
         prev: u64,
@@ -57,7 +57,7 @@ impl Confirmed {
                 self.end = self.end.max(upto.map_or(0, |id| id.index + 1));
             }
             AppendEntriesResponse::Conflict if prev <= self.end && prev > 0 => {
-                // From here on the leader looks for where the logs agree.
+                // Reset the position, because the leader now searches backwards for the point where the logs match.
                 self.end = 0;
                 return true;
             }
@@ -67,7 +67,7 @@ impl Confirmed {
     }
 }
 
-/// The indexes behind the entry before those of a request, and behind its last one.
+/// Returns the index of an append request's first entry, and the index after its last entry.
 pub(crate) fn ends(request: &AppendEntriesRequest<TypeConfig>) -> (u64, u64) {
     let prev = request.prev_log_id.map_or(0, |id| id.index + 1);
     (prev, prev + request.entries.len() as u64)

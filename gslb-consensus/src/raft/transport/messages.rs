@@ -1,4 +1,4 @@
-//! Version 1 of the messages of Raft, made of what [`super::wire`] has.
+//! Version 1 wire layouts of the Raft messages, built from the types in [`super::wire`].
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::wire::{EntryV1, LogIdV1, VoteV1, Wire, WireError};
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote};
 
-/// Layout of a request to append entries; without entries it is a heartbeat.
+/// Wire layout of an AppendEntries request. A request without entries is a heartbeat.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AppendV1 {
     vote: VoteV1,
@@ -40,7 +40,8 @@ impl Wire for AppendEntriesRequest<TypeConfig> {
     }
 }
 
-/// Layout of the answer to an append. `kind`: 0 success, 1 partial, 2 conflict, 3 higher vote.
+/// Wire layout of an AppendEntries response. `kind` is 0 for success, 1 for partial success, 2 for a conflict and 3 for
+/// a higher vote.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AppendedV1 {
     kind: u8,
@@ -72,7 +73,7 @@ impl Wire for AppendEntriesResponse<TypeConfig> {
     }
 }
 
-/// Layout of a request for a vote, or for a promise of one.
+/// Wire layout of a vote or pre-vote request.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AskVoteV1 {
     vote: VoteV1,
@@ -159,7 +160,8 @@ impl Wire for TransferLeaderRequest<TypeConfig> {
     }
 }
 
-/// Layout of the answer to a transfer. `kind`: 0 accepted, 1 vote changed, 2 log not flushed.
+/// Wire layout of a leadership transfer response. `kind` is 0 if accepted, 1 if the vote has changed and 2 if the log
+/// is not flushed.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct TransferredV1 {
     kind: u8,

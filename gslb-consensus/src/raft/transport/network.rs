@@ -1,4 +1,4 @@
-//! The other nodes, as openraft's network traits need them.
+//! Implements openraft's network traits.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -29,16 +29,16 @@ use gslb_model::digest::hex;
 
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// The slowest line over which log entries still get through: 1 MB a second.
+/// The slowest link over which log entries must still get through, 1 MB/s.
 const SLOWEST_BYTES_PER_MS: usize = 1_000;
 
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) own_id: u64,
-    /// How long log entries may take to be answered, beside the time for their bytes.
+    /// Timeout for the response to log entries, in addition to the time needed to transmit them.
     pub(crate) patience: Duration,
     pub(crate) messenger: Arc<Messenger>,
-    /// The place for a snapshot that is sent: one at a time, for each takes disk and line.
+    /// Permit for sending a snapshot. Only one is sent at a time, because each uses much disk and network bandwidth.
     pub(crate) sending: Arc<Semaphore>,
     pub(crate) book: Arc<AddressBook>,
     pub(crate) lost: Arc<LostEntries>,
@@ -46,7 +46,7 @@ pub(crate) struct Network {
 
 impl Network {
     fn link(&self, lane: Lane, target: u64, dial: &Dial) -> Link {
-        // A node that calls itself would wait for itself (openraft #994).
+        // A node that sends a request to itself would deadlock (openraft #994).
         assert_ne!(target, self.own_id);
         self.book.set_if_unknown(target, &dial.raft);
         let (network, data_uuid) = (self.clone(), dial.data_uuid.clone());
@@ -99,11 +99,11 @@ impl Link {
     }
 }
 
-/// The body of an answer, if the other node did what it was asked.
+/// Returns the response body if the request succeeded, and otherwise the matching RPC error.
 fn accepted(answer: Result<(StatusCode, Bytes), CallError>) -> Result<Bytes, RPCError<TypeConfig>> {
     match answer {
         Ok((StatusCode::OK, body)) => Ok(body),
-        // It refuses what it was asked: asking again at once would not help.
+        // The node refused the request. Report it as unreachable, because an immediate retry would not help.
         Ok((status, body)) => {
             let why = format!("{status}: {}", String::from_utf8_lossy(&body));
             Err(RPCError::Unreachable(Unreachable::from_string(why)))
@@ -146,7 +146,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         self.ask(Lane::Urgent, "/raft/v1/vote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
     }
 
-    // openraft's own default would grant it without asking.
+    // openraft's default implementation would grant the pre-vote without contacting the node.
     async fn pre_vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
@@ -199,7 +199,7 @@ impl Link {
             .map_err(|error| network(error.to_string()))?;
         let bytes = file.metadata().await.map_err(|error| network(error.to_string()))?.len();
         let since = Instant::now();
-        // The vote goes in the path, for the body is the file as it is.
+        // The vote is sent in the path, because the body is the unmodified snapshot file.
         let vote = vote.encode().map_err(|error| network(error.to_string()))?;
         let path = format!("/raft/v1/snapshot/{}", hex(&vote));
         let node = Callee { node: self.target, data_uuid: &self.data_uuid };
@@ -214,7 +214,7 @@ impl Link {
     }
 }
 
-/// How long the commands of a message may take on their way: a large one must get through once.
+/// Returns the time allowed for transmitting a request's commands, so that even a large command can get through.
 fn time_to_send(rpc: &AppendEntriesRequest<TypeConfig>) -> Duration {
     let bytes: usize = rpc.entries.iter().map(command_len).sum();
     Duration::from_millis((bytes / SLOWEST_BYTES_PER_MS) as u64)

@@ -1,4 +1,4 @@
-//! The node's own calls to another node.
+//! A client for the daemon's own requests to another node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::raft::errors::PeerError;
 
 const CALL: Duration = Duration::from_secs(5);
 
-/// Calls to one other node, over the same mutual TLS as Raft's.
+/// A client for requests to one other node, over the same mutual TLS connections as Raft.
 #[derive(Clone)]
 pub struct PeerClient {
     pub(in crate::raft) core: Arc<Core>,
@@ -36,7 +36,7 @@ impl PeerClient {
         self.call(Method::POST, path, body.into()).await
     }
 
-    /// Runs on the cluster's own runtime, to which the connections belong.
+    /// Sends a request on the cluster's runtime, which owns the connections.
     async fn call(
         &self,
         method: Method,

@@ -1,4 +1,4 @@
-//! The routes that a node offers to other nodes.
+//! The HTTP routes that a node serves to other nodes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,13 +31,13 @@ use gslb_identity::{Peer, create_anew};
 use gslb_model::digest::unhex;
 use gslb_state::{Envelope, Generation, Proof};
 
-/// Most bytes of a message with log entries or a command; axum's default is 2 MB.
+/// Maximum size of a request with log entries or a command. axum's default is 2 MB.
 const MESSAGE_MAX_BYTES: usize = 64 << 20;
 
 const SNAPSHOT_STALL: Duration = Duration::from_secs(10);
 
-/// How long a forwarded command may take here, its trial included: that of a million records takes
-/// seconds. The sender has a deadline of its own.
+/// Timeout for a forwarded command, including its trial, which takes seconds for a million records. The sender has its
+/// own deadline.
 const FORWARDED: Duration = Duration::from_secs(60);
 
 struct Refusal(StatusCode, String);
@@ -47,7 +47,7 @@ impl Refusal {
         Self(status, why.to_string())
     }
 
-    /// Raft is not running, or failed on this request: the sender should back off.
+    /// Returns a 503 refusal for when Raft is not running or fails on the request, so that the sender backs off.
     fn unavailable(why: impl ToString) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, why)
     }
@@ -61,11 +61,11 @@ impl IntoResponse for Refusal {
 
 type Answer = Result<Vec<u8>, Refusal>;
 
-/// The routes of Raft and of the cluster; `extra` are the node's own.
+/// Builds the router with the Raft and cluster routes. `extra` contains the daemon's own routes.
 pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
     let feed = follow::router(core.feed_server.clone());
     if core.observer.is_some() {
-        // Raft is not spoken here at all.
+        // An observer serves no Raft routes.
         return feed.merge(extra);
     }
     let own = Router::new()
@@ -88,9 +88,10 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
     own.merge(feed).merge(extra).layer(from_fn_with_state(core, refuse_removed))
 }
 
-/// Refuses nodes and people that were removed, at each request: their connections may be older than that.
+/// Refuses removed nodes and users. The check runs on every request, because a connection may predate the removal.
 ///
-/// One that Raft still has for a member is listened to: it may lead until another one does.
+/// A removed node that is still in the Raft membership is admitted, because it may remain leader until another node
+/// takes over.
 async fn refuse_removed(
     State(core): State<Arc<Core>>,
     Extension(peer): Extension<Peer>,
@@ -121,7 +122,8 @@ async fn refuse_removed(
     next.run(request).await
 }
 
-/// What another node asks. Only nodes may speak Raft, and only to the data folder that they mean.
+/// A request from another node. Only nodes may use the Raft routes, and only if this node has the data directory that
+/// they expect.
 struct Call<B = Bytes> {
     core: Arc<Core>,
     from: u64,
@@ -150,9 +152,9 @@ fn admit(
     let Some(Peer::Node(from)) = peer else {
         return Err(Refusal::new(StatusCode::FORBIDDEN, "only nodes may use this path"));
     };
-    // Some messages are meant for whatever runs there, and say nothing of its folder.
+    // Some requests carry no data UUID, and are accepted with any data directory.
     if let Some(meant) = meant {
-        // A wiped node is not the member that it was: it must never vote under its number.
+        // A wiped node has lost its votes and log, so it must never vote again with its old ID.
         let is_wrong_folder = meant.as_bytes() != core.data_uuid.as_bytes();
         core.set_wrong_data_folder(is_wrong_folder);
         if is_wrong_folder {
@@ -165,7 +167,7 @@ fn admit(
 }
 
 impl Call {
-    /// Reads a message whose sender speaks for itself.
+    /// Decodes a Raft message, and checks that its vote belongs to the sending node.
     fn message<T: Wire>(&self, vote: fn(&T) -> &Vote) -> Result<T, Refusal> {
         let message = read(&self.body)?;
         check_sender(vote(&message), self.from)?;
@@ -181,7 +183,7 @@ fn write(message: &impl Wire) -> Answer {
     message.encode().map_err(Refusal::unavailable)
 }
 
-/// A node speaks for itself only.
+/// Checks that a message's vote belongs to the node that sent the message.
 fn check_sender(vote: &Vote, from: u64) -> Result<(), Refusal> {
     if vote.leader_id.node_id == from {
         return Ok(());
@@ -226,7 +228,7 @@ async fn snapshot(Path(vote): Path<String>, call: Call<Body>) -> Answer {
         Ok(()) => install(&core, &raft, vote, file.clone()).await,
         Err(error) => Err(Refusal::unavailable(error)),
     };
-    // If it was taken in it has moved; if not it is of no use.
+    // An installed snapshot has already been moved. Any file that is still at this path is useless.
     let _ = tokio::fs::remove_file(&file.path).await;
     answer
 }
@@ -246,7 +248,7 @@ async fn receive(file: &SnapshotFile, body: Body) -> std::io::Result<()> {
     spool.sync_all().await
 }
 
-/// Hands a received snapshot to Raft; one that is damaged is turned away here.
+/// Passes a received snapshot to Raft. A corrupt snapshot is rejected before it reaches Raft.
 async fn install(core: &Core, raft: &Raft, vote: Vote, file: SnapshotFile) -> Answer {
     let read = file.clone();
     let meta = in_background(move || read.read_meta()).await.map_err(Refusal::unavailable)?;
@@ -260,7 +262,7 @@ async fn install(core: &Core, raft: &Raft, vote: Vote, file: SnapshotFile) -> An
     write(&answer)
 }
 
-/// Says which data folder this node has, for the leader that is about to add it.
+/// Returns this node's data directory UUID, for a leader that is about to add the node.
 async fn hello(call: Call<String>) -> Result<String, Refusal> {
     let Call { core, from, body: folder, .. } = call;
     if core.metrics().is_some_and(|known| founding::is_known_otherwise(&known, from, &folder)) {
@@ -270,22 +272,23 @@ async fn hello(call: Call<String>) -> Result<String, Refusal> {
     Ok(core.data_uuid.clone())
 }
 
-/// Says what time it is here, ms since 1970, for the leader that compares the clocks.
+/// Returns this node's wall clock time in ms since the Unix epoch, for clock comparison.
 async fn clock(call: Call) -> String {
     call.core.time.clock.ms().to_string()
 }
 
-/// Says the newest generation that this node reads, for the leader that is about to raise it.
+/// Returns the newest format generation that this node supports, for a leader that is about to raise the generation.
 async fn generation(_: Call) -> String {
     Generation::NEWEST.to_string()
 }
 
-/// Says what the observers read that this node heard, for the same.
+/// Returns the format generations that observers have reported to this node, for a leader that is about to raise the
+/// generation.
 async fn observers(call: Call) -> Answer {
     serde_json::to_vec(&call.core.heard_of_observers()).map_err(Refusal::unavailable)
 }
 
-/// Says how much room this node has, for the leader that looks for a successor.
+/// Returns this node's free disk space, for a leader that is choosing a successor.
 async fn space(call: Call) -> Answer {
     serde_json::to_vec(&*call.core.space.borrow()).map_err(Refusal::unavailable)
 }
@@ -305,14 +308,14 @@ async fn propose(call: Call) -> Answer {
     attempt.encode().map_err(Refusal::unavailable)
 }
 
-/// The index that a read must have seen, confirmed by a quorum just now.
+/// Returns the log index that a linearizable read must wait for, freshly confirmed by a quorum.
 async fn read_index(call: Call) -> Result<String, Refusal> {
     let (id, _) =
         call.raft.get_read_log_id(ReadPolicy::ReadIndex).await.map_err(Refusal::unavailable)?;
     Ok(id.index().to_string())
 }
 
-/// Asks this node, which leads, to hand the lead over.
+/// Handles a request that this node, as leader, transfer leadership to node `to`.
 async fn hand_over(Path(to): Path<u64>, call: Call) -> Result<String, Refusal> {
     call.raft.trigger().transfer_leader(to).await.map_err(Refusal::unavailable)?;
     Ok(String::new())

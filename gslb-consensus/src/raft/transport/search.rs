@@ -1,4 +1,5 @@
-//! A node without a quorum looks for the others, for they may have moved; one that is new tells them where it is.
+//! Finds nodes whose address has changed. A node without a quorum searches for the other nodes, and a new node
+//! announces its own address.
 //!
 //! ```text
 //!  n2 is recorded at 192.0.2.2:8054; this node has the new port 9054
@@ -7,8 +8,8 @@
 //!  a quorum  --> each node has its new address recorded (`leader::tasks`)
 //! ```
 //!
-//! A node that never joined has no state: its folder says where the others were when it was made, and they have
-//! to hear from it where it is before one of them can lead it.
+//! A node that has never joined has no state. Its identity directory lists the other nodes' addresses at the time of
+//! its creation. It must send them its own address before a leader can replicate to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,13 +24,13 @@ use gslb_state::{Command, Reply};
 
 const TELL: Duration = Duration::from_secs(5);
 
-/// How long a node without a quorum rests between two rounds.
+/// Delay between two search rounds of a node without a quorum.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// After so many rounds in which nobody was found the log says what may be wrong.
+/// Number of consecutive failed rounds after which a warning with a likely remedy is logged.
 const LOST: u32 = 10;
 
-/// Runs until the node closes; idle while there is a quorum.
+/// Runs until the node shuts down. The task is idle while there is a quorum.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut failed = 0;
     while !*core.closing.borrow() {
@@ -53,7 +54,7 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 impl Core {
-    /// Looks for all other nodes at once; whether one was found, if there are any.
+    /// Searches for all other nodes concurrently. Returns `true` if any node was found, or if there are no other nodes.
     async fn look_for_others(&self) -> bool {
         let others = self.others();
         let search = async |id: u64, recorded: &str| self.find(id, recorded).await.then_some(id);
@@ -65,7 +66,8 @@ impl Core {
         others.is_empty() || !found.is_empty()
     }
 
-    /// The other nodes, and where each should be: by the state, else by what came with this node's identity.
+    /// Returns the other nodes with their expected addresses, taken from the state or, if the state has none, from this
+    /// node's identity.
     fn others(&self) -> Vec<(u64, String)> {
         let (state, own) = (self.view.state(), self.identity.node_id);
         let recorded = state.nodes.iter().map(|(id, record)| (*id, record.raft.clone()));
@@ -77,7 +79,8 @@ impl Core {
         others
     }
 
-    /// Looks for a node where it is recorded, then wherever else it may be; whether it was found.
+    /// Searches for a node at its recorded address, then at the alternative addresses. Returns whether the node was
+    /// found.
     async fn find(&self, id: u64, recorded: &str) -> bool {
         let within = self.timers.election();
         if self.messenger.answers_at(id, recorded, within).await {
@@ -96,13 +99,13 @@ impl Core {
         true
     }
 
-    /// Whether this node never was a member, and the others look for it where it is not.
+    /// Returns whether this node has never been a member and the other nodes expect it at a different address.
     fn is_expected_elsewhere(&self) -> bool {
         let own = self.identity.members.iter().find(|known| known.id == self.identity.node_id);
         self.view.state().nodes.is_empty() && own.is_some_and(|own| own.raft != self.advertise)
     }
 
-    /// Asks the nodes that were found, one after the other, to record where this node is.
+    /// Sends a command that records this node's address to each found node in turn, until the command succeeds.
     async fn tell_address(&self, found: &[u64]) {
         let put = PutNode { id: self.identity.node_id, record: self.own_record() };
         let envelope = Origin::new(self.actor()).envelope(Command::PutNode(put));
@@ -118,8 +121,9 @@ impl Core {
     }
 }
 
-/// Where a node may be that is not where it is recorded, the likeliest first: there at the port that this node has
-/// now, for a port is mostly changed on all nodes alike, or at one of `peers`.
+/// Returns alternative addresses for a node that is not at its recorded address, most likely first. The first is the
+/// recorded host with this node's current port, because ports are usually changed on all nodes alike. The rest come
+/// from `peers`.
 fn other_places(recorded: &str, own: &str, peers: &[String]) -> Vec<String> {
     let host = recorded.rsplit_once(':').map_or("", |(host, _)| host);
     let port = own.rsplit_once(':').map_or("", |(_, port)| port);

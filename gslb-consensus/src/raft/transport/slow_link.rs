@@ -1,4 +1,4 @@
-//! For tests: a link that is slow, or stalls after so many bytes.
+//! A TCP proxy for tests, which is slow or stalls after a given number of bytes.
 //!
 //! ```text
 //!  other node --TCP--> SlowLink --each connection at its own pace--> the node's listener
@@ -17,18 +17,18 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// Bytes that are moved at once, and what the sockets of the line hold: little, as a thin line does.
+/// Size of one forwarded chunk and of the socket send buffer, in bytes. It is small, to mimic a low-bandwidth link.
 const PIECE: usize = 16 << 10;
 
 #[derive(Clone, Copy, Debug)]
 pub(in crate::raft) enum Pace {
-    /// So many bytes a second.
+    /// Forwards this many bytes per second.
     BytesPerSecond(usize),
-    /// Nothing more after so many bytes, until it is released.
+    /// Stalls after this many bytes, until the link is released.
     StallsAfter(usize),
 }
 
-/// A line to one node; it is cut with this value.
+/// A proxied link to one node. It stops accepting connections when dropped.
 pub(in crate::raft) struct SlowLink {
     pub(in crate::raft) address: SocketAddr,
     released: watch::Sender<bool>,
@@ -71,7 +71,7 @@ impl Drop for SlowLink {
     }
 }
 
-/// Moves bytes both ways until one side ends; only those to the node are held up.
+/// Copies bytes in both directions until one side closes. Only the direction towards the node is throttled.
 async fn join(
     near: TcpStream,
     far: TcpStream,

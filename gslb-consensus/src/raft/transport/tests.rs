@@ -1,4 +1,4 @@
-//! What is slow, stands still or is asked too much holds up nothing else.
+//! Tests that a slow link, a stalled snapshot or a flood of commands does not block other traffic.
 
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
@@ -12,14 +12,15 @@ use gslb_slowdown::scaled;
 use gslb_state::command::PassTime;
 use gslb_state::{Command, Proof, Reply};
 
-/// A configuration of so many records of 60,000 bytes.
+/// Builds a configuration with `records` records of 60,000 bytes each.
 pub(in crate::raft) fn large(records: usize) -> Command {
     let bytes = "5a".repeat(60_000);
     let record = |number| format!("x{number} TYPE65280 \\# 60000 {bytes}\n");
     Command::PutConfig(one_zone((0..records).map(record)))
 }
 
-/// Two voters with a large state and no log, and a third node that must be sent a snapshot over `pace`.
+/// Starts two voters with a large state and a purged log, and a third node that needs a snapshot over a link with the
+/// given `pace`.
 async fn joining(lab: &mut TestCluster, records: usize, pace: Pace) -> ([Cluster; 3], SlowLink) {
     let (one, two) = (lab.start(1), lab.start(2));
     write(&one).await;
@@ -35,7 +36,8 @@ async fn joining(lab: &mut TestCluster, records: usize, pace: Pace) -> ([Cluster
     ([one, two, three], link)
 }
 
-/// Writes for twice as long as a leader may be silent; what took too long meanwhile.
+/// Commits writes for two election timeouts. Fails with a description if a write or a heartbeat was too slow, or if the
+/// term changed.
 async fn calm(one: &Cluster, three: &Cluster) -> Result<(), String> {
     let (begun, term) = (Instant::now(), one.status().term);
     let (mut slowest, mut oldest, mut count) = (Duration::ZERO, 0, 0);
@@ -65,7 +67,7 @@ async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
     });
     waited.await.expect("the snapshot stands still");
     let stalled_at = Instant::now();
-    // A machine that is busy with something else may spoil some windows, and not all.
+    // A busy machine can make some measurement windows fail, so retry until one succeeds.
     while let Err(why) = calm(&one, &three).await {
         println!("{why}");
         assert!(stalled_at.elapsed() < scaled(SOON), "{why}");
@@ -80,7 +82,7 @@ async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_gets_through_a_line_of_256_kib_a_second() {
     let mut lab = TestCluster::new();
-    // The answer to a keep-alive waits behind a piece of it for seconds: no reason to begin again.
+    // The reply to a keep-alive ping is queued behind snapshot data for seconds. That must not restart the transfer.
     let pace = Pace::BytesPerSecond(256 << 10);
     let ([one, two, three], _link) = joining(&mut lab, 35, pace).await;
     let begun = Instant::now();
@@ -115,7 +117,7 @@ async fn more_commands_than_a_node_takes_at_once_are_refused_and_nothing_is_chan
     until(&one, "it leads", |s, _| s.role == Role::Leader).await;
     let waiting: Vec<_> = (0..PROPOSALS_MAX).map(|_| send(&one, operator)).collect();
     let refused = tokio::time::timeout(scaled(SOON), async {
-        // Those above may not have begun yet.
+        // Retry, because the commands spawned above may not have started yet.
         loop {
             let asked = tokio::time::timeout(Duration::from_millis(100), send(&one, operator));
             if let Ok(Ok(answer)) = asked.await {

@@ -1,7 +1,7 @@
-//! Version 1 of every stored entry, and of what the messages between nodes are made of.
+//! Version 1 of the wire layout for stored log entries and for the parts of Raft messages.
 //!
-//! openraft's own types give no promise of a stable layout, so each is converted field by field.
-//! The field order is the format: a change is a new version beside this one, under a new path.
+//! openraft's types have no stable layout, so each is converted field by field. The field order defines the format. Any
+//! change needs a new version alongside this one, under a new URL path.
 
 use openraft::EntryPayload;
 use serde::de::{DeserializeOwned, Visitor};
@@ -31,11 +31,11 @@ impl fmt::Display for WireError {
 
 impl std::error::Error for WireError {}
 
-/// A type of openraft that has a layout of version 1.
+/// An openraft type that has a version 1 wire layout.
 pub(crate) trait Wire: Sized {
     type V1: Serialize + DeserializeOwned;
     fn to_v1(&self) -> Self::V1;
-    /// Converts from the layout; fails on what only a later version may say.
+    /// Converts from the wire layout. Fails on values that only a later version can produce.
     fn from_v1(v1: Self::V1) -> Result<Self, WireError>;
 
     fn encode(&self) -> Result<Vec<u8>, WireError> {
@@ -107,7 +107,7 @@ impl Wire for Vote {
     }
 }
 
-/// Layout of a membership: the voter sets (two while it changes), and how each node is dialled.
+/// Wire layout of a membership: the voter sets (two during joint consensus) and each node's connection details.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct MembershipV1 {
     voters: Vec<BTreeSet<u64>>,
@@ -143,7 +143,8 @@ impl Wire for Membership {
     }
 }
 
-/// Layout of a log entry. `kind`: 0 blank, 1 command, 2 membership; numbers are never reused.
+/// Wire layout of a log entry. `kind` is 0 for a blank entry, 1 for a command and 2 for a membership. These numbers are
+/// never reused.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct EntryV1 {
     log_id: LogIdV1,
@@ -151,7 +152,7 @@ pub(crate) struct EntryV1 {
     body: Body,
 }
 
-/// The bytes of an entry's body. The layout is that of a list of bytes, written and read as one piece.
+/// The body of a log entry. It has the layout of a byte vector, but is serialised as one block.
 #[derive(Clone)]
 struct Body(Arc<[u8]>);
 
@@ -188,7 +189,7 @@ impl Wire for Entry {
         let (kind, body) = match &self.payload {
             EntryPayload::Blank => (0, Arc::default()),
             EntryPayload::Normal(proposal) => (1, Arc::clone(&proposal.0)),
-            // A membership is strings and numbers: encoding it cannot fail.
+            // Encoding a membership cannot fail, because it consists only of strings and numbers.
             EntryPayload::Membership(members) => (2, members.encode().unwrap_or_default().into()),
         };
         EntryV1 { log_id: self.log_id.to_v1(), kind, body: Body(body) }

@@ -1,4 +1,4 @@
-//! Whether a caller may run a command.
+//! Authorization: checks whether a caller may run a command.
 //!
 //! ```text
 //!  a request -> the node that took it: grant_of, may  (early, by its own state)
@@ -12,10 +12,10 @@ use crate::{Envelope, Generation, Proof, Proposal, Reply, State};
 use gslb_model::RegionId;
 
 impl State {
-    /// What a caller may do at all; nodes may do everything, for each of them holds the state itself.
+    /// Returns the role and limits of a caller. Nodes are admins, because each node holds the whole state anyway.
     ///
     /// # Errors
-    /// It may do nothing: one sentence that says what is needed.
+    /// Returns a message that explains how to get access if the caller has no role.
     pub fn grant_of(&self, actor: &str, proof: Proof) -> Result<Grant, String> {
         let user = self.access.users.get(actor);
         match proof {
@@ -40,11 +40,12 @@ impl State {
         }
     }
 
-    /// Whether a grant is enough for a command.
+    /// Checks that `grant` permits the proposed command.
     pub fn may(&self, who: &str, grant: &Grant, proposal: &Proposal) -> Result<(), Reply> {
         let command = &proposal.command;
-        // What an undo needs depends on what it undoes; one that is refused is refused by its own check. Whoever
-        // may change the whole configuration needs no look at what a configuration of the past comes to.
+        // An undo needs the same rights as the change that it resolves to. If it cannot be resolved, its own check
+        // refuses it. A caller who may change the whole configuration can skip the cost of resolving a configuration
+        // rollback.
         if (!grant.is_for_all() || self.undoes_one_change(command))
             && let Ok(Some(whole)) = self.resolved(proposal)
         {
@@ -64,7 +65,7 @@ impl State {
         }
         let Some(Lack { what, needs }) = grant.lacks(&command.scope(self)) else { return Ok(()) };
         let what = what.unwrap_or_else(|| proposal.summary_in(self.generation));
-        // All members must word a refusal alike.
+        // The refusal is replicated, so all members must produce the same text.
         let remedy = match self.generation >= Generation::FOURTEENTH {
             true => format!("it needs the role operator {needs}"),
             false => "ask an admin".to_owned(),
@@ -72,9 +73,10 @@ impl State {
         refuse!(Forbidden, "{who} is {grant}; {what} is outside of that: {remedy}")
     }
 
-    /// The role by which a command of the log is allowed; empty for the cluster's own.
+    /// Authorizes a logged command and returns the caller's role for the audit trail. The role is empty for commands
+    /// sent by the cluster itself.
     pub(crate) fn role_for(&self, envelope: &Envelope) -> Result<String, Reply> {
-        // Entries from before there were roles were allowed when they were made.
+        // Entries written before roles existed have no caller and were authorized when they were logged.
         let Some(caller) = envelope.caller.as_ref().filter(|c| c.is_operator()) else {
             return Ok(String::new());
         };
@@ -87,16 +89,16 @@ impl State {
     }
 }
 
-/// Something outside of what an operator is limited to.
+/// An object outside the zones and regions that an operator is limited to.
 struct Lack {
-    /// None: the whole cluster.
+    /// Description of the object. `None` if the command affects the whole cluster.
     what: Option<String>,
-    /// The limit of a role that has it, as `of region fra`.
+    /// The role limit that would permit the change, such as `of region fra`.
     needs: String,
 }
 
 impl Grant {
-    /// The first such thing.
+    /// Returns the first object in `scope` that this grant does not cover.
     fn lacks(&self, scope: &Scope) -> Option<Lack> {
         const UNLIMITED: &str = "without --zone or --region";
         let region = |id| {

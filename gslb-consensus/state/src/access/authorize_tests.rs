@@ -1,4 +1,4 @@
-//! Who may do what, and what the audit trail tells of it.
+//! Tests for authorization and for the audit records of commands.
 
 use crate::bench::{Bench, clear, put, record, region, user};
 use crate::command::{
@@ -72,7 +72,7 @@ fn token(name: &str, role: Role, for_ms: Option<u64>) -> Command {
 
 #[test]
 fn each_role_may_do_what_it_is_for_and_no_more() {
-    // The command, and whether viewer, operator and admin may give it.
+    // A command, and whether a viewer, an operator and an admin may run it.
     type Case = (fn() -> Command, [bool; 3]);
     let cases: [Case; 6] = [
         (|| weigh("fra", 3), [false, true, true]),
@@ -136,7 +136,7 @@ fn a_limited_operator_changes_only_what_touches_its_zones_and_regions() {
     let fra_only = limited(&[], &["fra"]);
     let a_only = limited(&["a.example"], &[]);
     let both = limited(&["a.example"], &["fra"]);
-    // The command, whether it is within the region, within the zone, within both together.
+    // Each case has a command and whether it is allowed for an operator of the region, of the zone, and of both.
     let cases: Vec<(&str, Proposal, [bool; 3])> = vec![
         ("its region's weight", weigh("fra", 5).into(), [true, false, true]),
         ("another region's weight", weigh("iad", 5).into(), [false, false, false]),
@@ -217,7 +217,7 @@ fn a_token_acts_until_it_ends_by_agreed_time_or_is_removed() {
     bench.now_ms = 5_999;
     bench.done_as(Proof::Token, "ci", weigh("fra", 5));
     bench.now_ms = 6_000;
-    // The very command that brings the time is refused already.
+    // The token is already refused for the command that advances cluster time to its expiry.
     let Reply::Refused { code, .. } = bench.send_as(Proof::Token, "ci", weigh("fra", 6)) else {
         panic!("the token has ended")
     };
@@ -247,7 +247,7 @@ fn every_accepted_change_is_told_with_who_from_where_why_before_and_after() {
     assert_eq!((last.caller.certificate.as_str(), last.caller.from.as_str()), ("3f", "192.0.2.9"));
     assert_eq!((last.index, last.at_ms), (bench.state.index, 1_000));
 
-    // What is told of each: before, after.
+    // Each case has a command and the expected `before` and `after` texts of its audit record.
     for (command, before, after) in [
         (drain(region("fra"), Some(9)), "none", "drain until 1009 ms, by root: CHG-2"),
         (clear(region("fra")), "drain until 1009 ms, by root: CHG-2", "none"),
@@ -298,7 +298,7 @@ fn entries_of_format_1_are_told_outside_of_the_chain() {
     assert_eq!(bench.state.audit.verify(), Ok(()));
 }
 
-/// A state with something in every part, as every version of generation 1 has it.
+/// Builds a state in which every part of generation 1 is populated.
 fn full() -> Bench {
     let mut bench = cluster();
     bench.done(user("bo", limited(&["a.example"], &["fra"])));
@@ -352,7 +352,7 @@ fn the_generation_rises_is_told_and_never_falls() {
         let (code, _) = bench.refused_as(Proof::Node, "leader", set(to));
         assert_eq!(code, RefusalCode::Conflict, "{to}");
     }
-    // No operator's word, whatever the role.
+    // An operator must not be able to set the generation.
     bench.done(user("bo", Grant::of(Role::Operator)));
     let (code, _) = bench.refused_as(Proof::UserCertificate, "bo", set(Generation::SECOND));
     assert_eq!(code, RefusalCode::Forbidden);
@@ -392,7 +392,8 @@ fn secret_headers_go_only_where_somebody_sends_them_who_may_change_the_monitor()
     };
     assert!(lack(&bench).is_empty(), "what was there has them");
 
-    // Added, at another address, and again by an undo.
+    // A limited operator adds an endpoint, changes an address, and restores an endpoint by a rollback. The headers are
+    // withheld each time.
     let bo = Proof::UserCertificate;
     bench.done_as(bo, "bo", put(&with(own)));
     assert_eq!(lack(&bench), ["f2"]);
@@ -407,14 +408,15 @@ fn secret_headers_go_only_where_somebody_sends_them_who_may_change_the_monitor()
     bench.done_as(bo, "bo", Command::Revert(back));
     assert_eq!(lack(&bench), ["f2"]);
 
-    // Another share is not another address; whoever may change the monitor confirms all by applying it.
+    // A weight change does not count as an address change. An apply by a user who may change the monitor confirms all
+    // endpoints.
     let heavier = with(own).replace("\"192.0.2.1\"", "\"192.0.2.1\", weight = 9");
     bench.done_as(bo, "bo", put(&heavier));
     assert_eq!(lack(&bench), ["f2"]);
     bench.done(put(&heavier));
     assert!(lack(&bench).is_empty());
 
-    // Until every member knows of it, all send them.
+    // Headers are not withheld until every member supports the feature.
     bench.state.generation = Generation::THIRTEENTH;
     bench.done_as(bo, "bo", put(&with(&own.replace("f2", "f3"))));
     assert!(bench.state.secrets_withheld.is_empty());

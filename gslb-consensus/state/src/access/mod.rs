@@ -1,4 +1,4 @@
-//! Who may do what: users, tokens, their roles, and the check of each command against them.
+//! Access control: users, tokens, roles and the authorization of commands.
 
 mod authorize;
 mod put_token;

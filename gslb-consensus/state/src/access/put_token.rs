@@ -10,10 +10,10 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutToken {
     pub name: String,
-    /// SHA-256 of its whole text.
+    /// SHA-256 hash of the whole token string.
     pub sha256: [u8; 32],
     pub grant: Grant,
-    /// For how long, ms of agreed time; none: until it is removed.
+    /// Lifetime of the token, in ms of cluster time. `None` if it is valid until removed.
     pub for_ms: Option<u64>,
     pub reason: String,
 }

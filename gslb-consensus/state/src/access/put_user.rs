@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutUser {
-    /// The name, as in the user's certificate.
+    /// The user name, as in the user's certificate.
     pub name: String,
     pub grant: Grant,
-    /// If given: refused unless the user last changed at this log index; 0: unless there is none.
+    /// If set, the command is refused unless the user last changed at this log index. 0 means that the user must not
+    /// exist.
     pub expect: Option<u64>,
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Takes all rights from a user.
+//! Revokes all rights of a user.
 
 use super::users::{check_name, check_not_own};
 use crate::command::change::{Change, Sender, both};
@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoveUser {
-    /// The name, as in the user's certificate.
+    /// The user name, as in the user's certificate.
     pub name: String,
-    /// If given: refused unless the user last changed at this log index.
+    /// If set, the command is refused unless the user last changed at this log index.
     pub expect: Option<u64>,
     pub reason: String,
 }
@@ -27,7 +27,7 @@ impl Change for RemoveUser {
         check_name(&self.name)?;
         state.check_expected(&self.name, self.expect)?;
         check_not_own(&self.name, by)?;
-        // One that the state never heard of is shut out as well: the certificate of an admin may be lost.
+        // Record the removal even for an unknown user, so that a lost admin certificate can be revoked.
         state.set_user(&self.name, None, by.name);
         Ok(None)
     }

@@ -1,5 +1,6 @@
-//! Which probes send the secret headers of their monitor: those of endpoints that were set by somebody who may change
-//! the monitor. Whoever may change one region only would otherwise read them at a server of their own.
+//! Decides which probes send the secret headers of their monitor. Only endpoints configured by a user who may change
+//! the monitor receive them. Otherwise an operator limited to one region could point an endpoint at their own server
+//! and read the secrets.
 //!
 //! ```text
 //!  an endpoint comes, or its address changes
@@ -16,7 +17,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl State {
-    /// The monitors whose secret headers the probes of an endpoint lack.
+    /// Returns the monitors whose secret headers are not sent to `endpoint`.
     pub fn withheld_from(&self, endpoint: &EndpointId) -> Vec<&MonitorId> {
         if !self.secrets_withheld.contains(endpoint) {
             return Vec::new();
@@ -27,14 +28,15 @@ impl State {
         leaves.into_iter().filter(|leaf| has_secrets(leaf)).map(|leaf| &leaf.id).collect()
     }
 
-    /// The state with a configuration as far as this is concerned, if somebody with these rights puts it there.
+    /// Returns a copy of the state with the configuration and withheld endpoints that `put` would produce for a caller
+    /// with `grant`. No other field is updated.
     pub fn put_by(&self, put: &PutConfig, grant: &Grant) -> Self {
         let secrets_withheld = Arc::new(self.withheld_after(put, grant.is_for_all()));
         Self { config: Arc::clone(&put.config), secrets_withheld, ..self.clone() }
     }
 
-    /// Notes which endpoints of a configuration are set by somebody who may not change their monitor; before it takes
-    /// the place of the one of now.
+    /// Updates the set of endpoints that were configured by a user who may not change their monitor. Call this before
+    /// replacing the current configuration.
     pub(crate) fn follow_withheld(&mut self, put: &PutConfig, by: Sender<'_>) {
         let caller = by.caller.filter(|caller| caller.is_operator());
         let is_for_all = caller.is_none_or(|caller| {
@@ -47,7 +49,8 @@ impl State {
     }
 
     fn withheld_after(&self, put: &PutConfig, is_for_all: bool) -> BTreeSet<EndpointId> {
-        // Whoever applies a whole configuration has said all of it; an undo says only what it changes.
+        // Applying a whole configuration confirms all its endpoints. An undo confirms only the endpoints that it
+        // changes.
         let is_said = is_for_all && put.past.is_none();
         if is_said || self.generation < Generation::FOURTEENTH {
             return BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Who may do what: roles, what they are limited to, users and tokens.
+//! Roles, their limits to zones and regions, users and tokens.
 
 use super::{PutUser, RemoveUser};
 use crate::command::change::{Sender, or_none};
@@ -13,56 +13,57 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// What a caller may do; each role may do what the lower ones may. The order of the variants is part of the format.
+/// The rights of a caller. Each role includes the rights of the lower roles. The order of the variants is part of the
+/// stored format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Reads everything, changes nothing.
+    /// May read everything but change nothing.
     Viewer,
-    /// Changes what is declared, weights and overrides.
+    /// May change the configuration, weights and overrides.
     Operator,
-    /// Changes nodes, users and tokens too.
+    /// May also change nodes, users and tokens.
     Admin,
-    /// Reports measured round trips, and reads nothing. Since generation 14.
+    /// May report measured RTTs but read nothing. Supported since generation 14.
     Reporter,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
     pub role: Role,
-    /// With `regions`: the zones that may be changed; both empty: no limit.
+    /// Zones that the caller may change. If both `zones` and `regions` are empty, the role is unlimited.
     pub zones: BTreeSet<DnsName>,
     pub regions: BTreeSet<RegionId>,
 }
 
-/// What the cluster knows of a person or a machine with a certificate.
+/// A person or machine that authenticates with a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
-    /// What it may do; none: nothing, whatever its certificate says.
+    /// The user's rights. `None` if they were revoked, regardless of the certificate.
     pub grant: Option<Grant>,
-    /// Log index of the last change: what `expect` is compared with.
+    /// Log index of the last change to this user, which `expect` is compared with.
     pub changed: u64,
     pub by: String,
     pub at_ms: u64,
 }
 
-/// A bearer token; the secret itself is known to its holder alone.
+/// A bearer token. Only its hash is stored, so only the holder knows the secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
     pub grant: Grant,
-    /// SHA-256 of the whole text of the token.
+    /// SHA-256 hash of the whole token string.
     pub sha256: [u8; 32],
     pub by: String,
     pub at_ms: u64,
-    /// When it ends, agreed ms since 1970; none: when it is removed.
+    /// Expiry in cluster time (ms since 1970). `None` if the token is valid until removed.
     pub expires_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Access {
-    /// Those whose role the state says. Removed ones stay, so that their certificates stay shut out.
+    /// Users by name. Removed users are retained so that their certificates remain revoked.
     pub users: BTreeMap<String, User>,
-    /// Tokens that have not ended.
+    /// Unexpired tokens by name.
     pub tokens: BTreeMap<String, Token>,
 }
 
@@ -76,7 +77,7 @@ impl Role {
         }
     }
 
-    /// The first generation whose members know it.
+    /// Returns the first generation that supports this role.
     pub(crate) fn generation(self) -> Generation {
         if self == Self::Reporter { Generation::FOURTEENTH } else { Generation::FIRST }
     }
@@ -129,7 +130,7 @@ impl Grant {
         !self.zones.is_empty() || !self.regions.is_empty()
     }
 
-    /// Whether it holds for the whole configuration, monitors among it.
+    /// Returns whether the grant allows changing the whole configuration, including monitors.
     pub fn is_for_all(&self) -> bool {
         self.role >= Role::Operator && !self.is_limited()
     }
@@ -158,7 +159,7 @@ impl fmt::Display for Grant {
     }
 }
 
-/// Names of users and tokens are those of certificates: DNS labels of lower-case letters.
+/// Checks that a user or token name is a lower-case DNS label, as in certificates.
 pub(super) fn check_name(name: &str) -> Result<(), Reply> {
     let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     let fits = (1..=63).contains(&name.len()) && name.bytes().all(inner);
@@ -171,7 +172,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Reply> {
     )
 }
 
-/// A role that is not taken from oneself: who did it by mistake could not undo it.
+/// Refuses to let a user reduce their own rights, because they could not undo a mistake.
 pub(super) fn check_not_own(name: &str, by: Sender<'_>) -> Result<(), Reply> {
     let by_certificate = by.caller.is_some_and(|caller| !caller.certificate.is_empty());
     if by_certificate && by.name == name {
@@ -187,8 +188,8 @@ impl State {
         Arc::make_mut(&mut self.access).users.insert(name.to_owned(), user);
     }
 
-    /// The command that makes the rights of a user what they are now; none: the state says nothing of it, and
-    /// its certificate may be that of an admin.
+    /// Returns the command that restores the current rights of a user. Returns `None` for an unknown user, who may hold
+    /// an admin certificate.
     pub(super) fn user_command(&self, name: &str) -> Option<Command> {
         let grant = self.access.users.get(name)?.grant.clone();
         let (name, expect, reason) = (name.to_owned(), None, String::new());
@@ -198,7 +199,7 @@ impl State {
         })
     }
 
-    /// What a user may do, in words.
+    /// Describes a user's rights for the audit trail.
     pub(super) fn user_told(&self, name: &str) -> String {
         let grant = |user: &User| {
             user.grant.as_ref().map_or_else(|| "removed".to_owned(), ToString::to_string)
@@ -206,7 +207,7 @@ impl State {
         or_none(self.access.users.get(name).map(grant))
     }
 
-    /// A token in words, without its hash, or that there is none.
+    /// Describes a token for the audit trail, without its hash. Returns "none" if it does not exist.
     pub(crate) fn token_told(&self, name: &str) -> String {
         let told = |token: &Token| match token.expires_ms {
             Some(at) => format!("{} until {at} ms", token.grant),
@@ -215,7 +216,7 @@ impl State {
         or_none(self.access.tokens.get(name).map(told))
     }
 
-    /// Refuses a change of a user that has changed since the caller saw it; 0: there must be none.
+    /// Refuses the change if the user has changed since log index `expect`. 0 means that the user must not exist.
     pub(super) fn check_expected(&self, name: &str, expect: Option<u64>) -> Result<(), Reply> {
         let known = self.access.users.get(name);
         let found =

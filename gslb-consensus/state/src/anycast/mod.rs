@@ -1,4 +1,4 @@
-//! Which sites announce the anycast addresses.
+//! Decides which sites announce the anycast addresses.
 //!
 //! ```text
 //! a node checks its own answers ----------> ReportAnnouncer --+
@@ -8,8 +8,8 @@
 //!                                                              each node announces or withdraws by it <--'
 //! ```
 //!
-//! A node that hears no leader withdraws by itself if it answers nothing any more, or if another one says that it stays;
-//! but never if it is [`Anycast::is_last_resort`].
+//! A node that cannot reach a leader withdraws its routes on its own if it no longer answers queries, or if another
+//! node reports that it keeps announcing. It never does so if it is the last resort (see [`Anycast::is_last_resort`]).
 
 mod report_announcer;
 mod set_min_sites;

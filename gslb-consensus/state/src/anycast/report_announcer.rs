@@ -8,17 +8,18 @@ use serde::{Deserialize, Serialize};
 use std::mem::discriminant;
 use std::sync::Arc;
 
-/// Tells whether a node answers at the anycast addresses; the leader tells of one that it does not hear.
+/// Reports whether a node answers at the anycast addresses. The leader sends this command on behalf of unreachable
+/// nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportAnnouncer {
     pub node: u64,
-    /// Its site, or its name if it has none; empty: it is to announce nothing any more.
+    /// The node's site, or its name if it has no site. Empty if the node no longer announces routes.
     pub site: String,
     pub condition: Condition,
 }
 
 impl ReportAnnouncer {
-    /// Whether the agreed state says something else of the node. Another reason to fail is no news.
+    /// Returns whether the report differs from the replicated state. A different failure reason does not count.
     pub fn is_news(&self, state: &State) -> bool {
         let is_same = |of: &Condition| discriminant(of) == discriminant(&self.condition);
         match state.anycast.announcers.get(&self.node) {

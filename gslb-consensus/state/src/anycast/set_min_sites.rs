@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetMinSites {
-    /// So many; none: half of the sites, rounded up.
+    /// Minimum number of announced sites. `None` means half of the sites, rounded up.
     pub least: Option<u16>,
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Drains or withdraws a site, or has its checks decide again.
+//! Drains or withdraws a site, or clears its override.
 
 use super::sites::{Route, SiteOverride, SiteOverrideKind};
 use crate::command::change::{Change, Sender, both, or_none};
@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetSiteRoute {
     pub site: String,
-    /// How it leaves; none: its checks decide again.
+    /// How the site is taken out of service. `None` clears the override, so that health checks decide again.
     pub kind: Option<SiteOverrideKind>,
-    /// For how long, ms of agreed time; none: until it is announced again.
+    /// Duration of the override, in ms of cluster time. `None` if it lasts until the site is announced again.
     pub for_ms: Option<u64>,
     pub reason: String,
 }
@@ -75,7 +75,8 @@ impl SetSiteRoute {
         }))
     }
 
-    /// The same when so much time has passed: it ends when it would have, and may be over.
+    /// Shortens the override by `passed_ms` so that it keeps its original expiry. If it has expired, the command clears
+    /// the override instead.
     pub(crate) fn later_by(mut self, passed_ms: u64) -> Self {
         self.for_ms = self.for_ms.map(|ms| ms.saturating_sub(passed_ms));
         if self.for_ms == Some(0) {
@@ -104,7 +105,7 @@ impl State {
         Ok(())
     }
 
-    /// Has a site leave; refused if too few others would be announced.
+    /// Sets an override on a site. Refuses if too few other sites would remain announced.
     pub(super) fn take_site_out(&mut self, site: &str, by: SiteOverride) -> Result<(), Reply> {
         self.change_anycast(|anycast| anycast.overrides.insert(site.to_owned(), by));
         let anycast = &self.anycast;

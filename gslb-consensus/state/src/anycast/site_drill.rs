@@ -1,4 +1,4 @@
-//! Drills of anycast sites: one is drained for a time, to see whether the others carry its clients.
+//! Anycast site drills, which drain one site for a time to test whether the other sites can serve its clients.
 //!
 //! ```text
 //!  start: the site is drained --its time is over--> announced: completed
@@ -6,7 +6,7 @@
 //!           '--another site is no longer announced-----------> announced: aborted
 //! ```
 //!
-//! What takes the site out is an override as `SetSiteRoute` makes it, so that it ends by time whoever leads.
+//! A drill uses the same override as `SetSiteRoute`, so it expires on time even if the leader changes.
 
 use super::sites::{Route, SiteOverride, SiteOverrideKind};
 use crate::audit::{own_act, push_newest};
@@ -20,39 +20,39 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// The drill of a site that runs, if one does, and the reports of the last ones.
+/// The running site drill, if any, and the reports of recent site drills.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteDrills {
-    /// At most one runs: its clients go to all other sites.
+    /// The running drill. Only one may run, because its clients move to all other sites.
     pub running: Option<SiteDrill>,
-    /// The last that ended, oldest first.
+    /// The most recently ended drills, oldest first.
     pub ended: VecDeque<Arc<SiteDrill>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteDrill {
-    /// Its number; no drill of a region has the same.
+    /// The drill ID. Site drills and region drills share one ID sequence.
     pub id: u64,
     pub site: String,
     pub owner: String,
     pub reason: String,
-    /// How long it was to last, ms.
+    /// Planned duration, in ms.
     pub for_ms: u64,
-    /// When it started, agreed ms since 1970.
+    /// Start in cluster time (ms since 1970).
     pub started_ms: u64,
     pub started: Revision,
     pub ended: Option<Ended>,
-    /// The record of the audit trail that holds the hash of this report; 0: it still runs.
+    /// Number of the audit record that holds the hash of this report. 0 while the drill is running.
     pub record: u64,
 }
 
 impl SiteDrill {
-    /// When it is over by its plan, agreed ms since 1970.
+    /// Returns the planned end in cluster time (ms since 1970).
     pub fn ends_ms(&self) -> u64 {
         self.started_ms.saturating_add(self.for_ms)
     }
 
-    /// What the audit trail says of this report: it betrays each change of it.
+    /// Returns the hash of this report as recorded in the audit trail, which reveals any later modification.
     pub fn seal(&self) -> String {
         seal(&append(&Self { record: 0, ..self.clone() }, b"gslb site drill 1".to_vec()))
     }
@@ -62,7 +62,7 @@ impl SiteDrill {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartSiteDrill {
     pub site: String,
-    /// How long it lasts, ms of agreed time.
+    /// Duration of the drill, in ms of cluster time.
     pub for_ms: u64,
     pub reason: String,
 }
@@ -121,7 +121,8 @@ impl Change for StartSiteDrill {
 }
 
 impl State {
-    /// Refuses a drill of a site while another site is out: then it would be no drill. An admin may override that.
+    /// Refuses a site drill while another site is out of service, because it could cause a real outage. An admin may
+    /// override this check.
     pub(crate) fn check_other_sites(&self, proposal: &Proposal) -> Result<(), Reply> {
         let Command::StartSiteDrill(start) = &proposal.command else { return Ok(()) };
         let is_out = |(site, of): &(&String, &super::Site)| {
@@ -137,7 +138,7 @@ impl State {
         )
     }
 
-    /// Ends the drill of a site whose time is over, that somebody announced, or that another site needs.
+    /// Ends the running site drill if its time is up, its override was changed, or another site has left service.
     pub(crate) fn judge_site_drill(&mut self) {
         let Some(drill) = &self.site_drills.running else { return };
         let is_drilled = self

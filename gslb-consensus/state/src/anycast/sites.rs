@@ -1,4 +1,4 @@
-//! The sites, and what follows for each from its nodes, its override and `min_sites`.
+//! Anycast sites. The route of each site is derived from its nodes, its override and `min_sites`.
 
 use crate::audit::own_act;
 use crate::expiry::Ended;
@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Anycast {
-    /// The nodes that announce routes, by their numbers.
+    /// The nodes that announce routes, by node ID.
     pub announcers: BTreeMap<u64, Announcer>,
     pub overrides: BTreeMap<String, SiteOverride>,
-    /// How many sites stay announced; none: half of them, rounded up.
+    /// Minimum number of announced sites. `None` means half of the sites, rounded up.
     pub min_sites: Option<u16>,
     pub sites: BTreeMap<String, Site>,
 }
@@ -23,35 +23,35 @@ pub struct Announcer {
     pub site: String,
     pub condition: Condition,
     pub since_ms: u64,
-    /// Whether an operator drains the node, for maintenance.
+    /// Whether an operator has drained the node for maintenance.
     pub is_drained: bool,
 }
 
 /// Whether a node answers at the anycast addresses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// It does, over IPv4 or IPv6.
+    /// The node answers over IPv4 or IPv6.
     Well,
-    /// Its own checks fail, and why.
+    /// The node's self-checks fail for the given reason.
     Failing(String),
-    /// The leader does not hear it, it has no session with a router, or it has not answered yet: it has no routes.
+    /// The node has no routes: it is unreachable from the leader, has no BGP session, or has not answered yet.
     Gone,
 }
 
-/// What an operator set over a site.
+/// An operator's override of a site's route.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteOverride {
     pub kind: SiteOverrideKind,
     pub reason: String,
     pub owner: String,
     pub since_ms: u64,
-    /// Until when; none: until it is cleared.
+    /// Expiry in ms of cluster time. `None` if the override lasts until it is cleared.
     pub expires_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SiteOverrideKind {
-    /// Its routes are made worse, and withdrawn once the queries have moved.
+    /// The site's routes are made less preferred, then withdrawn once queries have moved away.
     Drain,
     Withdraw,
 }
@@ -71,16 +71,16 @@ pub struct Site {
     pub since_ms: u64,
 }
 
-/// What a node does with its routes.
+/// The announcement state of the anycast routes of a node or site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Route {
     Announced,
-    /// It would withdraw them, but too few sites would be left.
+    /// The routes should be withdrawn but stay announced, because too few sites would remain.
     Kept,
-    /// It makes them worse, and withdraws them once the queries have moved.
+    /// The routes are made less preferred, then withdrawn once queries have moved away.
     Drained,
     Withdrawn,
-    /// It has no routes: no node of the site is heard, answers and has a session with a router.
+    /// There are no routes, because no node of the site is reachable, answering and connected to a router.
     Gone,
 }
 
@@ -97,7 +97,7 @@ impl fmt::Display for Route {
 }
 
 impl Route {
-    /// As the audit trail has it.
+    /// Describes the route for the audit trail.
     pub(super) fn in_words(self) -> String {
         match self {
             Self::Kept => "announced despite its failure: too few other sites are".to_owned(),
@@ -119,32 +119,33 @@ impl Announcer {
 #[derive(Clone, Copy, Default)]
 struct Nodes {
     answer: bool,
-    /// Whether one of them answers and is not drained.
+    /// Whether at least one node of the site answers and is not drained.
     stays: bool,
 }
 
 impl Anycast {
-    /// How many sites stay announced. Those that are gone count, so that the others do not leave, too.
+    /// Returns how many sites must stay announced. The default counts unreachable sites too, so that losing sites does
+    /// not lower the minimum.
     pub fn least(&self) -> usize {
         let all: BTreeSet<&str> = self.announcers.values().map(|of| of.site.as_str()).collect();
         let least = self.min_sites.map_or(all.len().div_ceil(2), usize::from);
         least.min(self.by_site().len())
     }
 
-    /// What a node does with its routes; none: it has not reported yet, or is gone.
+    /// Returns the route state of a node, or `None` if the node has not reported yet or is gone.
     pub fn route_of(&self, node: u64) -> Option<Route> {
         let own = self.announcers.get(&node).filter(|own| own.condition != Condition::Gone)?;
         let site = self.sites.get(&own.site)?.route;
         let there = self.by_site().get(own.site.as_str()).copied().unwrap_or_default();
         Some(match site {
-            // Others at the site answer: only this one leaves.
+            // Other nodes at the site still answer, so only this node withdraws.
             _ if there.answer && !own.is_well() => Route::Withdrawn,
             Route::Announced | Route::Kept if there.stays && own.is_drained => Route::Drained,
             site => site,
         })
     }
 
-    /// The same without who set what, and why: what observers are told.
+    /// Returns a copy without owners and reasons, for sending to observers.
     pub fn without_reasons(&self) -> Self {
         let mut bare = self.clone();
         for of in bare.announcers.values_mut() {
@@ -159,7 +160,8 @@ impl Anycast {
         bare
     }
 
-    /// Whether a node that hears no leader must stay: it is the first one that is announced, by site.
+    /// Returns whether a node must keep announcing when it cannot reach a leader. This applies to the first announced
+    /// node, ordered by site.
     pub fn is_last_resort(&self, node: u64) -> bool {
         let is_announced = |id: &u64| self.route_of(*id).is_some_and(Route::is_announced);
         let announced = self.announcers.iter().filter(|(id, _)| is_announced(id));
@@ -167,7 +169,7 @@ impl Anycast {
         first.is_none_or(|(first, _)| *first == node)
     }
 
-    /// The sites with a node that is not gone.
+    /// Summarizes the nodes of each site, ignoring nodes that are gone.
     fn by_site(&self) -> BTreeMap<&str, Nodes> {
         let mut sites = BTreeMap::<&str, Nodes>::new();
         for of in self.announcers.values().filter(|of| of.condition != Condition::Gone) {
@@ -178,10 +180,10 @@ impl Anycast {
         sites
     }
 
-    /// Decides anew which sites are announced.
+    /// Recomputes which sites are announced.
     ///
-    /// Of those that should leave, so many stay that `min_sites` are announced: first who answers, then who is
-    /// announced now.
+    /// Sites that should be withdrawn stay announced as far as needed to reach `min_sites`. Sites that still answer are
+    /// preferred, then sites that are currently announced.
     pub(crate) fn decide(&mut self, now_ms: u64) {
         let (sites, least) = (self.by_site(), self.least());
         let is_out = |site: &str| self.sites.get(site).is_some_and(|of| !of.route.is_announced());
@@ -215,7 +217,7 @@ impl Anycast {
 }
 
 impl State {
-    /// Changes what is agreed of anycast, and decides anew which sites are announced.
+    /// Applies `change` to the anycast state and recomputes which sites are announced.
     pub(crate) fn change_anycast<T>(&mut self, change: impl FnOnce(&mut Anycast) -> T) -> T {
         let anycast = Arc::make_mut(&mut self.anycast);
         let done = change(anycast);
@@ -226,7 +228,7 @@ impl State {
         done
     }
 
-    /// Records which sites have another route than before, and why: nobody gave a command for it.
+    /// Adds an audit record for each site whose route changed automatically since `before`.
     pub(crate) fn record_routes(&mut self, before: &Anycast, reason: &str) {
         let now = Arc::clone(&self.anycast);
         for (site, of) in &now.sites {

@@ -4,7 +4,7 @@ use crate::drill::{End, StopDrill};
 use crate::{Command, Generation, RefusalCode, State};
 use std::sync::Arc;
 
-/// Sites `a`, `b` and so on, of a node each; a second passes before each command.
+/// Builds a cluster with sites `a`, `b` and so on, each with one node. One second passes before each command.
 fn cluster(sites: u64) -> Bench {
     let mut bench = Bench { now_ms: 0, tick_ms: 1_000, ..Bench::empty(Generation::NEWEST) };
     let nodes = Arc::make_mut(&mut bench.state.nodes);
@@ -23,7 +23,7 @@ impl Bench {
         self.done(Command::ReportAnnouncer(report));
     }
 
-    /// The first letter of what each site does.
+    /// Returns the first letter of each site's route state.
     fn routes(&self) -> String {
         let letter = |site: &Site| match site.route {
             Route::Announced => 'A',
@@ -35,7 +35,7 @@ impl Bench {
         self.state.anycast.sites.values().map(letter).collect()
     }
 
-    /// How the last drill ended.
+    /// Returns the outcome and reason of the last site drill.
     fn site_drill_ended(&self) -> (End, &str) {
         let ended = self.state.site_drills.ended.back().unwrap().ended.as_ref().unwrap();
         (ended.how, &ended.why)
@@ -71,13 +71,13 @@ fn failing_sites_leave_until_half_of_them_are_left() {
     bench.announcer(3, failing());
     assert_eq!(bench.routes(), "KWK");
     assert!(bench.state.anycast.is_last_resort(1) && !bench.state.anycast.is_last_resort(3));
-    // One that answers again lets the others go.
+    // When a site recovers, another failing site can withdraw.
     bench.announcer(2, Condition::Well);
     assert_eq!(bench.routes(), "KAW");
-    // Routes of a node that is gone have ended, so that the others are needed.
+    // A node that is gone has no routes, so the failing sites must announce again.
     bench.announcer(2, Condition::Gone);
     assert_eq!(bench.routes(), "KGK");
-    // One whose file has no anycast any more is none of the sites.
+    // A node whose configuration no longer enables anycast does not count as a site.
     bench.at_site("", 2, Condition::Gone);
     assert_eq!(bench.routes(), "KW");
     assert_eq!(bench.audited().change, "anycast site c is withdrawn");
@@ -101,7 +101,7 @@ fn a_drained_site_comes_back_by_time_and_sooner_if_it_is_needed() {
     assert_eq!(bench.state.anycast.route_of(2), Some(Route::Drained));
     let withdraw = set_site("a", Some(SiteOverrideKind::Withdraw));
     bench.refused_because(withdraw, RefusalCode::SafetyRule, "anycast min-sites");
-    // Rather one that answers and is drained than one whose answers fail.
+    // A drained site that answers is preferred over a failing site.
     bench.announcer(1, failing());
     assert_eq!(bench.routes(), "WKA");
     bench.announcer(1, Condition::Well);
@@ -157,7 +157,7 @@ fn a_node_that_is_drained_takes_its_routes_with_it() {
     assert_eq!(bench.routes(), "ADA");
     bench.done(drain(false));
     assert_eq!(bench.routes(), "AAA");
-    // With another node at the site, the site stays.
+    // The site stays announced if it has another node.
     bench.at_site("b", 3, Condition::Well);
     bench.done(drain(true));
     assert_eq!(bench.routes(), "AA");
@@ -170,7 +170,7 @@ fn a_drill_takes_a_site_out_for_a_time_and_is_given_up_for_another_site() {
     let mut bench = cluster(4);
     assert_eq!(bench.done(drill_site("b")), Some(1));
     assert_eq!(bench.routes(), "ADAA");
-    // Its time is its own, and there is one drill at a time.
+    // Only one drill runs at a time, and its site cannot be overridden meanwhile.
     let withdraw = set_site("b", Some(SiteOverrideKind::Withdraw));
     bench.refused_because(drill_site("a"), RefusalCode::Drill, "drill 1 is running on site b");
     bench.refused_because(withdraw, RefusalCode::Drill, "gslbctl drill stop 1");
@@ -223,7 +223,7 @@ fn safety_rules_cover_sites_as_they_cover_regions() {
         "3 of 4 sites would be left announced (a, b, c)",
     );
     assert_eq!(bench.routes(), "AAAA");
-    // What is observed is followed.
+    // Safety rules do not prevent the withdrawal of a failing site.
     bench.announcer(4, failing());
     assert_eq!(bench.routes(), "AAAW");
     bench.announcer(4, Condition::Well);

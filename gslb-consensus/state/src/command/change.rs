@@ -1,4 +1,4 @@
-//! What the log, rights, safety checks, the audit trail and `undo` have to know of each command.
+//! The interface between a command and the log, authorization, safety checks, the audit trail and `undo`.
 
 use super::codec::{UnknownFormat, append, from_bytes};
 use crate::config::changed_objects::ChangedObject;
@@ -8,59 +8,61 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
-/// One kind of command; its row in the table says who may send it, what it touches and whether it can be undone. No method
-/// has a default: a new command does not compile until each question is answered.
+/// The behaviour of one kind of command. Its row in the command table defines the required role, the scope and whether
+/// it can be undone. No method has a default, so a new command does not compile until it implements them all.
 pub(crate) trait Change {
-    /// A short text of it, for the audit trail and logs, as members of this generation word it.
+    /// Returns a short description for the audit trail and logs, in the wording of `generation`.
     fn summary(&self, generation: Generation) -> String;
 
-    /// What it is about, as it was and as it is afterwards.
+    /// Describes the affected object before and after the change.
     fn before_and_after(&self, before: &State, after: &State) -> (String, String);
 
-    /// Carries it out; gives the number that a new node or drill has.
+    /// Applies the command. Returns the ID of the node or drill that it created, if any.
     ///
-    /// What it leaves half done when it refuses is taken back by the caller.
+    /// If the command is refused, the caller rolls back any partial changes.
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply>;
 }
 
-/// What holds for every command of a kind.
+/// Properties shared by all commands of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rules {
-    /// The least role that may ask for it; what only nodes send needs an admin.
+    /// The minimum role required. Commands that only nodes send require the admin role.
     pub(crate) role: Role,
-    /// Whether clients may be led elsewhere by it: then safety rules and capacities are checked.
+    /// Whether the command can steer clients elsewhere. If so, safety rules and capacities are checked.
     pub(crate) moves_traffic: bool,
     pub(crate) audited: bool,
 }
 
 impl Rules {
-    /// What operators steer traffic with.
+    /// Rules for operator commands that steer traffic.
     pub(crate) const STEERING: Self =
         Self { role: Role::Operator, moves_traffic: true, audited: true };
-    /// What operators do that moves no traffic by itself.
+    /// Rules for operator commands that do not move traffic directly.
     pub(crate) const OPERATING: Self =
         Self { role: Role::Operator, moves_traffic: false, audited: true };
-    /// What admins do with nodes, users and rules.
+    /// Rules for admin commands that manage nodes, users and safety rules.
     pub(crate) const ADMINISTRATION: Self =
         Self { role: Role::Admin, moves_traffic: false, audited: true };
-    /// What nodes report by themselves.
+    /// Rules for automatic reports from nodes.
     pub(crate) const REPORT: Self =
         Self { role: Role::Admin, moves_traffic: false, audited: false };
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// It sets how much traffic a region gets, in one pool or in all: a running drill has that for itself.
+    /// The command sets a region's traffic in one pool or in all pools. It conflicts with a running drill on that
+    /// region.
     Traffic(RegionId, Option<PoolId>),
     Within(RegionId, Option<PoolId>),
-    /// Something of these regions; none: what does not exist is refused by its own check.
+    /// The command affects these regions. The list is empty if the target does not exist, which the command's own check
+    /// refuses.
     Regions(Vec<RegionId>),
     Objects(Vec<ChangedObject>),
     Cluster,
 }
 
 impl Scope {
-    /// The same regions, without a say over how much traffic they get.
+    /// Converts `Traffic` to `Within`, which covers the same region but does not conflict with drills.
     pub(crate) fn within(self) -> Self {
         match self {
             Self::Traffic(region, pool) => Self::Within(region, pool),
@@ -68,7 +70,7 @@ impl Scope {
         }
     }
 
-    /// The pools of which what they are served by may be another by it.
+    /// Returns the pools whose answers a command with this scope can change.
     pub(crate) fn pools<'c>(&self, config: &'c Config) -> Vec<&'c Arc<Pool>> {
         let one = match self {
             Self::Traffic(_, Some(one)) | Self::Within(_, Some(one)) => config.pools.get(one),
@@ -92,7 +94,7 @@ impl Scope {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sender<'e> {
     pub(crate) name: &'e str,
-    /// How it proved that; none: an entry of the first format.
+    /// How the sender authenticated. `None` for log entries of format 1.
     pub(crate) caller: Option<&'e Caller>,
 }
 
@@ -102,17 +104,17 @@ impl<'e> Sender<'e> {
     }
 }
 
-/// How a command stands in the log: by a number and its serial form, if it does not say something else.
+/// The log encoding of a command. By default, a command is stored as its kind number and its postcard serialization.
 pub(crate) trait InLog: Serialize + DeserializeOwned {
-    /// The number of its kind; some have several, by what they hold.
+    /// Returns the kind number. Some commands have several numbers, depending on their content.
     fn kind(&self) -> u16;
 
-    /// `bytes` with its body behind them.
+    /// Appends the encoded command body to `bytes`.
     fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
         append(self, bytes)
     }
 
-    /// Reads what [`Self::append_to`] wrote.
+    /// Decodes a body written by [`Self::append_to`].
     fn read(kind: u16, body: &[u8]) -> Result<Self, UnknownFormat> {
         from_bytes(kind, body)
     }
@@ -126,7 +128,7 @@ pub(crate) fn both(
     (told(before), told(after))
 }
 
-/// What stands for something that is not there.
+/// Audit text for an object that does not exist.
 pub(crate) const NONE: &str = "none";
 
 pub(crate) fn or_none(text: Option<String>) -> String {

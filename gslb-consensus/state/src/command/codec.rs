@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt;
 
-/// Bytes that this version does not understand: the node must stop applying and say so.
+/// Error for data that this version cannot decode. The node must stop applying entries and report the error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownFormat {
     pub what: String,
@@ -19,13 +19,13 @@ impl fmt::Display for UnknownFormat {
 impl std::error::Error for UnknownFormat {}
 
 impl UnknownFormat {
-    /// A command of a kind that this version does not know.
+    /// Builds the error for an unknown command kind.
     pub(super) fn of_kind(kind: u16) -> Self {
         Self { what: format!("a log entry holds a command of kind {kind}") }
     }
 }
 
-/// `bytes` with the serial form of a value behind them, whose every part has one.
+/// Appends the postcard encoding of `value` to `bytes`. The value must be serializable in full.
 pub(crate) fn append<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
     #[expect(
         clippy::expect_used,
@@ -34,7 +34,7 @@ pub(crate) fn append<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
     postcard::to_io(value, bytes).expect("every part of the model has a serial form")
 }
 
-/// The body of a command, which must be all of the bytes.
+/// Decodes a command body, refusing trailing bytes.
 pub(crate) fn from_bytes<T: DeserializeOwned>(kind: u16, body: &[u8]) -> Result<T, UnknownFormat> {
     let (value, rest) = postcard::take_from_bytes(body).map_err(|error| UnknownFormat {
         what: format!("a command of kind {kind} cannot be read: {error}"),
@@ -48,7 +48,7 @@ pub(crate) fn from_bytes<T: DeserializeOwned>(kind: u16, body: &[u8]) -> Result<
     }
 }
 
-/// Reads a value with a whole command behind it: its kind, then its body.
+/// Decodes a value that is followed by a command. Returns the value, the command's kind and its body.
 pub(super) fn with_command<T: DeserializeOwned>(
     body: &[u8],
 ) -> Result<(T, u16, &[u8]), UnknownFormat> {

@@ -1,4 +1,4 @@
-//! The bytes of commands, which never change.
+//! Golden tests for the encoding of commands, which must never change.
 
 use crate::access::{PutToken, PutUser, RemoveToken, RemoveUser};
 use crate::bench::{clear, golden, in_pool, read, region};
@@ -50,7 +50,7 @@ fn a_traffic_dial_has_the_body_of_a_weight_and_a_kind_of_its_own() {
         assert_eq!(command.generation().to_string(), generation);
         golden(command, number, b"\x03fra\x00\x01\x07\x01x");
     }
-    // To clear a weight is one and the same.
+    // Clearing a dial uses the same kind as clearing a weight.
     assert_eq!(set(true, None).kind(), 2);
 }
 

@@ -1,26 +1,26 @@
-//! A command on its way through the log: who, when, and once.
+//! The log entry that wraps a command with its sender, timestamp and sequence number.
 
 use super::codec::{UnknownFormat, append};
 use crate::{Caller, Proposal};
 use serde::{Deserialize, Serialize};
 
 const FORMAT: u8 = 2;
-/// The format before it, whose header does not say how the caller proved who it is.
+/// The previous entry format, whose header lacks the caller's authentication method.
 const FORMAT_1: u8 = 1;
 /// The version of every command body so far.
 const BODY_VERSION: u16 = 1;
 
-/// A command with who sent it, when the leader saw it, and what makes it unique.
+/// A command with its sender, the leader's timestamp and a unique sequence number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// The sender: a retry carries the same, so that it does not apply twice.
+    /// The sender's session ID. A retry uses the same ID, so that the command is not applied twice.
     pub client: u128,
-    /// Rises with each command of one sender.
+    /// Sequence number that increases with each command of a sender.
     pub seq: u64,
     pub actor: String,
-    /// How it proved that, and from where it asked; none: an entry of format 1.
+    /// The caller's authentication method and source address. `None` for entries of format 1.
     pub caller: Option<Caller>,
-    /// The leader's clock, ms since 1970; the state keeps the largest seen.
+    /// The leader's clock, in ms since 1970. The largest value seen becomes the cluster time.
     pub stamp_ms: u64,
     pub proposal: Proposal,
 }
@@ -33,11 +33,11 @@ struct Header {
     stamp_ms: u64,
 }
 
-/// What stands behind it since format 2.
+/// The header of format 2, in which the caller follows the original fields.
 type CallerHeader = (Header, Caller);
 
 impl Envelope {
-    /// The bytes that go into the log: format, kind, version, header, body.
+    /// Encodes the log entry as format, kind, version, header and body.
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![if self.caller.is_some() { FORMAT } else { FORMAT_1 }];
         bytes.extend(self.proposal.kind().to_le_bytes());
@@ -54,14 +54,14 @@ impl Envelope {
         };
         bytes.extend(u32::try_from(header.len()).unwrap_or(u32::MAX).to_le_bytes());
         bytes.extend(header);
-        // Straight behind them, for a configuration may be large.
+        // Append the body in place to avoid copying a large configuration.
         self.proposal.append_to(bytes)
     }
 
-    /// Reads what [`Envelope::encode`] wrote.
+    /// Decodes an entry written by [`Envelope::encode`].
     ///
     /// # Errors
-    /// Another format, kind or version, or bytes that do not fit it.
+    /// Fails if the format, kind or version is unknown, or if the bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, UnknownFormat> {
         let unknown = |what: String| UnknownFormat { what };
         let short = || unknown("a log entry ends early".to_owned());

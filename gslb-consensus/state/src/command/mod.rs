@@ -1,4 +1,4 @@
-//! Commands: everything that can change the agreed state.
+//! Commands, which are the only way to change the replicated state.
 //!
 //! ```text
 //! Envelope (who, when, once) | Proposal (conditions) | Command --> log --> State::apply --> Change::apply
@@ -6,8 +6,9 @@
 //!                                                                           |  by what the command answers
 //! ```
 //!
-//! Each command is one file beside its subject: its fields, who may send it, whether it moves traffic, what it
-//! does, what the audit trail says and how it is undone. `table` lists them all; a new one is a file and a row.
+//! Each command has one file in the module of its feature, which defines its fields, its effect, its audit text and its
+//! inverse. `table` lists all commands with the required role and whether they move traffic. A new command needs one
+//! file and one row.
 
 pub(crate) mod change;
 pub(crate) mod codec;

@@ -1,10 +1,10 @@
-//! Lets agreed time pass while nobody else writes.
+//! Advances cluster time while no other commands are written.
 
 use super::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 
-/// Carries a stamp and nothing else.
+/// A command that carries only the leader's timestamp.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PassTime {}
 

@@ -6,17 +6,17 @@ use super::codec::{UnknownFormat, append, with_command};
 use crate::{Generation, Reply, Revision, State};
 use serde::{Deserialize, Serialize};
 
-/// The numbers by which the two conditions stand in the log, in front of the command.
+/// Kind numbers of the two conditions, which precede the command in the log.
 const EXPECT: u16 = 11;
 const OVERRIDE_SAFETY: u16 = 82;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
     pub command: Command,
-    /// Where the weight, override or safety rule last changed, as the sender saw it. Each is compared on its own: a
-    /// change of another one is no conflict.
+    /// The last change of the weight, override or safety rule, as seen by the sender. Each object is compared
+    /// separately, so a change to another object is not a conflict.
     pub expect: Option<LastChange>,
-    /// Why an admin makes it although a drill or a safety rule stands against it.
+    /// The admin's reason for making the change although a drill or a safety rule forbids it.
     pub override_safety: Option<String>,
 }
 
@@ -60,13 +60,13 @@ impl From<&Self> for Proposal {
 }
 
 impl Proposal {
-    /// The generation that writes it: nobody may propose it before the cluster is there.
+    /// Returns the minimum generation that the cluster must reach before this may be proposed.
     pub fn generation(&self) -> Generation {
         Generation::of_kind(self.kind()).max(self.command.generation())
     }
 
     pub fn is_known_in(&self, generation: Generation) -> bool {
-        // Most clusters write the newest: a large configuration need not be looked through.
+        // Most clusters are at the newest generation, which avoids scanning a large configuration.
         generation == Generation::NEWEST || generation >= self.generation()
     }
 
@@ -74,7 +74,7 @@ impl Proposal {
         self.summary_in(Generation::NEWEST)
     }
 
-    /// The same for the agreed state, where all members must use the same words.
+    /// Like `summary`, but in the wording of `generation`, because replicated texts must be identical on all members.
     pub(crate) fn summary_in(&self, generation: Generation) -> String {
         let change = self.command.summary_in(generation);
         if self.override_safety.is_some() { overriding(generation, &change) } else { change }
@@ -84,7 +84,7 @@ impl Proposal {
         self.override_safety.as_deref().unwrap_or_else(|| self.command.reason())
     }
 
-    /// Whether it is to apply whatever drills, safety rules and capacities say.
+    /// Returns whether the proposal bypasses the checks for drills, safety rules and capacities.
     pub fn overrides_safety(&self) -> bool {
         self.override_safety.is_some()
             || match &self.command {
@@ -99,7 +99,7 @@ impl Proposal {
     /// applies to stay as they are.
     ///
     /// # Errors
-    /// The command has no reason.
+    /// Fails if the command has no reason.
     pub fn overriding_budget(mut self) -> Result<Self, Reply> {
         match self.command.budgeted_reason() {
             Some(reason) if reason.trim().is_empty() => {
@@ -111,8 +111,8 @@ impl Proposal {
         Ok(self)
     }
 
-    /// Returns the proposal as it is logged. The budget is checked before that, and released versions refuse the
-    /// override on these commands, so it moves into the reason for the audit trail.
+    /// Returns the proposal in the form that is logged. The budget is checked before logging, and released versions
+    /// refuse a safety override on these commands, so the override is only noted in the reason for the audit trail.
     pub fn into_logged(mut self) -> Self {
         if let Some(reason) = self.command.budgeted_reason()
             && self.override_safety.take().is_some()
@@ -134,7 +134,7 @@ impl Proposal {
         Ok(id)
     }
 
-    /// Refuses to override safety without a reason, or where there is no safety check.
+    /// Refuses a safety override that has no reason, or that is set on a command without safety checks.
     fn check_override(&self, generation: Generation) -> Result<(), Reply> {
         let Some(reason) = &self.override_safety else { return Ok(()) };
         if reason.trim().is_empty() {
@@ -145,7 +145,7 @@ impl Proposal {
                 "to overrule safety needs a reason: --reason \"...\""
             );
         }
-        // A configuration says for itself whether it overrides safety.
+        // Configuration commands have their own flag for overriding safety checks.
         let is_config = matches!(
             self.command,
             Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_)
@@ -161,14 +161,14 @@ impl Proposal {
         )
     }
 
-    /// Refuses the change if its object is no longer as the sender saw it.
+    /// Refuses the change if its object has changed since the sender read it.
     fn compare(&self, state: &State) -> Result<(), Reply> {
         let Some(seen) = self.expect else { return Ok(()) };
         let (object, changed) = match &self.command {
             Command::SetWeight(set) => set.last_change(state),
             Command::SetOverride(set) => state.last_override_change(&set.target),
             Command::ClearOverride(clear) => state.last_override_change(&clear.target),
-            // Members of the version before refuse it, and all must come to the same.
+            // Older members refuse a precondition on a safety rule, and all members must reach the same result.
             Command::SetRule(set) if state.generation >= Generation::THIRTEENTH => {
                 set.last_change(state)
             }
@@ -194,8 +194,8 @@ impl Proposal {
         if self.expect.is_some() { EXPECT } else { self.command.kind() }
     }
 
-    /// `bytes` with all that follows the first number behind them: each condition with the number of what comes next,
-    /// then the body of the command.
+    /// Appends everything that follows the first kind number: each condition with the kind of the next item, then the
+    /// command body.
     pub(crate) fn append_to(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         if let Some(reason) = &self.override_safety {
             bytes = append(reason, bytes);
@@ -208,7 +208,7 @@ impl Proposal {
         self.command.append_to(bytes)
     }
 
-    /// Reads what [`Self::append_to`] wrote.
+    /// Decodes a proposal written by [`Self::append_to`].
     pub(crate) fn read(mut kind: u16, mut body: &[u8]) -> Result<Self, UnknownFormat> {
         let (mut override_safety, mut expect) = (None, None);
         if kind == OVERRIDE_SAFETY {
@@ -242,7 +242,7 @@ impl Command {
     }
 }
 
-/// The summary of a change that overrides safety rules and drills.
+/// Returns the summary of a change that overrides safety rules and drills.
 pub(crate) fn overriding(generation: Generation, change: &str) -> String {
     worded!(generation, "{change}, with --override-safety", "{change}, overruling safety")
 }

@@ -1,4 +1,4 @@
-//! The last reply to each sender, so that a retry does not apply twice.
+//! Caches the last reply to each sender, so that a retried command is not applied twice.
 
 use crate::Reply;
 use gslb_model::limits::SESSIONS_MAX;
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Into how many parts the senders fall: a change copies one part, never all of them.
+/// Number of shards of the session table. A change copies only one shard.
 const SHARDS: usize = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ impl Sessions {
         (seq <= session.seq).then_some(&session.reply)
     }
 
-    /// Stores a reply; over its share of the limit, a part forgets who has been quiet for longest.
+    /// Stores a reply. If the shard exceeds its share of the limit, its least recently active sender is evicted.
     pub fn store(&mut self, client: u128, seq: u64, index: u64, reply: Reply) {
         let Some(part) = self.0.get_mut(shard(client)) else { return };
         let part = Arc::make_mut(part);
@@ -45,7 +45,7 @@ impl Sessions {
     }
 }
 
-/// The part that a sender falls into; ids need not be random.
+/// Returns the shard of a sender. The ID is hashed because IDs need not be random.
 fn shard(client: u128) -> usize {
     let folded = (client as u64) ^ ((client >> 64) as u64);
     (folded.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58) as usize % SHARDS

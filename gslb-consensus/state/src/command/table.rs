@@ -1,5 +1,5 @@
-//! Every command: its numbers in the log, and its type. A number is never used again for another command; 11 and 82
-//! are conditions, see `proposal`.
+//! The table of all commands, with their kind numbers in the log and their types. A number is never reused for another
+//! command. 11 and 82 are conditions; see `proposal`.
 
 use super::change::{Change, InLog, Rules, Scope};
 use super::codec::UnknownFormat;
@@ -9,17 +9,17 @@ use crate::{
     places, records, safety, secondaries, secondary_zones, traffic, tsig,
 };
 
-/// Makes the enum, its codec and its dispatch from rows `number = Name(Type): RULES scope undo why`.
+/// Generates the `Command` enum, its codec and its dispatch from rows `number = Name(Type): RULES scope undo why`.
 ///
-/// The scope is the whole `cluster`, or the type has its `own`; what cannot be undone is `final`; one
-/// without a `reason` is `silent`.
+/// The scope is `cluster`, or `own` if the type computes it. Commands that cannot be undone are `final`. Commands
+/// without a `reason` are `silent`.
 ///
-/// A command with several numbers is `custom`: it says itself which it has. Versions that do not read what is new in it
-/// know it by that.
+/// A command with several numbers is `custom` and selects its number itself. Older versions detect unsupported content
+/// by the unknown number.
 macro_rules! commands {
     ($($($kind:literal)|+ = $name:ident($body:ty) $($custom:ident)?
         : $rules:ident $scope:ident $undo:ident $why:ident;)+) => {
-        /// A change of the agreed state.
+        /// A change to the replicated state.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Command {
             $($name($body),)+
@@ -38,21 +38,21 @@ macro_rules! commands {
                 }
             }
 
-            /// What it touches: an operator may be limited to some zones and regions.
+            /// Returns the objects that the command affects, for operators who are limited to some zones and regions.
             pub(crate) fn scope(&self, _state: &State) -> Scope {
                 match self {
                     $(Self::$name(_change) => commands!(@scope _change, _state, $scope),)+
                 }
             }
 
-            /// The command that puts back what was there before; none: it cannot be undone.
+            /// Returns the command that restores the previous state, or `None` if this command cannot be undone.
             pub(crate) fn inverse(&self, _before: &State) -> Option<Command> {
                 match self {
                     $(Self::$name(_change) => commands!(@undo _change, _before, $undo),)+
                 }
             }
 
-            /// Why, as given; empty for commands that take no reason.
+            /// Returns the reason given by the sender. Empty for commands that take no reason.
             pub fn reason(&self) -> &str {
                 match self {
                     $(Self::$name(_change) => commands!(@why _change, $why),)+
@@ -99,7 +99,7 @@ macro_rules! commands {
 }
 
 commands! {
-    // The history of configurations has what undoes it.
+    // A configuration is undone through the configuration history instead of an inverse command.
     1 | 70 = PutConfig(config::PutConfig) custom: STEERING own final reason;
     2 | 110 = SetWeight(traffic::SetWeight) custom: STEERING own undo reason;
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
@@ -126,7 +126,7 @@ commands! {
     50 = AddObserver(ObserverRecord): ADMINISTRATION cluster final silent;
     60 = SetGeneration(generation::SetGeneration) custom: ADMINISTRATION cluster final silent;
     71 = SetSite(nodes::SetSite): ADMINISTRATION cluster final silent;
-    // What probes found is followed, as if there was no brake: no safety rule stands in the way of that.
+    // Accepting a brake only lets probe results take effect, so safety rules do not apply.
     72 = AcceptBrake(health::AcceptBrake): OPERATING cluster final reason;
     83 = StartDrill(drill::StartDrill): STEERING own final reason;
     84 = StopDrill(drill::StopDrill): OPERATING own final reason;
@@ -136,7 +136,7 @@ commands! {
     88 = SkipSchedule(drill::SkipSchedule): ADMINISTRATION cluster final silent;
     89 | 112 | 141 = SetRule(safety::SetRule) custom: ADMINISTRATION cluster undo reason;
     90 = Resume(traffic::Resume): STEERING own final reason;
-    // It follows from demand: no safety rule stands in its way.
+    // Load shedding is driven by demand, so safety rules do not apply.
     100 = SetLoadShedding(traffic::SetLoadShedding): ADMINISTRATION cluster final own;
     111 = Revert(Revert): STEERING own final reason;
     120 = ReportAnnouncer(anycast::ReportAnnouncer): REPORT cluster final own;
@@ -146,7 +146,7 @@ commands! {
     131 = UnsignZone(dnssec::UnsignZone): ADMINISTRATION cluster final reason;
     132 = AllowDs(dnssec::AllowDs): ADMINISTRATION cluster final silent;
     140 = StartSiteDrill(anycast::StartSiteDrill): STEERING cluster final reason;
-    // No change of keys can be undone: the parent may have another DS record since.
+    // Key changes cannot be undone, because the parent zone may have changed its DS record since.
     142 = StartRollover(dnssec::StartRollover): ADMINISTRATION cluster final reason;
     143 = StepRollover(dnssec::StepRollover): ADMINISTRATION cluster final silent;
     144 = ConfirmDs(dnssec::ConfirmDs): ADMINISTRATION cluster final reason;
@@ -175,13 +175,13 @@ commands! {
     192 = PutTransfer(secondary_zones::PutTransfer): REPORT cluster final silent;
     193 = NoteRefresh(secondary_zones::NoteRefresh): REPORT cluster final silent;
     194 = Retransfer(secondary_zones::Retransfer): OPERATING own final reason;
-    // Deleted records cannot be brought back.
+    // Deleted audit records cannot be restored.
     200 = SetAuditRetention(audit_retention::SetAuditRetention): ADMINISTRATION cluster final reason;
     201 = ForceLatency(latency::ForceLatency): ADMINISTRATION cluster final reason;
 }
 
 impl Command {
-    /// The generation that writes it: nobody may propose it before the cluster is there.
+    /// Returns the minimum generation that the cluster must reach before this command may be proposed.
     pub fn generation(&self) -> Generation {
         let of_kind = Generation::of_kind(self.kind());
         match self {
@@ -196,27 +196,27 @@ impl Command {
         self.summary_in(Generation::NEWEST)
     }
 
-    /// The same for the agreed state, where all members must use the same words.
+    /// Like `summary`, but in the wording of `generation`, because replicated texts must be identical on all members.
     pub(crate) fn summary_in(&self, generation: Generation) -> String {
         self.change().summary(generation)
     }
 
-    /// What it is about in words, as it was and as it is afterwards.
+    /// Describes the affected object before and after the change.
     pub fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
         self.change().before_and_after(before, after)
     }
 
-    /// Whether clients may be led elsewhere by it: then drills, safety rules and capacities are checked.
+    /// Returns whether the command can steer clients elsewhere. If so, drills, safety rules and capacities are checked.
     pub fn moves_traffic(&self) -> bool {
         self.rules().moves_traffic
     }
 
-    /// Whether the audit trail has it: all but what nodes report.
+    /// Returns whether the command is recorded in the audit trail. Only reports from nodes are not.
     pub fn is_audited(&self) -> bool {
         self.rules().audited
     }
 
-    /// The same command when so much time has passed: what it sets for a time ends when it would have.
+    /// Shortens the command's duration by `passed_ms`, so that a timed setting keeps its original expiry.
     pub(crate) fn later_by(self, passed_ms: u64) -> Self {
         match self {
             Self::SetOverride(set) => set.later_by(passed_ms),

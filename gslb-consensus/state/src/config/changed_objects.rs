@@ -1,4 +1,4 @@
-//! What two configurations differ in, object by object: for rights and for the audit trail.
+//! Lists the objects that differ between two configurations, for authorization and the audit trail.
 
 use crate::command::change::or_none;
 use crate::{Generation, State};
@@ -10,17 +10,17 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ChangedObject {
     Zone(DnsName),
-    /// A name, with the zone that it lies in.
+    /// A steered name and the zone that contains it.
     Name(DnsName, Option<DnsName>),
     Region(RegionId),
-    /// Endpoints of a pool, which is otherwise the same, in these regions.
+    /// A pool in which only endpoints changed, and the regions of those endpoints.
     Endpoints(String, BTreeSet<RegionId>),
-    /// Anything else: a pool, monitor, policy or the operators' prefixes, by its path.
+    /// The path of any other object: a pool, a monitor, a policy or the custom prefixes.
     Other(String),
 }
 
 impl ChangedObject {
-    /// Its path, as `regions[fra]`.
+    /// Returns the object's path, such as `regions[fra]`.
     pub(crate) fn path(&self) -> String {
         match self {
             Self::Zone(zone) => format!("zones[{zone}]"),
@@ -32,7 +32,7 @@ impl ChangedObject {
     }
 }
 
-/// Every object that differs, in the order of the canonical form.
+/// Returns every object that differs, in canonical order.
 pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> {
     let mut found: Vec<ChangedObject> =
         differing(&old.zones, &new.zones).into_iter().cloned().map(ChangedObject::Zone).collect();
@@ -41,7 +41,7 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
     );
     let other =
         |kind: &str, id: &dyn std::fmt::Display| ChangedObject::Other(format!("{kind}[{id}]"));
-    // A catalog brings any zones: no role of one zone is enough for that.
+    // A catalog can add any zone, so a role limited to some zones must not change it.
     let is_catalog = |apex: &&DnsName| {
         [old, new].iter().any(|of| of.zones.get(*apex).is_some_and(|zone| zone.is_catalog()))
     };
@@ -67,10 +67,10 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
     found
 }
 
-/// The objects that a state has of these, as many as fit.
+/// Describes those of `objects` that exist in `state`, up to the length limit of audit texts.
 pub(super) fn objects_told(state: &State, objects: &[ChangedObject]) -> String {
     let mut text = String::new();
-    // Members of the versions before wrote secrets out, and all must come to the same trail.
+    // Older members did not redact secrets, and all members must produce the same audit trail.
     let hides = state.generation >= Generation::THIRTEENTH;
     for object in objects {
         if let Some(one) = told(&state.config, object, hides) {
@@ -79,7 +79,7 @@ pub(super) fn objects_told(state: &State, objects: &[ChangedObject]) -> String {
             }
             text.push_str(&one);
         }
-        // What comes behind would be cut anyway.
+        // Further text would be truncated anyway.
         if text.len() > AUDIT_TEXT_MAX {
             break;
         }
@@ -91,7 +91,7 @@ fn bare(pool: &Pool) -> Pool {
     Pool { endpoints: Vec::new(), ..pool.clone() }
 }
 
-/// The regions of the endpoints that differ, before and after.
+/// Returns the old and new regions of the endpoints that differ.
 fn endpoints(old: &Pool, new: &Pool) -> BTreeSet<RegionId> {
     let by_id = |pool: &Pool| -> BTreeMap<String, Endpoint> {
         pool.endpoints.iter().map(|e| (e.id.to_string(), e.clone())).collect()
@@ -104,15 +104,15 @@ fn endpoints(old: &Pool, new: &Pool) -> BTreeSet<RegionId> {
     one_way(&old, &new).into_iter().chain(one_way(&new, &old)).collect()
 }
 
-/// A pool with more endpoints than this is told by their count.
+/// Pools with more endpoints than this are described only by their endpoint count.
 const ENDPOINTS_TOLD: usize = 50;
 
-/// What a configuration says of an object, in one line; a zone is told by its count of records.
+/// Describes an object of the configuration in one line. A zone is described by its record count.
 ///
-/// `hides`: without the secrets that probes send.
+/// If `redact` is set, the secrets that probes send are hidden.
 fn told(config: &Config, object: &ChangedObject, hides: bool) -> Option<String> {
     let (mut alone, path) = (Config::default(), object.path());
-    /// Puts the object of that path into a configuration of its own.
+    /// Copies the object at `path` into an otherwise empty configuration.
     macro_rules! keep {
         ($field:ident) => {
             let id = path.strip_prefix(concat!(stringify!($field), "["));
@@ -156,7 +156,7 @@ fn told(config: &Config, object: &ChangedObject, hides: bool) -> Option<String> 
         document::hide(&mut alone);
     }
     let text = document::write(&alone);
-    // Without the heading: the path says it already.
+    // Omit the table header, which would repeat the path.
     let body = text.lines().filter(|line| !line.starts_with("[[") && !line.is_empty());
     let body = body.collect::<Vec<_>>().join("; ");
     (!body.is_empty()).then(|| format!("{}: {body}", object.path()))

@@ -1,10 +1,10 @@
-//! Which objects differ between two configurations, by key.
+//! Computes the keys of the objects that differ between two configurations.
 
 use gslb_model::{Config, DnsName, MonitorId, PolicyId, PoolId, RegionId, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Objects of a configuration by key; the operators' prefixes count as one.
+/// A set of configuration objects, identified by key. All custom prefixes count as one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Objects {
     zones: BTreeSet<DnsName>,
@@ -16,7 +16,7 @@ pub(crate) struct Objects {
     pub(crate) places: bool,
 }
 
-/// Has a macro do the same for every kind of object that has keys.
+/// Invokes a macro once for each kind of keyed object.
 macro_rules! each_kind {
     ($each:ident) => {
         $each!(zones);
@@ -40,14 +40,14 @@ impl Objects {
         count
     }
 
-    /// Those that a configuration has, in one of their own.
+    /// Returns a configuration that contains only these objects of `config`.
     pub(crate) fn of(&self, config: &Config) -> Config {
         let mut alone = Config::default();
         self.copy(config, &mut alone);
         alone
     }
 
-    /// Makes them in one configuration what they are in another; what that has not, goes.
+    /// Copies these objects from one configuration to another, and removes those that `from` lacks.
     pub(crate) fn copy(&self, from: &Config, into: &mut Config) {
         macro_rules! copy {
             ($kind:ident) => {
@@ -65,7 +65,7 @@ impl Objects {
         }
     }
 
-    /// Those of them that are not the same in both configurations.
+    /// Returns the subset of these objects that differs between the two configurations.
     pub(crate) fn differing(&self, one: &Config, other: &Config) -> Self {
         let mut found =
             Self { places: self.places && one.places != other.places, ..Self::default() };
@@ -90,7 +90,7 @@ impl Objects {
         meets
     }
 
-    /// The path of the first, as `pools[web]`; none: there is none.
+    /// Returns the path of the first object, such as `pools[web]`, or `None` if the set is empty.
     pub(crate) fn first(&self) -> Option<String> {
         macro_rules! first {
             ($kind:ident) => {
@@ -104,13 +104,13 @@ impl Objects {
     }
 }
 
-/// What one configuration has of another.
+/// The objects that were added, changed or removed between two configurations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Changes {
     pub(crate) added: Objects,
-    /// Both have them, and not the same.
+    /// Objects that exist in both configurations with different content.
     pub(crate) changed: Objects,
-    /// Only the old one has them.
+    /// Objects that exist only in the old configuration.
     pub(crate) removed: Objects,
 }
 
@@ -138,14 +138,14 @@ impl Changes {
         self.all().into_iter().any(|these| these.meets(objects))
     }
 
-    /// What the old configuration had of the changed and removed ones.
+    /// Returns the old versions of the changed and removed objects.
     pub(crate) fn old_objects(&self, old: &Config) -> Config {
         let mut was = self.removed.of(old);
         self.changed.copy(old, &mut was);
         was
     }
 
-    /// Whether the old configuration had a monitor that the new one has not, or not as it was.
+    /// Returns whether any monitor was changed or removed.
     pub(crate) fn has_old_monitors(&self) -> bool {
         !self.changed.monitors.is_empty() || !self.removed.monitors.is_empty()
     }

@@ -6,10 +6,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::sync::Arc;
 
-/// The name of a chunk: SHA-256 of its bytes.
+/// The identifier of a chunk: the SHA-256 hash of its bytes.
 pub type ChunkName = [u8; 32];
 
-/// The bytes of a chunk; copies share them.
+/// The bytes of a chunk, shared between clones.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct ChunkBytes(Arc<[u8]>);
 
@@ -47,7 +47,7 @@ impl<'de> Deserialize<'de> for ChunkBytes {
     }
 }
 
-/// Takes the bytes in one piece, never one by one.
+/// A serde visitor that reads the bytes as one slice instead of one by one.
 struct Piece;
 
 impl Visitor<'_> for Piece {

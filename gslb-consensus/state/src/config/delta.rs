@@ -12,10 +12,10 @@
 //!         2 | start u32 | length u32         bytes of the same object before
 //! ```
 //!
-//! Numbers are little-endian. A zone's object is its records as they are packed; that of the rest is the
-//! configuration without zones in its serial form. Items 1 to 3 are version 1 of the body of a staged
-//! configuration; from generation 13 on it has item 4 in the place of 1, which costs as much as what changed.
-//! Another item or part is another version.
+//! Numbers are little-endian. The object of a zone is its packed records. The object of item 1 is the serialized
+//! configuration without zones. Items 1 to 3 form version 1 of the body of a staged configuration. From generation 13
+//! on, item 4 replaces item 1, and its cost is proportional to the change. Any new item or part type requires a new
+//! version.
 
 use super::difference::Difference;
 use crate::command::codec::append;
@@ -28,17 +28,17 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// What an item is about.
+/// Tags of the item types.
 const REST: u8 = 1;
 const ZONE: u8 = 2;
 const GONE: u8 = 3;
 const BY_OBJECT: u8 = 4;
-/// What a part of an object is.
+/// Tags of the part types within an object.
 const END: u8 = 0;
 const NEW: u8 = 1;
 const KEPT: u8 = 2;
 
-/// The pieces in which an object is compared with the one before.
+/// Chunk sizes for comparing an object with its previous version.
 const COMPARED: Chunker = Chunker { least: 512, every: 2048, most: 16 << 10 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl fmt::Display for DeltaError {
     }
 }
 
-/// The delta that turns `base` into `next`; empty if they are the same.
+/// Returns the delta that turns `base` into `next`. The delta is empty if they are equal.
 pub(crate) fn delta(base: &Config, next: &Config) -> Vec<u8> {
     let mut bytes = Vec::new();
     let (old, new) = (without_zones(base), without_zones(next));
@@ -62,7 +62,7 @@ pub(crate) fn delta(base: &Config, next: &Config) -> Vec<u8> {
     bytes
 }
 
-/// The same, for who reads what generation 13 writes.
+/// Like `delta`, but uses the per-object encoding that requires generation 13.
 pub(crate) fn delta_by_object(base: &Config, next: &Config) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(difference) = Difference::new(base, next) {
@@ -91,7 +91,7 @@ fn zones(base: &Config, next: &Config, bytes: &mut Vec<u8>) {
     }
 }
 
-/// A length or position on the wire. Records of a zone take at most 4 GiB, and whatever is longer would not be read.
+/// Encodes a length or offset. The records of a zone take at most 4 GiB, and the reader would reject anything longer.
 fn number(value: usize) -> [u8; 4] {
     u32::try_from(value).unwrap_or(u32::MAX).to_le_bytes()
 }
@@ -149,16 +149,16 @@ fn object(before: &[u8], object: &[u8], bytes: &mut Vec<u8>) {
     bytes.extend(sha256(object));
 }
 
-/// Start and length of a part, in the object or in the one before.
+/// Offset and length of a part, either in the new object or in its previous version.
 enum Part {
     New(usize, usize),
     Kept(usize, usize),
 }
 
-/// The configuration that a delta makes of `base`; the delta comes in pieces.
+/// Applies a delta, given as consecutive pieces, to `base` and returns the resulting configuration.
 ///
 /// # Errors
-/// The bytes are no delta, or one of another configuration.
+/// Fails if the delta is malformed or was computed from another base.
 pub(crate) fn restored<'d>(
     base: &Config,
     pieces: impl Iterator<Item = &'d [u8]>,
@@ -203,18 +203,18 @@ pub(crate) fn restored<'d>(
     Ok(next)
 }
 
-/// Reads over the ends of the pieces.
+/// Reads a delta across the boundaries of its pieces.
 struct Reader<'d, I> {
     piece: &'d [u8],
     pieces: I,
-    /// Bytes that objects may still take.
+    /// Remaining size allowance for decoded objects, in bytes.
     left: usize,
 }
 
 impl<'d, I: Iterator<Item = &'d [u8]>> Reader<'d, I> {
     const SHORT: DeltaError = DeltaError("it ends early");
 
-    /// The first byte of what follows; none: this was all.
+    /// Reads the next byte, or returns `None` at the end of the delta.
     fn item(&mut self) -> Option<u8> {
         while self.piece.is_empty() {
             self.piece = self.pieces.next()?;
@@ -240,7 +240,7 @@ impl<'d, I: Iterator<Item = &'d [u8]>> Reader<'d, I> {
         Ok(u32::from_le_bytes(self.bytes()?) as usize)
     }
 
-    /// Adds so many bytes to what is there.
+    /// Reads `count` bytes and appends them to `into`.
     fn take(&mut self, mut count: usize, into: &mut Vec<u8>) -> Result<(), DeltaError> {
         while count > 0 {
             if self.piece.is_empty() {
@@ -323,7 +323,7 @@ mod tests {
         assert!(first.len() > 2 * 5_000 * 20, "{}", first.len());
         assert!(delta(&base, &base).is_empty());
         assert_eq!(back(&base, &[]).unwrap(), base);
-        // One record more in each of two zones, far from the SOA record that is the same.
+        // Add one record to each of the two zones, far from the unchanged SOA record.
         let next = config(0..5_001, "1");
         let small = delta(&base, &next);
         assert!(small.len() < 2 * 40_000, "{}", small.len());
@@ -344,7 +344,7 @@ mod tests {
         let good = delta(&base, &next);
         assert_eq!(back(&base, &good).unwrap(), next);
         for end in 1..good.len() {
-            // Between two items it is one that does less.
+            // A delta truncated between two items is valid but incomplete.
             if let Ok(less) = back(&base, &good[..end]) {
                 assert_ne!(less, next, "cut at {end}");
             }

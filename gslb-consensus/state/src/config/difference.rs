@@ -1,4 +1,4 @@
-//! What one configuration has and another has not, object by object, without zones.
+//! The per-object difference between two configurations, excluding zones.
 
 use super::changes::{Changes, Objects};
 use gslb_model::Config;
@@ -6,17 +6,18 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What turns one configuration into another. Its bytes stand in the log: they change with a new generation only.
+/// The changes that turn one configuration into another. The encoding is stored in the log and may change only with a
+/// new generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Difference {
-    /// What is removed; the operators' prefixes count as one object.
+    /// The objects to remove. All custom prefixes count as one object.
     removed: Objects,
-    /// What is added, or put in the place of what was there.
+    /// The objects to add or replace.
     set: Config,
 }
 
 impl Difference {
-    /// What turns `old` into `new`, without zones; none: they are the same.
+    /// Computes the difference from `old` to `new`, ignoring zones. Returns `None` if there is no difference.
     pub(super) fn new(old: &Config, new: &Config) -> Option<Self> {
         let mut changes = Changes::new(old, new);
         changes.leave_out_zones();
@@ -53,7 +54,7 @@ mod tests {
     use crate::config::delta::{delta, delta_by_object, restored};
     use gslb_model::document;
 
-    /// A configuration of names that all lead to one pool; `more` stands before them.
+    /// Builds a configuration whose steered names all use one pool. `more` is inserted before the names.
     fn config(names: impl IntoIterator<Item = u32>, more: &str) -> Config {
         let mut text = format!(
             "[[zones]]\nname = \"a.example\"\nrecords = '''\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\

@@ -1,7 +1,7 @@
-//! Layout 1 of a configuration: monitors had two kinds of checks and no quorum settings.
+//! Layout 1 of the stored configuration, in which monitors have two kinds of checks and no quorum settings.
 //!
-//! It is read from old log entries and snapshots, and written as long as a configuration asks for
-//! nothing that it cannot hold, so that nodes of the version before can follow.
+//! This layout is read from old log entries and snapshots. It is also written whenever it can represent the
+//! configuration, so that older nodes can still apply the log.
 
 use crate::command::PutConfig;
 use geo::{Point, Selector};
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The command that puts a configuration in layout 1.
+/// The `PutConfig` command in layout 1.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PutConfigV1 {
     config: ConfigV1,
@@ -25,7 +25,7 @@ pub(crate) struct PutConfigV1 {
 }
 
 impl PutConfigV1 {
-    /// The same command, unless this layout cannot hold its configuration.
+    /// Converts the command to layout 1, or returns `None` if the layout cannot represent it.
     pub(crate) fn of(put: &PutConfig) -> Option<Self> {
         let is_plain = put.reason.is_empty() && !put.overrules;
         Some(Self { config: ConfigV1::of(&put.config).filter(|_| is_plain)?, expect: put.expect })
@@ -38,7 +38,7 @@ impl From<PutConfigV1> for PutConfig {
     }
 }
 
-/// A configuration in layout 1. Its things are tuples: these have the bytes of structs.
+/// A configuration in layout 1. Objects are declared as tuples, which have the same encoding as structs.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ConfigV1 {
     zones: BTreeMap<DnsName, Arc<Zone>>,
@@ -50,21 +50,21 @@ pub(crate) struct ConfigV1 {
     places: Arc<Vec<PlacePatch>>,
 }
 
-/// Id, location, weight and bias.
+/// A region's ID, location, weight and bias.
 type RegionV1 = (RegionId, Option<Point>, u16, i8);
-/// Id and check; interval, timeout and recheck, ms; rise and fall.
+/// A monitor's ID and check; its interval, timeout and recheck interval in ms; and its rise and fall counts.
 type MonitorV1 = (MonitorId, CheckV1, [u64; 3], [u8; 2]);
-/// Id, monitor, `min_healthy` and endpoints, which have not changed since.
+/// A pool's ID, monitor, `min_healthy` and endpoints. The encoding of endpoints is unchanged since layout 1.
 type PoolV1 = (PoolId, Option<MonitorId>, u16, Vec<Endpoint>);
-/// Id, filters and `max_answers`.
+/// A policy's ID, filters and `max_answers`.
 type PolicyV1 = (PolicyId, Vec<FilterV1>, u8);
-/// Name, pool, policy and TTL.
+/// A steered name with its pool, policy and TTL.
 type SteeredNameV1 = (DnsName, PoolId, Option<PolicyId>, u32);
 
 #[derive(Clone, Serialize, Deserialize)]
 enum CheckV1 {
     Http(HttpCheckV1),
-    /// A connection to this port.
+    /// A TCP connection check on this port.
     Tcp(u16),
 }
 
@@ -83,7 +83,7 @@ struct HttpCheckV1 {
 enum FilterV1 {
     Geo(Vec<(Selector, Vec<RegionId>)>),
     Proximity,
-    /// Single regions, the first choice first.
+    /// Individual regions in order of preference.
     Failover(Vec<RegionId>),
     Weighted,
 }
@@ -92,7 +92,7 @@ fn new<K: Ord, Old, New>(old: BTreeMap<K, Old>, one: impl Fn(Old) -> New) -> BTr
     old.into_iter().map(|(key, old)| (key, Arc::new(one(old)))).collect()
 }
 
-/// A map of old forms; none if one thing has none.
+/// Converts a map of objects to layout 1, or returns `None` if any object cannot be converted.
 fn old<K: Ord + Clone, New, Old>(
     new: &BTreeMap<K, Arc<New>>,
     one: impl Fn(&New) -> Option<Old>,
@@ -140,7 +140,7 @@ impl From<ConfigV1> for Config {
 }
 
 impl ConfigV1 {
-    /// The same configuration, unless it asks for something that this layout cannot hold.
+    /// Converts the configuration to layout 1, or returns `None` if the layout cannot represent it.
     pub(crate) fn of(config: &Config) -> Option<Self> {
         let monitor = |of: &Monitor| {
             let times = [of.interval_ms, of.timeout_ms, of.recheck_ms];
@@ -165,7 +165,7 @@ impl ConfigV1 {
             })?,
             places: Arc::clone(&config.places),
         };
-        // What the old forms cannot hold was left out: then reading them back gives something else.
+        // The conversion drops unsupported settings, so check that a round trip gives the same configuration.
         (Config::from(v1.clone()) == *config).then_some(v1)
     }
 }
@@ -237,7 +237,7 @@ impl FilterV1 {
                 Some(Self::Failover(failover.regions().cloned().collect()))
             }
             Filter::Weighted => Some(Self::Weighted),
-            // Members that read this format know no others.
+            // Members that use layout 1 support no other filters.
             _ => None,
         }
     }

@@ -1,4 +1,4 @@
-//! The declared configuration: how it is replaced, whole or in chunks, and what one changes of another.
+//! Replaces the configuration, whole or in chunks, and computes differences between configurations.
 
 pub(crate) mod changed_objects;
 pub(crate) mod changes;

@@ -12,14 +12,14 @@ use gslb_model::{Config, DnsName, Fault, check};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The part of replacing one configuration by another that depends on these two alone.
+/// The results of a configuration change that depend only on the old and the new configuration.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Replacement {
     base: Arc<Config>,
     /// The new configuration, which shares its unchanged objects with `base`.
     pub(crate) next: Arc<Config>,
     pub(crate) errors: Vec<Fault>,
-    /// `None` if the configurations are equal or the new one has errors.
+    /// The delta back to `base`. `None` if the configurations are equal or the new one has errors.
     pub(crate) reverse: Option<ReverseDelta>,
     /// The zones that gain or lose steered names.
     pub(super) zones_with_other_names: BTreeSet<DnsName>,
@@ -61,7 +61,7 @@ pub struct PreparedConfig {
 }
 
 impl PreparedConfig {
-    /// Returns the result of [`State::resolved`] if it was prepared for this proposal and still holds.
+    /// Returns the result of [`State::resolved`] if it was prepared for this proposal and is still valid.
     pub(crate) fn resolved(&self, state: &State, proposal: &Proposal) -> Option<Proposal> {
         let has_chunks = match &proposal.command {
             Command::PutStaged(put) => put.chunks.iter().all(|name| state.staged.contains(name)),
@@ -82,7 +82,7 @@ impl State {
         let Command::PutConfig(put) = &mut resolved.command else { return None };
         let mut replacement = Replacement::new(&self.config, &put.config);
         replacement.objects = Some(changed_objects(&self.config, &replacement.next));
-        // The indexes are built at their first use.
+        // The indexes are built lazily, so build them now instead of during `apply`.
         replacement.next.pools.index();
         replacement.next.names.index();
         put.config = Arc::clone(&replacement.next);

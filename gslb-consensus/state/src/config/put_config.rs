@@ -18,15 +18,16 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutConfig {
-    /// The new configuration, read and checked by the node that proposes it.
+    /// The new configuration, parsed and checked by the proposing node.
     pub config: Arc<Config>,
-    /// If given: refused unless the configuration last changed at this log index.
+    /// If set, the command is refused unless the configuration last changed at this log index.
     pub expect: Option<u64>,
-    /// Why, for the audit trail; empty: nobody said.
+    /// The reason for the audit trail. Empty if none was given.
     pub reason: String,
-    /// Whether it is to apply whatever safety rules say, which only an admin may want, with a reason.
+    /// Whether to bypass safety rules. This requires the admin role and a reason.
     pub overrules: bool,
-    /// Which one it is, if it comes from the history; the log has a [`crate::Revert`] in its place.
+    /// The history entry that this configuration was restored from, if any. The log then holds a [`crate::Revert`]
+    /// instead.
     #[serde(skip)]
     pub past: Option<Past>,
     /// The result of [`State::prepare`], if this node has computed it in advance.
@@ -47,9 +48,9 @@ impl PutConfig {
     }
 }
 
-/// The kind of a configuration that layout 1 cannot hold.
+/// Command kind for a configuration that layout 1 cannot represent.
 const KIND: u16 = 70;
-/// The kind of one in layout 1, which every version reads.
+/// Command kind for a configuration in layout 1, which every version can read.
 const KIND_1: u16 = 1;
 
 impl InLog for PutConfig {
@@ -159,7 +160,7 @@ impl PutConfig {
 }
 
 impl State {
-    /// Puts a checked configuration in the place of the one before, and has the rest of the state follow.
+    /// Replaces the configuration with a checked one and updates all state that depends on it.
     fn replace_config(&mut self, replacement: &Replacement) {
         let (next, zones) = (Arc::clone(&replacement.next), &replacement.zones_with_other_names);
         let mut serials = next_serials(&self.config, &next, zones, &self.serials);
@@ -181,12 +182,12 @@ impl State {
         self.end_lost_overrides();
     }
 
-    /// Ends the overrides on what is no longer declared; the audit trail tells each.
+    /// Removes and audits the overrides whose targets are no longer in the configuration.
     fn end_lost_overrides(&mut self) {
         let lost = |target: &OverrideTarget| !target.exists(&self.config);
         let lost: Vec<OverrideTarget> =
             self.overrides.keys().filter(|target| lost(target)).cloned().collect();
-        // Members of the version before tell nothing, and all must come to the same trail.
+        // Members of generation 1 do not audit the removal, and all members must produce the same audit trail.
         let is_told = self.generation > Generation::FIRST;
         for target in lost {
             let was = self.override_told(&target);

@@ -1,20 +1,20 @@
-//! Replaces the whole configuration by one whose chunks are staged.
+//! Replaces the whole configuration from staged chunks.
 
 use crate::command::change::{Change, Sender};
 use crate::{ChunkName, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 
-/// Replaces the whole configuration by what staged chunks make of the one of now.
+/// Replaces the configuration by applying the delta in the staged chunks to the current configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutStaged {
-    /// Log index at which the configuration that it starts from last changed.
+    /// Log index at which the base configuration of the delta last changed.
     pub base: u64,
     pub chunks: Vec<ChunkName>,
-    /// If given: refused unless the configuration last changed at this log index.
+    /// If set, the command is refused unless the configuration last changed at this log index.
     pub expect: Option<u64>,
-    /// Why, for the audit trail; empty: nobody said.
+    /// The reason for the audit trail. Empty if none was given.
     pub reason: String,
-    /// Whether it is to apply whatever safety rules say.
+    /// Whether to bypass safety rules.
     pub overrules: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The SOA serial of each zone.
+//! Computes the SOA serial of each zone.
 
 use crate::{SharedMap, State};
 use gslb_model::limits::ZONES_MAX;
@@ -7,7 +7,8 @@ use gslb_model::{Config, DnsName, Zone, differing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The serial of each zone: kept while the zone is the same, else max(old + 1, the file's) by RFC 1982.
+/// Returns the new serial of each zone. An unchanged zone keeps its serial. A changed zone gets the greater of the old
+/// serial plus 1 and the serial in the file, compared as in RFC 1982.
 pub(super) fn next_serials(
     old: &Config,
     new: &Config,
@@ -22,24 +23,25 @@ pub(super) fn next_serials(
         match serials.get(name) {
             None => declared,
             Some(serial) if same(name, zone) => *serial,
-            // One that is transferred declares none.
+            // A secondary zone has no serial in the configuration.
             Some(serial) if zone.is_secondary() => serial.wrapping_add(1),
             Some(serial) => next_serial(*serial, declared),
         }
     };
-    // A new secondary zone gets its serial by its first transfer.
+    // A new secondary zone gets its serial from its first transfer.
     let zones =
         new.zones.iter().filter(|(name, zone)| !zone.is_secondary() || serials.contains_key(*name));
     zones.map(|(name, zone)| (name.clone(), serial(name, zone))).collect()
 }
 
-/// The serial of a zone that has changed: the declared one, unless that would not be a later one.
+/// Returns the next serial of a changed zone: the configured serial if it is newer, otherwise the served serial plus 1.
 pub(crate) fn next_serial(served: u32, declared: u32) -> u32 {
     let next = served.wrapping_add(1);
     if is_newer(declared, next) { declared } else { next }
 }
 
-/// Keeps the serials of zones that catalogs list, and of those that are gone, so that one which comes back goes on behind its last.
+/// Retains the serials of catalog member zones and of removed zones, so that a zone that is added again continues after
+/// its last serial.
 pub(super) fn keep_gone(old: &State, next: &mut SharedMap<DnsName, u32>) {
     for (zone, serial) in old.serials.iter() {
         let has_room = next.len() < 2 * ZONES_MAX || old.secondary_zones.contains_key(zone);
@@ -49,10 +51,11 @@ pub(super) fn keep_gone(old: &State, next: &mut SharedMap<DnsName, u32>) {
     }
 }
 
-/// The zones that do not have the same steered names: which exist is zone data, what they answer is not.
+/// Returns the zones that gain or lose steered names. The existence of a steered name counts as zone data, but its
+/// answers do not.
 pub(super) fn zones_with_other_names(old: &Config, new: &Config) -> BTreeSet<DnsName> {
     if !old.zones.keys().eq(new.zones.keys()) {
-        // Names may lie in another zone now, though they are the same.
+        // When zones are added or removed, an unchanged name may move to another zone.
         let (old, new) = (names_by_zone(old), names_by_zone(new));
         let zones = old.keys().chain(new.keys());
         return zones.filter(|zone| old.get(zone) != new.get(zone)).cloned().collect();
@@ -105,7 +108,7 @@ mod tests {
             (config(&zones, &[("w.a.example", 60), names[1]]), vec![40, 40]),
             (config(&zones, &names[..1]), vec![41, 40]),
             (config(&zones, &[names[0], names[1], ("n.b.example", 30)]), vec![40, 41]),
-            // A name that is the same lies in a zone of its own now.
+            // An unchanged name moves into a new child zone.
             (config(&inner, &names), vec![41, 7, 40]),
         ] {
             let zones = zones_with_other_names(&old, &new);

@@ -4,8 +4,8 @@ use crate::command::change::{Change, Sender};
 use crate::{ChunkBytes, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 
-/// Stages a chunk, for a configuration that names it soon. It may be sent again: that changes nothing
-/// but for how long it stays, and no reply to it is remembered.
+/// Stages a chunk for a later command that refers to it. Sending it again only extends its lifetime, so the reply is
+/// not cached.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StageChunk {
     pub bytes: ChunkBytes,

@@ -1,4 +1,4 @@
-//! Configurations that come in chunks: staged first, visible by one small command.
+//! Large configurations, which are staged in chunks and then applied by one small command.
 //!
 //! ```text
 //!  StageChunk --> staged, for 10 minutes of agreed time --> gone, if nobody names it
@@ -6,8 +6,7 @@
 //!  PutStaged (names of chunks) --> delta + the configuration of now = PutConfig, applied as ever
 //! ```
 //!
-//! What is staged shows nowhere: to whom, by which role and with what record in the audit trail is
-//! decided when it is put.
+//! Staged chunks have no visible effect. Authorization and auditing happen when `PutStaged` is applied.
 
 use super::{PutConfig, PutStaged};
 use crate::config::chunker::Chunker;
@@ -19,14 +18,14 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The chunks in which a delta is staged. Their names are what tells a later attempt that they are there.
+/// Chunk sizes for staging a delta. A retry recognizes already staged chunks by their hashes.
 const CHUNKS: Chunker =
     Chunker { least: CHUNK_BYTES_MAX / 2, every: 128 << 10, most: CHUNK_BYTES_MAX };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Staged(BTreeMap<ChunkName, StagedChunk>);
 
-/// A chunk, and when it was last staged by agreed time, ms.
+/// A chunk and the time at which it was last staged, in ms of cluster time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct StagedChunk {
     at_ms: u64,
@@ -50,12 +49,12 @@ impl Staged {
         self.0.contains_key(name)
     }
 
-    /// Whether a chunk is staged and will be for half of its time at least.
+    /// Returns whether a chunk is staged and has more than half of its lifetime left.
     pub fn holds(&self, name: &ChunkName, now_ms: u64) -> bool {
         self.0.get(name).is_some_and(|chunk| now_ms.saturating_sub(chunk.at_ms) < STAGED_MS / 2)
     }
 
-    /// The bytes of some chunks, one behind the other; none: one is not staged.
+    /// Concatenates the given chunks, or returns `None` if any of them is not staged.
     pub(crate) fn joined(&self, names: &[ChunkName]) -> Option<Vec<u8>> {
         let bytes = |name| self.0.get(name).map(|chunk| chunk.bytes.as_slice());
         names.iter().map(bytes).collect::<Option<Vec<&[u8]>>>().map(|pieces| pieces.concat())
@@ -66,16 +65,16 @@ impl Staged {
     }
 }
 
-/// A configuration, cut: what must be staged, and the command that makes it visible.
+/// A configuration split into the chunks to stage and the command that applies them.
 #[derive(Clone, Debug)]
 pub struct CutConfig {
-    /// The chunks, in order; the same one may stand in several places.
+    /// The chunks, in order. The same chunk may occur more than once.
     pub chunks: Vec<ChunkBytes>,
     pub put: PutStaged,
 }
 
 impl State {
-    /// Cuts a configuration by what it changes of this state's.
+    /// Computes the delta from the current configuration to that of `put` and splits it into chunks.
     pub fn cut(&self, put: &PutConfig) -> CutConfig {
         let bytes = if self.generation < Generation::THIRTEENTH {
             delta::delta(&self.config, &put.config)
@@ -89,7 +88,7 @@ impl State {
         CutConfig { chunks, put }
     }
 
-    /// Takes a chunk in; once more lets it stay longer.
+    /// Stages a chunk. Staging it again extends its lifetime.
     pub(super) fn stage(&mut self, bytes: &ChunkBytes) -> Result<(), Reply> {
         let length = bytes.as_slice().len();
         if !(1..=CHUNK_BYTES_MAX).contains(&length) {
@@ -120,7 +119,7 @@ impl State {
         Ok(PutConfig { config, expect, reason, overrules, past: None, prepared: None })
     }
 
-    /// The configuration that staged chunks make of this state's.
+    /// Applies the delta in the staged chunks to the current configuration and returns the result.
     fn unstaged(&self, put: &PutStaged) -> Result<Config, Reply> {
         if put.base != self.config_index {
             refuse!(
@@ -144,13 +143,13 @@ impl State {
         }
     }
 
-    /// Lets go of the chunks of what was put, or refused for good.
+    /// Releases the chunks of a command that was applied or permanently refused.
     pub(crate) fn let_go(&mut self, chunks: &[ChunkName]) {
         let staged = Arc::make_mut(&mut self.staged);
         chunks.iter().for_each(|name| drop(staged.0.remove(name)));
     }
 
-    /// Ends what was staged too long ago, by agreed time.
+    /// Removes the staged chunks that have expired in cluster time.
     pub(crate) fn end_staged(&mut self) {
         let now = self.time_ms;
         if self.staged.next_expiry().is_some_and(|at| at <= now) {

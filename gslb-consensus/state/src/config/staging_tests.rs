@@ -1,4 +1,4 @@
-//! Configurations that come in chunks.
+//! Tests for configurations that are staged in chunks.
 
 use crate::bench::{Bench, read, record};
 use crate::command::{PutConfig, PutStaged, StageChunk};
@@ -22,7 +22,7 @@ fn at(generation: Generation) -> Bench {
 }
 
 impl Bench {
-    /// The code of the refusal, if it was one.
+    /// Applies a command and returns its refusal code, or `None` if it succeeded.
     fn sent(&mut self, proof: Proof, seq: u64, command: Command) -> Option<RefusalCode> {
         let index = self.state.index + 1;
         let caller = Caller { proof, from: "192.0.2.9".to_owned(), ..Caller::default() };
@@ -67,7 +67,7 @@ fn put(config: &Arc<Config>) -> PutConfig {
     PutConfig::new(Arc::clone(config))
 }
 
-/// A configuration of about 20 bytes a record in each of two zones.
+/// Builds a configuration of two zones, with about 20 bytes per record.
 fn config(records: u32, first: u8) -> Arc<Config> {
     let mut text = "[[regions]]\nid = \"fra\"\n".to_owned();
     for zone in ["a.example", "b.example"] {
@@ -97,7 +97,7 @@ fn comes_in_chunks_as_at_once(generation: Generation) {
         cut.stage_all(&pieces);
         assert_eq!(cut.state.staged.len(), pieces.chunks.len());
         assert_eq!(cut.admin(Command::PutStaged(pieces.put)), None);
-        // The log of the other is as long.
+        // Align the log indexes of the two states.
         once.state.index = cut.state.index - 1;
         assert_eq!(once.admin(Command::PutConfig(put(&config))), None);
         assert_eq!(cut.state, once.state, "{records}");
@@ -138,7 +138,7 @@ fn what_is_not_all_staged_changes_nothing_and_may_be_sent_again_as_it_was() {
     let revision = bench.state.config_index;
     assert_eq!(ask(&mut bench), None, "a retry is answered with the first reply");
     assert_eq!(bench.state.config_index, revision);
-    // Made from what is no more.
+    // The base configuration of this delta has been replaced.
     let old = PutStaged { expect: None, ..cut.put };
     bench.stage_all(&CutConfig { put: old.clone(), ..cut });
     let late = bench.sent(Proof::AdminCertificate, 901, Command::PutStaged(old));
@@ -221,7 +221,7 @@ fn a_snapshot_holds_what_is_staged_and_its_last_bytes_are_golden() {
     let chunk = ChunkBytes::from(b"abc".as_slice());
     bench.stage(chunk.as_slice());
     let bytes = bench.state.encode();
-    // Nothing else behind it.
+    // All snapshot fields after the staged chunks are empty.
     let golden = [&[2, 0, 1][..], &chunk.name(), &[0xe8, 0x07, 3], b"abc", &[0; 14]].concat();
     assert_eq!(bytes[bytes.len() - golden.len()..], golden);
     assert_eq!(State::decode(&bytes), Ok(bench.state.clone()));

@@ -1,11 +1,11 @@
-//! The leader notes that the parent of a signed zone may have its DS record.
+//! The leader records that a signed zone is ready for a DS record in its parent.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
-/// Notes that every node answers with signatures, and that caches have forgotten what was answered before.
+/// Records that every node serves signed answers and that the unsigned answers have expired from caches.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AllowDs {
     pub zone: DnsName,

@@ -1,4 +1,4 @@
-//! How long caches keep what the nodes answered for a zone.
+//! Computes how long resolvers may cache the answers of a zone.
 
 use crate::config::changes::Changes;
 use crate::{Generation, SharedMap, State};
@@ -8,10 +8,10 @@ use gslb_model::{Config, DnsName, Zone};
 use std::sync::Arc;
 
 impl State {
-    /// How long caches may keep the keys of a zone from now on, ms, and that it has no other ones.
+    /// Returns how long from now resolvers may cache the zone's current DNSKEY RRset, in ms.
     pub(super) fn keys_ttl_ms(&self, zone: &DnsName) -> u64 {
         let kept_ms = self.kept_ms(zone, |config| {
-            // The primary of a secondary zone may have had any TTL.
+            // The SOA record of a secondary zone is not in the configuration, so assume the maximum TTL.
             let ttl = |of: &Arc<Zone>| of.soa().map_or(KEY_TTL, |soa| soa.ttl);
             let soa = config.zones.get(zone).map_or(0, ttl);
             u64::from(soa.min(KEY_TTL)) * 1_000
@@ -19,7 +19,7 @@ impl State {
         kept_ms.min(u64::from(KEY_TTL) * 1_000)
     }
 
-    /// How long caches may keep answers of a zone from now on, ms: the longest TTL in it.
+    /// Returns how long from now resolvers may cache any answer of the zone, in ms. This is the zone's longest TTL.
     pub(super) fn longest_ttl_ms(&self, zone: &DnsName) -> u64 {
         let own = self.single_records.at_and_below(zone, zone).flat_map(|(_, of)| of.iter());
         let transferred = self.secondary_zones.get(zone).and_then(|of| of.zone.as_ref());
@@ -28,24 +28,24 @@ impl State {
         self.kept_ms(zone, |config| longest_ttl_ms(config, zone)).max(own_ms.min(CACHED_MS_MAX))
     }
 
-    /// Notes that caches keep for so many seconds what the zone does not have any more.
+    /// Records that resolvers may cache removed data of the zone for another `ttl` seconds.
     pub(crate) fn note_cached(&mut self, zone: &DnsName, ttl: u32) {
         extend_cached(Arc::make_mut(&mut self.replaced_until_ms), zone, self.time_ms, ttl);
     }
 
-    /// The TTL, ms, that the configuration has, or what is left of one that was lowered or removed lately.
+    /// Returns the greater of the configured TTL and the remaining cache lifetime of recently replaced records, in ms.
     fn kept_ms(&self, zone: &DnsName, ttl_ms: impl Fn(&Config) -> u64) -> u64 {
         let mut longest_ms = ttl_ms(&self.config);
         self.replaced_since(self.time_ms.saturating_sub(CACHED_MS_MAX), |at_ms, config| {
             let until_ms = at_ms.saturating_add(ttl_ms(config).min(CACHED_MS_MAX));
             longest_ms = longest_ms.max(until_ms.saturating_sub(self.time_ms));
         });
-        // The history of configurations may be shorter than what caches remember.
+        // The configuration history may not reach back as far as the longest TTL.
         let replaced_ms = self.replaced_until_ms.get(zone).copied().unwrap_or(0);
         longest_ms.max(replaced_ms.saturating_sub(self.time_ms))
     }
 
-    /// Notes until when caches keep what a configuration had and this one does not, or not as it was.
+    /// Records, for each zone, when the records that a new configuration changed or removed expire from caches.
     pub(crate) fn note_replaced(&mut self, before: &Config, changes: &Changes) {
         if self.generation < Generation::THIRTEENTH {
             return;

@@ -1,4 +1,4 @@
-//! Stops signing a zone, in steps that caches can follow.
+//! Stops signing a zone in steps, so that validation never fails for cached records.
 //!
 //! ```text
 //!            parent has the DS record                  parent has none
@@ -14,27 +14,28 @@ use gslb_model::limits::CACHED_MS_MAX;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// How far a zone is on its way to answers without signatures.
+/// Progress of disabling DNSSEC for a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disabling {
-    /// Since when the parent is asked to remove its DS record, ms of agreed time.
+    /// Time since which CDS records have requested removal of the DS record, in ms of cluster time.
     pub since_ms: u64,
-    /// When caches have forgotten that record and the keys; none: the parent may still give it out.
+    /// Time at which the DS and DNSKEY records have expired from caches. `None` while the parent may still serve the DS
+    /// record.
     pub until_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DisableStep {
-    /// Ask the parent to remove its DS record.
+    /// Requests removal of the DS record from the parent.
     Begin,
-    /// No server of the parent gives it out any more.
+    /// No server of the parent zone serves the DS record any more.
     DsRemoved {
-        /// How long caches keep it, ms.
+        /// TTL of the removed DS record, in ms.
         ttl_ms: u64,
     },
-    /// The parent has one again.
+    /// The parent serves a DS record again.
     DsBack,
-    /// Sign no more: caches have forgotten it.
+    /// Stops signing, because the DS record has expired from caches.
     End,
     Cancel,
 }
@@ -81,7 +82,7 @@ impl KeyCommand for DisableZone {
                 refuse!(Conflict, "{zone} is not being disabled");
             }
             (DisableStep::DsRemoved { ttl_ms }, Some(of)) if of.until_ms.is_none() => {
-                // Who has the DS record until its last moment fetches the keys then.
+                // A resolver may fetch the DNSKEY RRset just before its cached DS record expires, so add both TTLs.
                 let kept_ms = ttl_ms.min(CACHED_MS_MAX) + keys_ms;
                 Disabling { until_ms: Some(now_ms.saturating_add(kept_ms)), ..of }
             }

@@ -5,10 +5,10 @@ use crate::{Command, Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
-/// Longest name of such a zone: the hash of a name is a label below it.
+/// Maximum length of the name of an NSEC3 zone, in bytes. It leaves room for the hash label below the apex.
 const ZONE_MAX: usize = 255 - 33;
 
-/// Hides the names of a signed zone (NSEC3), or no longer (NSEC).
+/// Switches a signed zone to NSEC3, which hides its names, or back to NSEC.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HideNames {
     pub zone: DnsName,

@@ -1,11 +1,11 @@
-//! What all commands have in common that change the key of a signed zone.
+//! Shared implementation of the commands that change the key of a signed zone.
 
 use super::sign_zone::told;
 use crate::command::change::{Change, Sender, both};
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 
-/// A command that changes the key of a signed zone, or what it does.
+/// A command that changes a signed zone's key or the way that key is used.
 pub(super) trait KeyCommand {
     fn zone(&self) -> &DnsName;
 

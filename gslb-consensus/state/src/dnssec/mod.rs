@@ -1,4 +1,4 @@
-//! Which zones are signed, and with which key.
+//! DNSSEC state: the signed zones and their keys.
 //!
 //! ```text
 //! SignZone --> signed: every node answers with signatures --caches have forgotten the unsigned zone--> the parent may
@@ -6,9 +6,9 @@
 //!                '--- DisableZone, once caches have forgotten its DS record and keys; UnsignZone, at once --> unsigned
 //! ```
 //!
-//! [`rollover`] replaces the key, by a [`KeyPlan`] or when asked. It signs the records, too, unless the zone has a [`ZoneSigning`]. The private key is
-//! sealed under the cluster key. What stands here outlives the zone in the traffic file, so that one that was removed by
-//! mistake comes back with its key.
+//! [`rollover`] replaces the KSK, on request or as scheduled by a [`KeyPlan`]. The KSK also signs all records, unless
+//! the zone has a separate ZSK ([`ZoneSigning`]). Private keys are encrypted with the cluster key. The DNSSEC state is
+//! retained when a zone is removed from the traffic file, so a zone that was removed by mistake returns with its key.
 
 mod allow_ds;
 mod cached;

@@ -6,10 +6,10 @@ use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Has the private keys of all signed zones sealed anew, because the cluster key is replaced.
+/// Replaces the encrypted private keys of all signed zones when the cluster key is rotated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealZoneKeys {
-    /// Each private key, sealed, by its public one.
+    /// The re-encrypted private keys, indexed by public key.
     pub sealed: BTreeMap<Vec<u8>, Vec<u8>>,
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! The private keys of signed zones as the agreed state has them: sealed under the cluster key.
+//! Access to the private DNSSEC keys, which the replicated state stores encrypted with the cluster key.
 
 use crate::State;
 use crate::dnssec::SignedZone;
@@ -6,7 +6,7 @@ use gslb_model::DnsName;
 use std::sync::Arc;
 
 impl State {
-    /// The public and the sealed private part of each key of a signed zone.
+    /// Returns the public key and the encrypted private key of every key of every signed zone.
     pub fn zone_secrets<'s>(&'s self) -> Vec<(&'s [u8], &'s [u8])> {
         let keys = |of: &'s SignedZone| {
             let second = of.rollover.iter().map(|of| (&of.public[..], &of.sealed[..]));
@@ -17,8 +17,8 @@ impl State {
         self.dnssec.values().flat_map(keys).collect()
     }
 
-    /// Has each of them sealed anew: `seal` gets both parts. Gives the zones that have one for which it gave none; that
-    /// one stays as it is.
+    /// Re-encrypts every private key with `seal`, which receives the public key and the encrypted private key. Keys for
+    /// which `seal` returns `None` stay unchanged, and their zones are returned.
     pub fn seal_zone_secrets(
         &mut self,
         mut seal: impl FnMut(&[u8], &[u8]) -> Option<Vec<u8>>,

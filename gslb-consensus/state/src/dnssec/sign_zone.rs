@@ -15,9 +15,9 @@ const PUBLIC_MAX: usize = 64;
 pub struct SignZone {
     pub zone: DnsName,
     pub algorithm: SigningAlgorithm,
-    /// The public key, as the DNSKEY record has it.
+    /// The public key, in the format of the DNSKEY record.
     pub public: Vec<u8>,
-    /// The private key, sealed under the cluster key.
+    /// The private key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
     pub reason: String,
 }
@@ -72,7 +72,7 @@ impl KeyCommand for SignZone {
             public: self.public.clone(),
             sealed: self.sealed.clone(),
             since_ms,
-            // Answers without signatures stay in caches for as long as their TTL says, negative ones as the SOA does.
+            // Unsigned answers stay cached until their TTL expires. For negative answers, the SOA record sets that TTL.
             forgotten_ms: since_ms.saturating_add(state.longest_ttl_ms(&self.zone)),
             ..SignedZone::default()
         };

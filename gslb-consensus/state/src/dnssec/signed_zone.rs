@@ -1,4 +1,4 @@
-//! The agreed state of a signed zone.
+//! The replicated state of a signed zone.
 
 use super::{Disabling, KeyPlan, Rollover, ZoneSigning};
 use crate::State;
@@ -9,32 +9,32 @@ use std::sync::Arc;
 
 pub type SignedZones = BTreeMap<DnsName, SignedZone>;
 
-/// A signed zone. Observers are told of the first part alone, and in snapshots each field of the rest has a map of its own.
+/// A signed zone. Observers receive only the serialized fields. Snapshots store each skipped field in a separate map.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedZone {
     pub algorithm: SigningAlgorithm,
-    /// The public key, as the DNSKEY record has it.
+    /// The public key, in the format of the DNSKEY record.
     pub public: Vec<u8>,
-    /// The private key, sealed under the cluster key.
+    /// The private key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
     pub since_ms: u64,
-    /// When caches have forgotten the unsigned zone, ms of agreed time.
+    /// Time at which all unsigned answers have expired from caches, in ms of cluster time.
     pub forgotten_ms: u64,
-    /// Whether the parent may have the DS record: every node has answered with signatures for long enough.
+    /// Whether the parent may publish the DS record, because every node has served signatures for long enough.
     pub ds_allowed: bool,
 
-    /// The second key, while one is being replaced.
+    /// The second key during a KSK rollover.
     #[serde(skip)]
     pub rollover: Option<Rollover>,
-    /// Whether hashes of names prove what does not exist (NSEC3).
+    /// Whether the zone uses NSEC3 instead of NSEC for denial of existence.
     #[serde(skip)]
     pub hides_names: bool,
-    /// The keys of the records, if they have their own.
+    /// The ZSKs, if the zone uses a separate key to sign its records.
     #[serde(skip)]
     pub zone_signing: Option<ZoneSigning>,
     #[serde(skip)]
     pub key_plan: Option<KeyPlan>,
-    /// Set while it is signed only until caches need it no more.
+    /// Set while DNSSEC is being disabled and the zone stays signed only for the sake of caches.
     #[serde(skip)]
     pub disabling: Option<Disabling>,
 }
@@ -44,7 +44,7 @@ impl SignedZone {
         SigningAlgorithm::dnskey(&self.public)
     }
 
-    /// What observers are told: that it is signed, and with which public key.
+    /// Returns a copy for observers, with the public key and signing status but no private keys.
     pub(crate) fn for_observers(&self) -> Self {
         Self {
             algorithm: self.algorithm,

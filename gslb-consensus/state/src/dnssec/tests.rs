@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 const HOUR: u64 = 3_600_000;
 
-/// A zone whose records all have this TTL.
+/// Builds a configuration with one zone whose records all have the given TTL.
 fn config(ttl: u32) -> Arc<Config> {
     read(&format!(
         "[[zones]]\nname = \"shop.example\"\nrecords = \"\"\"\n@ {ttl} SOA ns1 host 1 7200 900 86400 60\n\
@@ -19,7 +19,7 @@ fn state() -> State {
     State { config: config(3_600), generation: Generation::NEWEST, ..State::default() }
 }
 
-/// One whose zone is signed since then.
+/// Builds a state whose zone was signed at `at_ms`.
 fn signed(at_ms: u64) -> State {
     let mut state = state();
     assert_eq!(send(&mut state, at_ms, sign("shop.example")), Ok(()));
@@ -103,7 +103,7 @@ fn a_zone_is_signed_once_and_its_ds_waits_for_the_caches() {
 fn a_ttl_that_was_lowered_lately_is_waited_for() {
     let (mut state, zone) = (state(), zone());
     assert_eq!(send(&mut state, 1_000_000, put(60)), Ok(()));
-    // Half an hour later caches keep the old answers for as long again.
+    // Half an hour after the TTL was lowered, old answers may stay cached for another half hour.
     assert_eq!(send(&mut state, 2_800_000, sign("shop.example")), Ok(()));
     assert_eq!(state.dnssec[&zone].forgotten_ms, 4_600_000);
     assert_eq!(send(&mut state, 5_000_000, unsign()), Ok(()));
@@ -138,7 +138,7 @@ fn a_zone_signing_key_is_replaced_once_caches_are_ready_and_goes_in_the_same_way
         Command::SetZoneSigning(SetZoneSigning { zone: zone.clone(), key, every_ms, reason })
     };
     let step = || Command::StepZoneSigning(StepZoneSigning { zone: zone.clone() });
-    // The keys that sign, come next, and were before.
+    // Returns the first byte of the current, next and previous ZSK, or 0 for a missing key.
     let keys = |state: &State| {
         let of = state.dnssec[&zone].zone_signing.clone().unwrap_or_default();
         [of.current, of.next, of.previous].map(|key| key.map_or(0, |key| key.public[0]))
@@ -170,7 +170,7 @@ fn a_zone_signing_key_is_replaced_once_caches_are_ready_and_goes_in_the_same_way
 fn a_key_of_another_algorithm_signs_all_for_as_long_as_caches_know_it() {
     let (mut state, zone) = (signed(1_000), zone());
     let change = || Command::ChangeAlgorithm(ChangeAlgorithm(start(vec![8; 64])));
-    // Stage, whether the key has a DNSKEY record, and the number of the algorithm that the zone has.
+    // Returns the rollover stage, whether the second key is published, and the zone's algorithm number.
     let now = |state: &State| {
         let other = state.dnssec[&zone].rollover.as_ref();
         (other.map(|of| (of.stage, of.is_published())), state.dnssec[&zone].algorithm.number())
@@ -259,11 +259,11 @@ fn a_key_is_replaced_in_steps_that_caches_and_the_parent_can_follow() {
     assert_eq!(keys(&state), (8, Some((7, Stage::Previous))));
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
 
-    // Back, while the parent has the old DS record: what the new key signed is still in caches.
+    // Abandon the rollover while the parent has the old DS record. Signatures of the new key are still cached.
     let mut back = state.clone();
     assert_eq!(send(&mut back, 3 * HOUR, abandon()), Ok(()));
     assert_eq!(keys(&back), (7, Some((8, Stage::Previous))));
-    // The parent may have had the new one for a while.
+    // The parent may have published the new DS record briefly.
     assert_eq!(send(&mut back, 3 * HOUR, confirm()), Ok(()));
     assert_eq!(send(&mut back, 5 * HOUR - 1, step()), conflict);
     assert_eq!(send(&mut back, 5 * HOUR, step()), Ok(()));
@@ -316,7 +316,7 @@ fn a_lowered_ttl_is_waited_for_however_many_files_were_applied_since() {
     assert_eq!(send(&mut state, 2_000_000, sign("shop.example")), Ok(()));
     assert_eq!(state.dnssec[&zone].forgotten_ms, 4_600_000);
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
-    // What caches have forgotten, the state has, too.
+    // The state drops the old TTL once it has expired from caches.
     assert_eq!(send(&mut state, 4_600_000, put(5)), Ok(()));
     assert_eq!(state.replaced_until_ms.get(&zone), Some(&4_660_000));
 }
@@ -341,7 +341,7 @@ fn a_zone_is_signed_until_caches_have_forgotten_its_ds_record_and_keys() {
     assert_eq!(send(&mut state, HOUR, begin.clone()), Ok(()));
     assert_eq!(send(&mut state, HOUR, begin.clone()), conflict);
     assert_eq!((until(&state), send(&mut state, 99 * HOUR, end.clone())), (Some(None), conflict));
-    // Counted from when the parent has none any more, and once more if it has one again.
+    // The wait starts when the parent removes the DS record, and starts over if the record reappears.
     assert_eq!(send(&mut state, 100 * HOUR, removed.clone()), Ok(()));
     assert_eq!(until(&state), Some(Some(125 * HOUR)));
     assert_eq!(send(&mut state, 101 * HOUR, removed.clone()), conflict);

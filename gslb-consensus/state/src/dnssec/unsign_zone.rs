@@ -6,7 +6,7 @@ use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Has the nodes answer for a zone without signatures again at once, and forgets its key.
+/// Stops signing a zone immediately and deletes its keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnsignZone {
     pub zone: DnsName,

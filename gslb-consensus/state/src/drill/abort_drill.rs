@@ -1,4 +1,4 @@
-//! The leader aborts a drill, for a reason that is not in the agreed state.
+//! The leader aborts a drill for a reason that is not visible in the replicated state.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortDrill {
     pub id: u64,
-    /// How many steps it had taken when the leader looked: void if it has gone on since.
+    /// Number of steps that the drill had taken when the leader evaluated it. The abort is refused if the drill has
+    /// advanced since.
     pub taken: u32,
     pub why: String,
 }

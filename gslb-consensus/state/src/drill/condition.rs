@@ -1,4 +1,4 @@
-//! The abort condition of a drill: `share(us-east)>60% or healthy(iad)<50%`.
+//! The abort condition of a drill, such as `share(us-east)>60% or healthy(iad)<50%`.
 
 use gslb_model::RegionId;
 use gslb_model::limits::DRILL_TESTS_MAX;
@@ -7,23 +7,23 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// Any of these ends a drill.
+/// A list of tests. The drill is aborted if any of them is true.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition(Vec<Test>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Test {
-    /// A region is answered to more than so many percent; the leader looks.
+    /// The region receives more than this percentage of answers. The leader evaluates this test.
     Share(RegionId, u8),
-    /// Fewer than so many percent of a region's endpoints are up by their probes; `apply` looks.
+    /// Less than this percentage of the region's endpoints pass their probes. `apply` evaluates this test.
     Healthy(RegionId, u8),
 }
 
-/// What a condition looks like, for who wrote something else.
+/// Syntax hint for parse errors.
 const EXPECTED: &str = "expected share(REGION)>N% or healthy(REGION)<N%, several joined with `or`";
 
 impl Condition {
-    /// What is looked at; never nothing.
+    /// Returns the tests. The list is never empty.
     pub fn tests(&self) -> &[Test] {
         &self.0
     }

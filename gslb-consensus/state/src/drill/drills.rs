@@ -1,4 +1,4 @@
-//! All drills of the state.
+//! The collection of all region drills in the state.
 
 use super::record::Drill;
 use super::schedule::Schedule;
@@ -8,18 +8,18 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// The drills that run, and the reports of the last ones.
+/// The running drills and the reports of recent drills.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drills {
     pub last_id: u64,
     pub running: BTreeMap<u64, Drill>,
     pub ended: VecDeque<Arc<Drill>>,
-    /// Those that are due each week, by name.
+    /// Weekly drill schedules by name.
     pub schedules: BTreeMap<String, Schedule>,
 }
 
 impl Drills {
-    /// When the next step of one is due, agreed ms since 1970.
+    /// Returns when the next step of any drill is due, in cluster time (ms since 1970).
     pub fn next_ms(&self) -> Option<u64> {
         self.running.values().filter_map(Drill::next_ms).min()
     }
@@ -31,7 +31,8 @@ impl Drills {
 }
 
 impl State {
-    /// The drill that takes answers of a region in a pool; two never do, and none does where there is no other region.
+    /// Returns the drill that reduces the traffic of `region` in `pool`. There is at most one, and none if the pool has
+    /// no other region.
     pub fn drill_on(&self, pool: &PoolId, region: &RegionId) -> Option<&Drill> {
         let drill = self.drills.running.values().find(|drill| drill.is_about(pool, region))?;
         (!self.is_spared_by_drills(pool)).then_some(drill)

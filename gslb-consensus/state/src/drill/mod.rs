@@ -1,4 +1,4 @@
-//! Drills: a region is taken out of the answers by plan, for a time, and comes back by itself.
+//! Drills, which take a region out of the answers for a planned time and restore it automatically.
 //!
 //! ```text
 //!  start --ramp--> hold --ramp--> ended: completed      keep: per mille of what the region is
@@ -6,10 +6,10 @@
 //!    +--- stop, or something is wrong elsewhere --> ended: stopped, aborted (keep = 1000 at once)
 //! ```
 //!
-//! A drill is one object of the state with all its steps ahead. Agreed time alone moves it: whichever
-//! entry of the log comes with a later stamp takes the steps that are due, on every node alike. The
-//! leader lets time pass when one is due and nobody writes, so that it reverts on time whoever leads.
-//! [`plan`] has the steps, [`condition`] when to give up, `run` what `apply` does with it.
+//! A drill is one object in the state that holds all its future steps. Only cluster time advances it: any log entry
+//! with a later timestamp executes the due steps, identically on every node. If a step is due and nothing else is
+//! written, the leader writes `PassTime`, so the drill ends on time even after a leader change. [`plan`] computes the
+//! steps, [`condition`] defines abort conditions, and `run` executes drills during `apply`.
 
 pub mod condition;
 pub mod plan;

@@ -11,11 +11,11 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoteDrill {
     pub id: u64,
-    /// The step, counted from 0.
+    /// Index of the step, starting at 0.
     pub step: u32,
-    /// How long after the step each node served it, ms.
+    /// Delay until each node served the step, in ms, by node ID.
     pub served_ms: BTreeMap<u64, u32>,
-    /// The share of each region in the answers of the pools that the drill is about, per mille.
+    /// Each region's share of the answers in the drilled pools, per mille.
     pub shares: BTreeMap<RegionId, u16>,
 }
 

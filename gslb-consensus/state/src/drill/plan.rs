@@ -3,18 +3,18 @@
 use gslb_model::limits::DRILL_STEPS_MAX;
 use serde::{Deserialize, Serialize};
 
-/// What a region keeps of its answers while no drill is about it, per mille.
+/// The share of traffic that a region keeps without a drill, per mille.
 pub const WHOLE: u16 = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStep {
-    /// When it is due, agreed ms since 1970.
+    /// Due time of the step in cluster time (ms since 1970).
     pub at_ms: u64,
-    /// What the region keeps of its answers from then on, per mille.
+    /// Share of its traffic that the region keeps after this step, per mille.
     pub keep: u16,
 }
 
-/// All steps of a drill: down by the ramp, held, and back by the ramp so that it is over at the end.
+/// Returns all steps of a drill: a ramp down, a hold, and a ramp up that finishes at the end of the drill.
 pub fn plan(start_ms: u64, for_ms: u64, ramp_ms: u64) -> Vec<PlannedStep> {
     let end_ms = start_ms.saturating_add(for_ms);
     let mut steps = ramp(start_ms, ramp_ms, WHOLE, 0);
@@ -22,18 +22,19 @@ pub fn plan(start_ms: u64, for_ms: u64, ramp_ms: u64) -> Vec<PlannedStep> {
     steps
 }
 
-/// The way back from where a drill stands, by its ramp; at once if that is zero.
+/// Returns the steps that ramp a region from `keep` back to full traffic. If `ramp_ms` is zero, there is one immediate
+/// step.
 pub fn way_back(now_ms: u64, keep: u16, ramp_ms: u64) -> Vec<PlannedStep> {
     let gone = u64::from(WHOLE.saturating_sub(keep));
     ramp(now_ms, ramp_ms.saturating_mul(gone) / u64::from(WHOLE), keep, WHOLE)
 }
 
-/// Even steps from one share to another; each is due when its part of the time is over.
+/// Returns evenly spaced steps from one share to another. Each step is due at the end of its interval.
 pub(crate) fn ramp(from_ms: u64, ramp_ms: u64, from: u16, to: u16) -> Vec<PlannedStep> {
     let count = (ramp_ms / 1_000).clamp(1, DRILL_STEPS_MAX);
     let (from, to) = (i64::from(from), i64::from(to));
     let step = |k: u64| {
-        // At most ten of ten: the product fits by far.
+        // There are at most ten steps, so the product cannot overflow.
         let part = (to - from) * k as i64 / count as i64;
         let keep = u16::try_from(from + part).unwrap_or(WHOLE);
         PlannedStep { at_ms: from_ms.saturating_add(ramp_ms.saturating_mul(k) / count), keep }

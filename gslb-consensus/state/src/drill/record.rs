@@ -1,4 +1,4 @@
-//! One drill: what was planned, what happened, and how it ended. Ended, it is its own report.
+//! The plan, progress and outcome of one drill. After the drill ends, the same value serves as its report.
 
 use super::condition::Condition;
 use super::plan::{PlannedStep, WHOLE, way_back};
@@ -13,66 +13,66 @@ use std::fmt;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drill {
-    /// Its number, never given again.
+    /// The drill ID, which is never reused.
     pub id: u64,
     pub region: RegionId,
-    /// Of this pool only; none: of all.
+    /// The pool that the drill is limited to. `None` for all pools.
     pub pool: Option<PoolId>,
     pub owner: String,
     pub reason: String,
     pub schedule: Option<String>,
-    /// How long it was to last, with both ramps, ms.
+    /// Planned duration including both ramps, in ms.
     pub for_ms: u64,
-    /// How long going down was to take, and coming back as well, ms.
+    /// Planned duration of each ramp, in ms.
     pub ramp_ms: u64,
     pub abort_if: Option<Condition>,
-    /// When it started, agreed ms since 1970.
+    /// Start in cluster time (ms since 1970).
     pub started_ms: u64,
     pub started: Revision,
-    /// What the region keeps of its answers now, per mille.
+    /// Share of its traffic that the region currently keeps, per mille.
     pub keep: u16,
-    /// Whether it is on its way back.
+    /// Whether traffic is ramping back up.
     pub turned: bool,
-    /// Who stopped it and why, if somebody did.
+    /// The actor and reason, if the drill was stopped.
     pub stopped: Option<String>,
     pub ahead: Vec<PlannedStep>,
     pub taken: Vec<TakenStep>,
-    /// Regions elsewhere that were down in a pool when it began: no reason to give up.
+    /// Other regions that were already out of service in a pool when the drill started. They do not abort the drill.
     pub down_before: BTreeSet<(PoolId, RegionId)>,
-    /// What was refused while it ran because of it or of a safety rule, the first of them.
+    /// The first commands that a drill or a safety rule refused while this drill ran.
     pub refused: Vec<Refusal>,
     pub refused_more: u32,
     pub ended: Option<Ended>,
-    /// The record of the audit trail that holds the hash of this report; 0: it still runs.
+    /// Number of the audit record that holds the hash of this report. 0 while the drill is running.
     pub record: u64,
-    /// Whether an admin started it though something stood against it: no overload ends it.
+    /// Whether an admin started the drill with a safety override. Overload does not abort such a drill.
     pub overrules: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakenStep {
-    /// What the region keeps of its answers, per mille.
+    /// Share of its traffic that the region keeps after this step, per mille.
     pub keep: u16,
-    /// When it was taken, agreed ms since 1970.
+    /// Time of the step in cluster time (ms since 1970).
     pub at_ms: u64,
-    /// Where it was committed: who serves this or a later revision follows it.
+    /// Revision at which the step was committed. Nodes that serve this or a later revision reflect the step.
     pub revision: Revision,
-    /// What became of it, once the leader knows.
+    /// The observed result of the step. `None` until the leader reports it.
     pub note: Option<Note>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
-    /// How long after it was taken each node served it, ms.
+    /// Delay until each node served the step, in ms, by node ID.
     pub served_ms: BTreeMap<u64, u32>,
-    /// The share of each region, per mille.
+    /// Each region's share of the answers, per mille.
     pub shares: BTreeMap<RegionId, u16>,
 }
 
 /// A change that was refused while a drill ran.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
-    /// When, agreed ms since 1970.
+    /// Time of the refusal in cluster time (ms since 1970).
     pub at_ms: u64,
     pub actor: String,
     pub change: String,
@@ -83,22 +83,22 @@ pub struct Refusal {
 pub struct Ended {
     pub how: End,
     pub why: String,
-    /// When, agreed ms since 1970.
+    /// End of the drill in cluster time (ms since 1970).
     pub at_ms: u64,
     pub revision: Revision,
 }
 
-/// In which way a drill ended.
+/// The outcome of a drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum End {
     Completed,
     Stopped,
-    /// Something was wrong.
+    /// The drill ended early because of a problem.
     Aborted,
 }
 
-/// Where a drill stands.
+/// The phase of a drill.
 ///
 /// ```text
 ///  ramping down --> holding --> returning --> ended
@@ -107,11 +107,11 @@ pub enum End {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Each step takes more of the region's answers.
+    /// Each step removes more of the region's traffic.
     RampingDown,
-    /// The region is given to nobody.
+    /// The region receives no traffic.
     Holding,
-    /// Each step gives some back.
+    /// Each step restores some of the region's traffic.
     Returning,
     Ended,
 }
@@ -138,7 +138,7 @@ impl fmt::Display for End {
 }
 
 impl Drill {
-    /// A drill of which only that is known which answers follow from it: as observers have it.
+    /// Builds a drill with only the fields that affect answers, as observers receive it.
     pub fn seen(id: u64, region: RegionId, pool: Option<PoolId>, keep: u16) -> Self {
         Self {
             id,
@@ -175,7 +175,7 @@ impl Drill {
         }
     }
 
-    /// Whether it takes answers of a region in a pool.
+    /// Returns whether the drill applies to `region` in `pool`.
     pub fn is_about(&self, pool: &PoolId, region: &RegionId) -> bool {
         self.region == *region && self.pool.as_ref().is_none_or(|own| own == pool)
     }
@@ -187,17 +187,17 @@ impl Drill {
         }
     }
 
-    /// When its next step is due, agreed ms since 1970.
+    /// Returns when the next step is due, in cluster time (ms since 1970).
     pub fn next_ms(&self) -> Option<u64> {
         self.ahead.first().map(|step| step.at_ms)
     }
 
-    /// When it is over by its plan, agreed ms since 1970.
+    /// Returns the planned end in cluster time (ms since 1970).
     pub fn ends_ms(&self) -> Option<u64> {
         self.ahead.last().map(|step| step.at_ms)
     }
 
-    /// Takes the newest step that is due, if one is; those before it were missed.
+    /// Executes the latest step that is due, if any, and skips earlier missed steps.
     pub(super) fn advance(&mut self, now_ms: u64, revision: Revision) {
         let due = self.ahead.iter().take_while(|step| step.at_ms <= now_ms).count();
         let Some(step) = self.ahead.drain(..due).next_back() else { return };
@@ -212,14 +212,14 @@ impl Drill {
         }
     }
 
-    /// Turns back by the ramp.
+    /// Stops the drill by ramping traffic back up.
     pub(super) fn turn_back(&mut self, why: String, now_ms: u64) {
         self.ahead = way_back(now_ms, self.keep, self.ramp_ms);
         self.turned = true;
         self.stopped = Some(why);
     }
 
-    /// Ends at once: the region is answered as without it from this revision on.
+    /// Ends the drill immediately and restores the region's full traffic from `revision` on.
     pub(super) fn end(&mut self, how: End, why: String, now_ms: u64, revision: Revision) {
         self.ahead.clear();
         if self.keep != WHOLE {
@@ -233,7 +233,7 @@ impl Drill {
         self.taken.push(TakenStep { keep, at_ms, revision, note: None });
     }
 
-    /// Takes down what was refused; the first of them in words.
+    /// Adds a refusal to the report. Refusals beyond the limit are only counted.
     pub(super) fn note_refusal(&mut self, refusal: Refusal) {
         if self.refused.len() < DRILL_REFUSALS_MAX {
             self.refused.push(refusal);
@@ -242,14 +242,14 @@ impl Drill {
         }
     }
 
-    /// What the audit trail says of this report: it betrays each change of it.
+    /// Returns the hash of this report as recorded in the audit trail, which reveals any later modification.
     pub fn seal(&self) -> String {
         let unsealed = Self { record: 0, ..self.clone() };
         seal(&append(&unsealed, b"gslb drill 1".to_vec()))
     }
 }
 
-/// What the audit trail says of a report with these bytes.
+/// Formats the SHA-256 hash of an encoded report for the audit trail.
 pub(crate) fn seal(report: &[u8]) -> String {
     let hash = digest(&SHA256, report);
     let hex: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();

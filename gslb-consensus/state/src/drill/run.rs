@@ -1,4 +1,4 @@
-//! What `apply` does with drills: takes due steps, aborts, and keeps the reports.
+//! Runs drills during `apply`: executes due steps, aborts drills and stores their reports.
 
 use super::condition::{Condition, Test};
 use super::record::{Drill, End, Refusal};
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl State {
-    /// Takes the steps that are due by agreed time; each is an act that the audit trail tells.
+    /// Executes the steps that are due in cluster time and adds each to the audit trail.
     pub(crate) fn advance_drills(&mut self) {
         if self.drills.next_ms().is_none_or(|at| at > self.time_ms) {
             return;
@@ -20,7 +20,7 @@ impl State {
         self.change_drills(|drill| drill.advance(now, at));
     }
 
-    /// Gives up the drills that something elsewhere, or the configuration, speaks against.
+    /// Aborts the drills that have become unsafe or invalid through a change of health, overrides or configuration.
     pub(crate) fn judge_drills(&mut self) {
         self.judge_site_drill();
         if self.drills.running.is_empty() {
@@ -40,7 +40,7 @@ impl State {
         });
     }
 
-    /// What was out when a drill began and came back since counts again if it goes out.
+    /// Removes recovered regions from `down_before`, so that a new outage of such a region aborts the drill.
     fn forget_recovered(&mut self) {
         let mut back = Vec::new();
         for drill in self.drills.running.values().filter(|drill| !drill.down_before.is_empty()) {
@@ -57,7 +57,7 @@ impl State {
         }
     }
 
-    /// Why a drill cannot run, as far as the state alone says.
+    /// Returns the reason to abort a drill, considering only the replicated state.
     pub(super) fn unhealthy(&self, drill: &Drill) -> Option<String> {
         let config = &self.config;
         let is_there = match &drill.pool {
@@ -72,7 +72,7 @@ impl State {
         if let Some(other) = out.find(|one| !known.contains(one)) {
             return Some(self.why_out(&other));
         }
-        // An override that ended or came, or another configuration, may leave nobody to take its traffic.
+        // After a change of overrides or configuration, no other region may be left to take the traffic.
         if let Some(why) = self.nothing_else_up(&drill.region, drill.pool.as_ref()) {
             return Some(why);
         }
@@ -84,7 +84,7 @@ impl State {
         })
     }
 
-    /// How many of a region's endpoints are up by their probes, percent.
+    /// Returns the percentage of a region's endpoints that pass their probes.
     fn healthy_percent(&self, region: &RegionId) -> u64 {
         let here = || self.config.endpoints().filter(|(_, e)| e.region == *region);
         let up = here().filter(|(pool, e)| pool.monitor.is_none() || self.health.is_up(&e.id));
@@ -92,7 +92,7 @@ impl State {
         (up * 100).checked_div(all).unwrap_or(100)
     }
 
-    /// Changes running drills; those that ended by it become reports. Tells what happened.
+    /// Applies `change` to all running drills, audits the effects and moves ended drills to the reports.
     pub(super) fn change_drills(&mut self, mut change: impl FnMut(&mut Drill)) {
         let generation = self.generation;
         let mut acts = Vec::new();
@@ -123,7 +123,7 @@ impl State {
             }
         }
         let has_moved = !acts.is_empty();
-        // What is told first gets the first numbers.
+        // Audit the traffic changes before the reports, so that they get the lower record numbers.
         acts.into_iter().for_each(|act| self.tell_act(act));
         for id in ended {
             self.file_report(id);
@@ -133,7 +133,7 @@ impl State {
         }
     }
 
-    /// Puts a drill that ended among the reports, the oldest of which makes place.
+    /// Moves an ended drill to the reports, evicting the oldest report if there are too many.
     fn file_report(&mut self, id: u64) {
         let drills = Arc::make_mut(&mut self.drills);
         let Some(mut drill) = drills.running.remove(&id) else { return };
@@ -177,7 +177,7 @@ impl State {
         )
     }
 
-    /// Takes down in the reports of the running drills that something was refused on their account.
+    /// Adds a refusal caused by a drill or a safety rule to the reports of all running drills.
     pub(crate) fn note_refusal(&mut self, actor: &str, proposal: &Proposal, why: &str) {
         if self.drills.running.is_empty() {
             return;
@@ -206,8 +206,8 @@ impl State {
         }
     }
 
-    /// The drill that a change of an operator would interfere with: the traffic of the region is the drill's
-    /// while it runs. Of endpoints the operator may still say what counts.
+    /// Returns the running drill that conflicts with `command`. A drill has exclusive control of its region's traffic,
+    /// but overrides of individual endpoints remain allowed.
     pub(crate) fn disturbed_drill(&self, command: &Command) -> Option<&Drill> {
         if self.drills.running.is_empty() {
             return None;
@@ -220,7 +220,7 @@ impl State {
         self.drills.running.values().find(meets)
     }
 
-    /// A drill in words, or that there is none.
+    /// Describes a drill for the audit trail. Returns "none" if it does not exist.
     pub(super) fn drill_told(&self, id: u64) -> String {
         let told = |drill: &Drill| {
             let end = match (&drill.ended, drill.ends_ms()) {

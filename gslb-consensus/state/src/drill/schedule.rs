@@ -1,10 +1,11 @@
-//! Drills that are due each week.
+//! Weekly drill schedules.
 //!
 //! ```text
 //!  due --leader: StartDrill--> started        late, or something stands against it --> skipped, and told
 //! ```
 //!
-//! Each week's drill is started or skipped once, whoever leads: the schedule keeps which was the last.
+//! The schedule records the last handled drill, so each week's drill is started or skipped exactly once, even after a
+//! leader change.
 
 use super::condition::Condition;
 use super::start::StartDrill;
@@ -15,23 +16,23 @@ use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// How late a drill without windows may begin, ms.
+/// Maximum start delay of a scheduled drill without windows, in ms.
 const LATE_MS: u64 = 600_000;
 
-/// What is rehearsed each week.
+/// The parameters of a weekly drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     pub at: WeekTime,
-    /// How far that is from UTC.
+    /// UTC offset of the start time and the windows.
     pub offset: Offset,
-    /// Where the whole of it must lie; none: anywhere, and at most ten minutes late.
+    /// Time windows, one of which must contain the whole drill. If empty, the drill may start up to ten minutes late.
     pub windows: Vec<WeekSpan>,
     pub region: RegionId,
-    /// Of this pool only.
+    /// The pool that the drill is limited to. `None` for all pools.
     pub pool: Option<PoolId>,
-    /// How long it lasts with both ramps, ms.
+    /// Duration including both ramps, in ms.
     pub for_ms: u64,
-    /// How long going down takes, and coming back as well, ms.
+    /// Duration of each ramp, in ms.
     pub ramp_ms: u64,
     pub abort_if: Option<Condition>,
     pub reason: String,
@@ -41,26 +42,26 @@ pub struct Plan {
 pub struct Schedule {
     pub plan: Plan,
     pub owner: String,
-    /// The last that is dealt with, by when it was due, agreed ms since 1970.
+    /// Due time of the last drill that was started or skipped, in cluster time (ms since 1970).
     pub done_ms: u64,
     pub came: Option<Came>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Came {
-    /// It was started, under this number.
+    /// The drill was started with this ID.
     Started(u64),
     Skipped(String),
 }
 
 impl Schedule {
-    /// When the drill that is due now was due; none: there is nothing to do before the next week.
+    /// Returns the due time of the pending drill, or `None` if this week's drill has been handled.
     pub fn due_ms(&self, now_ms: u64) -> Option<u64> {
         let last = self.plan.at.last_before(now_ms, self.plan.offset);
         (last > self.done_ms).then_some(last)
     }
 
-    /// Whether it may still begin, or is too late.
+    /// Returns whether the drill that was due at `due_ms` may still start.
     pub fn is_in_time(&self, due_ms: u64, now_ms: u64) -> bool {
         self.plan.fits(due_ms, now_ms)
     }
@@ -73,7 +74,8 @@ impl Schedule {
 }
 
 impl Plan {
-    /// Whether all of it lies in a window if it begins now; without windows, whether it is not late.
+    /// Returns whether a drill that starts now fits entirely in a window. Without windows, checks the maximum start
+    /// delay instead.
     pub(super) fn fits(&self, due_ms: u64, now_ms: u64) -> bool {
         if self.windows.is_empty() {
             return now_ms.saturating_sub(due_ms) <= LATE_MS;
@@ -83,7 +85,8 @@ impl Plan {
 }
 
 impl State {
-    /// Takes down what came of a weekly drill, unless that is known or it is not due by agreed time.
+    /// Records the outcome of a weekly drill. Refuses if the drill has been handled already or is not due in cluster
+    /// time.
     pub(super) fn settle_schedule(
         &mut self,
         name: &str,
@@ -104,7 +107,7 @@ impl State {
         }
     }
 
-    /// A schedule of drills in words, or that there is none.
+    /// Describes a drill schedule for the audit trail. Returns "none" if it does not exist.
     pub(super) fn schedule_told(&self, name: &str) -> String {
         let told = |of: &Schedule| {
             let Plan { at, offset, region, .. } = &of.plan;

@@ -1,4 +1,4 @@
-//! Weekly drills.
+//! Tests for weekly drill schedules.
 
 use super::tests::cluster;
 use super::{Came, Plan, SetSchedule, SkipSchedule};
@@ -45,7 +45,7 @@ fn a_weekly_drill_is_started_once_when_it_is_due() {
     assert_eq!(bench.state.drills.running[&1].owner, "ann");
     assert_eq!(bench.state.drills.running[&1].schedule.as_deref(), Some("w"));
     bench.at(TUESDAY + 20_000);
-    // A late or doubled start of the same week does nothing.
+    // A late or duplicate start for the same week is refused.
     assert_eq!((due(&bench), bench.refused(early).0), (None, RefusalCode::Conflict));
     bench.at(TUESDAY + WEEK + 5);
     assert_eq!(due(&bench), Some(TUESDAY + WEEK));

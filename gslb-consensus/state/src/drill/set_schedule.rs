@@ -1,4 +1,4 @@
-//! Makes, replaces or removes a schedule of drills.
+//! Creates, replaces or removes a drill schedule.
 
 use super::schedule::{Plan, Schedule};
 use super::start::check_times;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetSchedule {
     pub name: String,
-    /// What is rehearsed; none: it is removed.
+    /// The parameters of the weekly drill. `None` removes the schedule.
     pub plan: Option<Plan>,
     pub reason: String,
 }

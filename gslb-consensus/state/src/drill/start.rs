@@ -18,14 +18,14 @@ use std::sync::Arc;
 pub struct StartDrill {
     pub region: RegionId,
     pub pool: Option<PoolId>,
-    /// How long it lasts with both ramps, ms of agreed time.
+    /// Duration including both ramps, in ms of cluster time.
     pub for_ms: u64,
-    /// How long going down takes, and coming back as well.
+    /// Duration of each ramp, in ms.
     pub ramp_ms: u64,
-    /// When to give up, beside what always counts.
+    /// An abort condition in addition to the built-in checks.
     pub abort_if: Option<Condition>,
     pub reason: String,
-    /// The schedule that it is for, and when it was due by that.
+    /// For a scheduled drill, the name of the schedule and the due time.
     pub due: Option<(String, u64)>,
 }
 
@@ -87,14 +87,14 @@ impl StartDrill {
 }
 
 impl State {
-    /// Takes down that an admin started a drill though something stood against it.
+    /// Records that an admin started the drill with a safety override.
     pub(crate) fn let_overrule(&mut self, id: u64) {
         if let Some(drill) = Arc::make_mut(&mut self.drills).running.get_mut(&id) {
             drill.overrules = true;
         }
     }
 
-    /// Who is answerable for a drill: of a weekly one who made its schedule.
+    /// Returns the owner of a new drill: the creator of its schedule if it has one, otherwise `actor`.
     fn drill_owner(&self, start: &StartDrill, actor: &str) -> String {
         let schedule = start.due.as_ref().and_then(|(name, _)| self.drills.schedules.get(name));
         schedule.map_or(actor, |schedule| schedule.owner.as_str()).to_owned()
@@ -123,7 +123,7 @@ impl State {
         }
     }
 
-    /// A second drill whose traffic would go to the same regions is refused; the first one goes on.
+    /// Refuses a drill that would shift traffic to the same regions as a running drill. The running drill continues.
     fn check_other_drills(&self, start: &StartDrill) -> Result<(), Reply> {
         let own = region_set(&self.config, &start.region, start.pool.as_ref());
         for other in self.drills.running.values() {
@@ -146,7 +146,7 @@ impl State {
         Ok(())
     }
 
-    /// What an operator said over the region would be left over when the drill is over, or undo it.
+    /// Refuses a drill on a region that has an override, which would either outlast the drill or counteract it.
     fn check_drill_overrides(&self, start: &StartDrill) -> Result<(), Reply> {
         let stands = |target: &&OverrideTarget| match target {
             OverrideTarget::Region(region) => *region == start.region,
@@ -167,8 +167,8 @@ impl State {
         )
     }
 
-    /// Refuses a drill while another region of its pools is out, by its probes or by an operator: then it would
-    /// be no drill. An admin may overrule that.
+    /// Refuses a drill while another region of its pools is down or taken out by an operator, because it could cause a
+    /// real outage. An admin may override this check.
     pub(crate) fn check_others_are_in(&self, proposal: &Proposal) -> Result<(), Reply> {
         let Command::StartDrill(start) = &proposal.command else { return Ok(()) };
         if proposal.overrides_safety() {
@@ -188,7 +188,7 @@ impl State {
         )
     }
 
-    /// That some pool has no other region that is up and takes traffic, as it is answered now.
+    /// Returns an error message if a drilled pool currently has no other region that is up and receives traffic.
     pub(super) fn nothing_else_up(
         &self,
         region: &RegionId,
@@ -196,7 +196,8 @@ impl State {
     ) -> Option<String> {
         let lacks = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region), None) {
             Remaining::Region => false,
-            // Who has no weight was taken out by somebody; but then the region must have one itself.
+            // An operator set the other regions' weights to zero. They count as out only if the drilled region has a
+            // weight itself.
             Remaining::WithoutWeight => self.share(pool, region) > 0,
             Remaining::Down | Remaining::Nothing => true,
         };
@@ -226,7 +227,7 @@ impl State {
         }
     }
 
-    /// Other regions that are out in a pool of the drill, by their probes or by an operator.
+    /// Returns the other regions of the drilled pools that are down or taken out by an operator.
     pub(super) fn out_elsewhere(
         &self,
         region: &RegionId,
@@ -259,7 +260,7 @@ pub(super) fn check_times(start: &StartDrill, generation: Generation) -> Result<
     Ok(())
 }
 
-/// The pools that have endpoints in a region, or that one of them.
+/// Returns the pools that have endpoints in `region`, restricted to `pool` if given.
 pub(crate) fn pools_of<'c>(
     config: &'c Config,
     region: &RegionId,
@@ -270,7 +271,7 @@ pub(crate) fn pools_of<'c>(
     })
 }
 
-/// The region of a drill and all that take its traffic.
+/// Returns the drilled region and all regions that can take over its traffic.
 pub(super) fn region_set<'c>(
     config: &'c Config,
     region: &RegionId,

@@ -1,4 +1,4 @@
-//! Ends a drill before its time.
+//! Stops a drill early.
 
 use super::record::End;
 use crate::command::change::{Change, Scope, Sender, both};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StopDrill {
     pub id: u64,
-    /// Back by the ramp; false: at once.
+    /// Whether to ramp traffic back up instead of restoring it immediately.
     pub ramp: bool,
     pub reason: String,
 }
@@ -52,7 +52,7 @@ impl Change for StopDrill {
 
 impl StopDrill {
     pub(crate) fn scope(&self, state: &State) -> Scope {
-        // One that does not run is refused by its own check.
+        // If the drill is not running, the scope is empty and `apply` refuses the command.
         let drill = state.drills.running.get(&self.id);
         Scope::Regions(drill.map(|drill| drill.region.clone()).into_iter().collect())
     }

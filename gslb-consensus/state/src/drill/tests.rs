@@ -1,4 +1,4 @@
-//! The state machine of a drill, cell by cell, and what `apply` makes of it.
+//! Tests for every transition of the drill state machine, and for drills in `apply`.
 
 use super::record::{Drill, End, Phase};
 use super::{AbortDrill, NoteDrill, StartDrill, StopDrill};
@@ -41,7 +41,7 @@ pub(super) fn cluster() -> Bench {
 }
 
 impl Bench {
-    /// What fra keeps of its answers then.
+    /// Advances cluster time to `now_ms` and returns the share of traffic that region fra keeps.
     pub(super) fn at(&mut self, now_ms: u64) -> u16 {
         self.pass(now_ms - self.now_ms);
         self.kept("fra")
@@ -89,7 +89,7 @@ fn every_event_in_every_phase_leads_where_the_diagram_says() {
     let turn = |drill: &mut Drill| drill.turn_back("by ann".to_owned(), 5_000);
     let end = |drill: &mut Drill| drill.end(End::Aborted, "ill".to_owned(), 5_000, at);
     type Event<'e> = (&'e str, &'e dyn Fn(&mut Drill), [(Phase, u16); 3]);
-    // From ramping down (500), holding (0) and returning (500).
+    // Expected results when starting from ramping down (500), holding (0) and returning (500).
     let table: [Event<'_>; 5] = [
         ("too early", &early, [(RampingDown, 500), (Holding, 0), (Returning, 500)]),
         ("a step", &step, [(Holding, 0), (Returning, 500), (Ended, 1_000)]),
@@ -104,7 +104,7 @@ fn every_event_in_every_phase_leads_where_the_diagram_says() {
             assert_eq!((drill.phase(), drill.keep), expected, "{event} while {phase}");
         }
     }
-    // What has ended stays so.
+    // An ended drill no longer changes.
     for happens in [&early as &dyn Fn(&mut Drill), &step, &late] {
         let mut drill = in_phase(Ended);
         let before = drill.clone();
@@ -125,7 +125,7 @@ fn a_drill_goes_down_holds_and_comes_back_by_agreed_time_alone() {
     assert_eq!(bench.state_of("f1"), (EndpointState::Drained, Why::Drill));
     assert_eq!(bench.state_of("i1").0, EndpointState::Up);
     assert_eq!(bench.state.next_expiry(), Some(9_000));
-    // A doubled or late nudge does nothing that the first did not.
+    // A duplicate or late `PassTime` does not take an extra step.
     assert_eq!((bench.at(9_000), bench.at(9_000), bench.at(10_999)), (333, 333, 666));
     assert_eq!(bench.at(11_000), 1_000);
     assert_eq!(bench.drill_ended(), (End::Completed, "as planned"));
@@ -150,7 +150,7 @@ fn whoever_slept_through_all_of_it_finds_the_region_back() {
     let mut bench = cluster();
     bench.done(Command::StartDrill(StartDrill { ramp_ms: 0, ..drill("fra") }));
     assert_eq!(bench.kept("fra"), 0, "without a ramp it is out at once");
-    // The nodes were all stopped; the first entry of the log comes long after.
+    // All nodes were stopped, and the next log entry arrives long after the end of the drill.
     let bytes = bench.state.encode();
     bench.state = State::decode(&bytes).unwrap();
     bench.now_ms = 3_600_000;
@@ -183,7 +183,7 @@ fn a_drill_that_cannot_be_is_refused_and_nothing_is_half_done() {
         ),
         (&|s| s.region = "sin".parse().unwrap(), RefusalCode::Drill, "clear it first"),
         (&|s| s.region = "far".parse().unwrap(), RefusalCode::Drill, "no region of pool lone"),
-        // Of mail only sin would be left, which is drained.
+        // Pool mail would have only sin left, which is drained.
         (&|s| s.region = "iad".parse().unwrap(), RefusalCode::Drill, "no region of pool mail"),
     ];
     for (change, code, why) in cases {
@@ -213,7 +213,7 @@ fn a_region_that_gets_nothing_needs_no_other_for_its_drill() {
 fn a_second_drill_whose_traffic_meets_the_first_is_refused_and_told_in_its_report() {
     let mut bench = cluster();
     bench.done(start());
-    // Mail is not about fra, but iad takes the traffic of both.
+    // Pool mail has no endpoints in fra, but iad belongs to the pools of both drills.
     let mail = Some("mail".parse().unwrap());
     let second = Command::StartDrill(StartDrill { pool: mail, ..drill("iad") });
     bench.refused_because(second, RefusalCode::Drill, "drill 1 is running on region fra");
@@ -232,8 +232,8 @@ fn what_would_disturb_a_drill_is_refused_and_ends_it_if_an_admin_overrules() {
     for disturbing in [weigh("fra", 5), drain(region("fra")), drain(in_pool("web", "fra"))] {
         bench.refused_because(disturbing, RefusalCode::Drill, "gslbctl drill stop 1");
     }
-    // Elsewhere nothing is in the way, and of endpoints an operator may say what counts; but none
-    // comes back into the answers by that.
+    // Changes to other regions and overrides of endpoints are allowed, but forcing an endpoint up does not return it to
+    // the answers.
     bench.done(weigh("iad", 5));
     let force = |kind| say(endpoint("f1"), kind, None);
     bench.done(force(OverrideKind::ForceUp));
@@ -257,7 +257,7 @@ fn an_unhealthy_region_elsewhere_gives_a_drill_up_at_once_if_it_was_well_when_it
     bench.refused_because(start(), RefusalCode::Drill, "region sin is down in pool web: ");
     bench.done(start_all_the_same());
     bench.at(4_000);
-    // Its own region, the one that was down before, and another pool's are no reason.
+    // Failures in the drilled region, in a region that was already down or in another pool do not abort the drill.
     for endpoint in ["f1", "f2", "m1", "m2"] {
         bench.vote(1, false, &[endpoint]);
     }
@@ -267,7 +267,7 @@ fn an_unhealthy_region_elsewhere_gives_a_drill_up_at_once_if_it_was_well_when_it
     assert_eq!(bench.drill_ended(), (End::Aborted, "region iad is down in pool web"));
     let last = bench.drill_report().taken.last().unwrap();
     assert_eq!((last.keep, last.revision), (1_000, bench.state.revision()));
-    // What was down and came back is well, and counts if it goes down again.
+    // A region that was down at the start and has recovered aborts the drill if it fails again.
     bench.vote(1, true, &["i1"]);
     bench.done(start_all_the_same());
     bench.at(bench.now_ms + 4_000);
@@ -275,7 +275,7 @@ fn an_unhealthy_region_elsewhere_gives_a_drill_up_at_once_if_it_was_well_when_it
     assert_eq!(bench.kept("fra"), 0);
     bench.vote(1, false, &["s1"]);
     assert_eq!(bench.drill_ended(), (End::Aborted, "region sin is down in pool web"));
-    // What an operator takes out elsewhere is no drill either.
+    // Draining another region also aborts the drill.
     bench.vote(1, true, &["s1"]);
     bench.done(start());
     bench.at(bench.now_ms + 4_000);
@@ -295,18 +295,18 @@ fn a_drill_needs_another_region_that_is_up_by_the_threshold_of_its_pool_as_long_
         bench.at(4_000);
         bench
     };
-    // One of two endpoints falls, or an operator takes it out, and the region is down.
+    // With `min_healthy` at 100 %, the loss of one of two endpoints takes the region down.
     let mut bench = started();
     bench.vote(1, false, &["i1"]);
     assert_eq!(bench.drill_ended(), (End::Aborted, "region sin is down in pool web"));
     let why = "without region fra, no region of pool web is up";
     assert_eq!(bench.refused(start()), (RefusalCode::Drill, why.to_owned()));
-    // It is up by an override only, which ends.
+    // The other region is up only because of an override, which then expires.
     bench.done(say(endpoint("i1"), OverrideKind::ForceUp, 5_000));
     bench.done(start());
     let why = "region sin is down in pool web";
     assert_eq!(bench.at(bench.now_ms + 4_999), 0);
-    // What brings the time is a command that was applied before.
+    // A retry of an already applied command advances cluster time to the expiry.
     let (seq, stamp_ms) = (bench.state.index, bench.now_ms + 1);
     let (actor, proposal) = (String::new(), Command::PassTime(PassTime {}).into());
     let again = Envelope { client: 7, seq, actor, caller: None, stamp_ms, proposal };
@@ -377,7 +377,7 @@ fn a_report_is_sealed_in_the_audit_trail_and_a_changed_one_betrayed() {
         held.after == report.seal()
     };
     assert!(sealed(&bench));
-    // What is noted after the end is sealed anew.
+    // A note added after the end writes a new report hash to the audit trail.
     let first = bench.drill_report().record;
     bench.done(note(1));
     assert!(sealed(&bench) && bench.drill_report().record > first);

@@ -1,4 +1,4 @@
-//! From frames to the serving state, on the follower's side.
+//! Assembles received frames into a serving state on the follower.
 
 use super::frame::{Beat, Frame, Hello, Mark, Places};
 use super::serving::Serving;
@@ -9,22 +9,22 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// Why the feed cannot go on as it is: the follower asks for all objects anew.
+/// An error in the feed. The follower recovers by requesting all objects again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FeedFault {
-    /// The objects do not give the sum that the sender has.
+    /// The checksum of the received objects differs from the sender's checksum.
     Differs {
         revision: Revision,
         theirs: Sum,
         ours: Sum,
     },
-    /// Changes are missing in between.
+    /// Some intermediate changes are missing.
     Gap {
-        /// The revision that the changes lead on from.
+        /// The revision that the received changes are based on.
         from: Revision,
         ours: Option<Revision>,
     },
-    /// The sender is behind: what was agreed once is not taken back.
+    /// The sender's revision is older than the follower's. Committed changes are never rolled back.
     Older {
         theirs: Revision,
         ours: Revision,
@@ -59,18 +59,18 @@ pub enum Got {
     Nothing,
     Hello(Hello),
     State(Arc<State>),
-    /// The sender is there.
+    /// A heartbeat from the sender.
     Beat(Beat),
-    /// Which place data the sender decides by.
+    /// The GeoIP database that the sender uses.
     Places(Places),
-    /// What the sender's own probes say, as far as it answers by that.
+    /// The sender's local probe results, as far as they affect its answers.
     Probes(BTreeMap<EndpointId, bool>),
 }
 
-/// Puts frames together to serving states.
+/// Assembles frames into serving states.
 ///
-/// A state shows only once it is complete and its sum is the sender's; what was complete before stays
-/// until then, and whatever goes wrong.
+/// A new state becomes visible only when it is complete and its checksum matches the sender's. Until then, and after
+/// any error, the previous complete state stays in place.
 #[derive(Clone, Debug, Default)]
 pub struct Assembly {
     done: Option<Serving>,
@@ -79,7 +79,7 @@ pub struct Assembly {
 }
 
 impl Assembly {
-    /// Goes on from a state that was stored.
+    /// Resumes from a stored serving state.
     pub fn from(serving: Serving) -> Self {
         Self { done: Some(serving), pending: None, skips_large: false }
     }
@@ -92,7 +92,7 @@ impl Assembly {
         self.done.as_ref()
     }
 
-    /// Forgets what was not complete: a new stream begins.
+    /// Discards the incomplete state, as needed when a new stream begins.
     pub fn restart(&mut self) {
         self.pending = None;
     }
@@ -149,7 +149,7 @@ impl Assembly {
         Ok(state)
     }
 
-    /// Refuses to go on beside a sender that is elsewhere.
+    /// Checks that a heartbeat reports the same revision and checksum as the local state.
     fn check(&self, theirs: &Mark) -> Result<(), FeedFault> {
         match self.mark() {
             _ if self.pending.is_some() => Ok(()),
@@ -158,14 +158,14 @@ impl Assembly {
             }
             Some(ours) if ours != *theirs => Err(differs(theirs, &ours)),
             Some(_) => Ok(()),
-            // The sender has nothing yet either.
+            // The sender has no state yet either.
             None if theirs.revision == Revision::default() => Ok(()),
             None => Err(FeedFault::Gap { from: theirs.revision, ours: None }),
         }
     }
 }
 
-/// Two states of one revision that are not the same.
+/// Builds the error for two states that have the same revision but different checksums.
 fn differs(theirs: &Mark, ours: &Mark) -> FeedFault {
     FeedFault::Differs { revision: theirs.revision, theirs: theirs.sum, ours: ours.sum }
 }

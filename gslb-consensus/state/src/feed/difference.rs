@@ -1,4 +1,4 @@
-//! What changed between two states, as far as answers follow from it.
+//! Computes the changes between two states that affect DNS answers.
 
 use super::frame::{Frame, Mark};
 use super::object::{Kept, Key, Object, Said, Weight};
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Objects of one frame, by their bytes, before another is begun.
+/// Size in bytes after which a frame is closed and further objects go into a new frame.
 pub(super) const FRAME_BYTES: usize = 256 << 10;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,9 +22,9 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// What turns the serving part of `old` into that of `new`; moves the sum along.
+    /// Computes the changes from the serving part of `old` to that of `new`, and updates `sum` accordingly.
     ///
-    /// Parts that both share cost nothing, objects that both share one comparison.
+    /// Parts that both states share are skipped, and a shared object costs one comparison.
     pub fn between(old: &State, new: &State, sum: &mut Sum) -> Self {
         let mut found = Self::default();
         let mut tell = |before: Option<Object>, after: Option<Object>| {
@@ -48,12 +48,12 @@ impl Difference {
         found
     }
 
-    /// Whether nothing changed but the revision.
+    /// Returns whether only the revision changed.
     pub fn is_empty(&self) -> bool {
         self.gone.is_empty() && self.put.is_empty()
     }
 
-    /// The frames that tell it: objects in pieces, and at the end where they lead.
+    /// Encodes the difference as frames: `begin`, the objects in batches, and a commit frame with `mark`.
     pub fn frames(self, begin: Frame, mark: Mark) -> Vec<Frame> {
         let mut frames = vec![begin];
         if !self.gone.is_empty() {
@@ -92,7 +92,7 @@ fn config(old: &State, new: &State, tell: &mut Tell<'_>) {
     tell(places(&old.places), places(&new.places));
 }
 
-/// What changed beside the configuration.
+/// Emits the changes outside the configuration.
 fn runtime(old: &State, new: &State, tell: &mut Tell<'_>) {
     changed(&old.serials, &new.serials, |zone, of| Object::Serial(zone.clone(), *of), tell);
     if !Arc::ptr_eq(&old.weights, &new.weights) {
@@ -150,7 +150,7 @@ fn weights(old: &Weights, new: &Weights, tell: &mut Tell<'_>) {
     members(&old.dials, &new.dials, dial, tell);
 }
 
-/// Tells of each member that only one of two sets has.
+/// Emits each element that is in only one of two sets.
 fn members<K: Ord>(
     old: &BTreeSet<K>,
     new: &BTreeSet<K>,
@@ -173,7 +173,7 @@ fn changed<K: Ord, V: PartialEq>(
     }
 }
 
-/// Walks two maps unless they are one.
+/// Emits the differences between two maps, unless both point to the same allocation.
 fn shared<K: Ord, V: PartialEq>(
     old: &Arc<BTreeMap<K, V>>,
     new: &Arc<BTreeMap<K, V>>,
@@ -185,7 +185,7 @@ fn shared<K: Ord, V: PartialEq>(
     }
 }
 
-/// Walks two maps side by side and tells of each key whose values are not the same.
+/// Iterates over two maps in parallel and emits each key whose values differ.
 fn walk<K: Ord, V: PartialEq>(
     old: &BTreeMap<K, V>,
     new: &BTreeMap<K, V>,

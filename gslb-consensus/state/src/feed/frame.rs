@@ -1,4 +1,4 @@
-//! The messages of the feed, and their bytes.
+//! The messages of the observer feed and their encoding.
 //!
 //! ```text
 //! length u32 (little endian) | Frame, as postcard writes it
@@ -12,59 +12,59 @@ use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Longest frame: the largest zone with room to spare.
+/// Maximum frame size in bytes, which is well above the size of the largest zone.
 pub(super) const FRAME_MAX: usize = 256 << 20;
 
-/// Only the last object of a frame reaches beyond this.
+/// Offset in bytes that only the last object of a frame can extend beyond.
 const HEAD_BYTES: usize = 2 * FRAME_BYTES;
 /// The first bytes of a [`Frame::Objects`] that removes nothing.
 const PUT_PREFIX: [u8; 2] = [2, 0];
 /// The first byte of an [`Object::Pool`].
 const POOL_TAG: u8 = 3;
 
-/// A message of the feed. The order is part of the format: add at the end only.
+/// A message of the feed. The variant order is part of the wire format, so only append variants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Frame {
     Hello(Hello),
-    /// Objects follow: what changed since a revision, or all of them.
+    /// Starts a transfer of either the changes since a revision or all objects.
     Begin {
-        /// The revision that they lead on from; none: they are all that there is.
+        /// The revision that the changes are based on. `None` for a full transfer.
         from: Option<Revision>,
     },
-    /// Objects that are no more, and objects as they are now.
+    /// Keys of removed objects, and the new values of added or changed objects.
     Objects {
         gone: Vec<Key>,
         put: Vec<Object>,
     },
-    /// The objects are complete; they lead to this.
+    /// Ends a transfer with the resulting revision and checksum.
     Commit(Mark),
-    /// Each second.
+    /// A heartbeat, sent every second.
     Beat(Beat),
-    /// Which place data the sender decides by, with every change of it.
+    /// The GeoIP database that the sender uses. Sent whenever it changes.
     Places(Places),
-    /// What the sender's own probes say of endpoints, up or down, as far as it answers by that: it cannot agree on it
-    /// with the others. With every change. Since version 5 of the feed.
+    /// The sender's local probe results (up or down), which it answers by while it has no quorum. Sent whenever they
+    /// change. Requires feed version 5.
     Probes(BTreeMap<EndpointId, bool>),
 }
 
-/// Who feeds.
+/// The cluster and software version of the sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
     pub cluster_uuid: String,
     pub version: String,
 }
 
-/// Where the sender is, each second.
+/// A heartbeat with the sender's position, sent every second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Beat {
     pub mark: Mark,
-    /// How long ago it knew of a quorum, ms; none: not since it started.
+    /// Time since the sender last knew of a quorum, in ms. `None` if it has seen none since it started.
     pub quorum_age_ms: Option<u64>,
-    /// The nodes that the feed went through, a member first, the sender last.
+    /// The nodes that relayed the feed, from a cluster member to the sender.
     pub path: Vec<Station>,
 }
 
-/// A node that the feed went through.
+/// A node that relayed the feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Station {
     pub id: u64,
@@ -75,25 +75,25 @@ pub struct Station {
 pub struct Places {
     pub edition: String,
     pub label: String,
-    /// Its files, in their order; none: the built-in table.
+    /// The database files, in order. Empty for the built-in table.
     pub files: Vec<PlaceFile>,
 }
 
-/// One file of place data, named by its content.
+/// A GeoIP database file, identified by its content hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PlaceFile {
-    /// SHA-256 of its content.
+    /// SHA-256 hash of the file's content.
     pub sha256: [u8; 32],
     pub bytes: u64,
     pub name: String,
 }
 
 impl Frame {
-    /// Its bytes, behind those that are there already.
+    /// Appends the encoded frame to `bytes`.
     pub fn append(&self, bytes: &mut Vec<u8>) {
         let at = bytes.len();
         bytes.extend_from_slice(&[0; 4]);
-        // Only a value without a length of its own could fail, and there is none.
+        // Postcard fails only on sequences of unknown length, which frames do not contain.
         let body = postcard::to_stdvec(self).unwrap_or_default();
         bytes.extend_from_slice(&body);
         let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
@@ -102,7 +102,7 @@ impl Frame {
         }
     }
 
-    /// The bytes of several, one behind the other.
+    /// Encodes several frames into one buffer.
     pub fn encode_all(frames: &[Self]) -> Vec<u8> {
         let mut bytes = Vec::new();
         frames.iter().for_each(|frame| frame.append(&mut bytes));
@@ -110,19 +110,19 @@ impl Frame {
     }
 }
 
-/// Cuts a stream of bytes into frames.
+/// Splits a byte stream into frames.
 #[derive(Debug, Default)]
 pub struct Frames {
     bytes: Vec<u8>,
-    /// Bytes at the front that were read already.
+    /// Number of bytes at the front of the buffer that are already decoded.
     read: usize,
     skips_large: bool,
-    /// The bytes of a skipped object that have not arrived yet.
+    /// Number of bytes of a skipped object that have not arrived yet.
     to_discard: usize,
 }
 
 impl Frames {
-    /// Returns a cutter that discards very large objects as they arrive, except for pools.
+    /// Returns a decoder that discards very large objects as they arrive, except for pools.
     pub fn skipping_large() -> Self {
         Self { skips_large: true, ..Self::default() }
     }
@@ -138,10 +138,10 @@ impl Frames {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The next frame, once all of it is there.
+    /// Returns the next frame, or `None` if it has not fully arrived.
     ///
     /// # Errors
-    /// It is longer than any frame is, or nothing of this version.
+    /// Fails if the frame exceeds the size limit or cannot be decoded by this version.
     pub fn cut(&mut self) -> Result<Option<Frame>, String> {
         let Some(rest) = self.bytes.get(self.read..) else { return Ok(None) };
         let Some((head, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
@@ -182,7 +182,7 @@ fn all_but_last(head: &[u8]) -> Option<Vec<Object>> {
     (*rest.first()? != POOL_TAG).then_some(put)
 }
 
-/// Where a serving state stands: its revision, and a hash of all that it holds.
+/// The revision of a serving state and the checksum of its content.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     pub revision: Revision,

@@ -1,4 +1,4 @@
-//! The feed for observers: the part of the agreed state that answers depend on.
+//! The feed for observers, which carries the part of the replicated state that DNS answers depend on.
 //!
 //! ```text
 //! State (a member's) --[Difference]--> Objects, Commit --[Frame]--> stream --[Frames]--> Assembly
@@ -6,12 +6,13 @@
 //!   Serving: the state without users, tokens, votes, audit, sessions; its Sum  <-----------+
 //! ```
 //!
-//! **Object**: one thing that answers follow from: a zone, a region, a weight, a health. **Sum**: a hash
-//! over all objects that moves with each of them, so that both ends compare whole states at the cost of
-//! what changed. **Full**: all objects; **delta**: those that changed; **beat**: each second, where the
-//! sender is and how long ago it knew of a quorum. A sum that differs, or a gap, asks for a full.
+//! An **object** is one input to DNS answers, such as a zone, a region, a weight or an endpoint's health. The **sum**
+//! is an incremental checksum over all objects, so both ends can compare whole states at a cost proportional to the
+//! change. A **full** transfer contains all objects, and a **delta** only the changed objects. Every second, a
+//! **heartbeat** reports the sender's position and the time since it last knew of a quorum. A checksum mismatch or a
+//! gap triggers a full transfer.
 //!
-//! Nothing here reads a clock, a socket or a file: the same frames give the same state.
+//! This module uses no clock, socket or file, so the same frames always produce the same state.
 
 mod assembly;
 mod difference;

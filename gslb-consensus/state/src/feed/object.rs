@@ -1,4 +1,4 @@
-//! One object of the feed.
+//! The objects that the feed transfers.
 
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
@@ -19,50 +19,50 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// One thing that answers follow from. The order is part of the format: add at the end only.
+/// One input to DNS answers. The variant order is part of the wire format, so only append variants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Object {
     Zone(Arc<Zone>),
     Serial(DnsName, u32),
     Region(#[serde(with = "stored")] Arc<Region>),
-    /// A pool with its endpoints; its monitor by name only.
+    /// A pool with its endpoints. The monitor is included by name only.
     Pool(#[serde(with = "stored")] Arc<Pool>),
     Policy(#[serde(with = "stored")] Arc<Policy>),
     Name(#[serde(with = "stored")] Arc<SteeredName>),
-    /// All operator prefixes over the place data.
+    /// All custom prefixes, which override the GeoIP database.
     Places(#[serde(with = "stored")] Arc<Vec<PlacePatch>>),
-    /// A region's runtime weight: in one pool, or in all without one of their own.
+    /// A region's runtime weight, either in one pool or in all pools that have no runtime weight of their own.
     Weight(RegionId, Option<PoolId>, Weight),
     Override(OverrideTarget, Said),
     Health(EndpointId, Health),
-    /// A member of the cluster: who can be followed, and where changes go.
+    /// A cluster member, which observers can follow and forward changes to.
     Member(u64, NodeRecord),
-    /// An observer that may follow: its number only.
+    /// The ID of an observer that is allowed to follow the feed.
     Observer(u64),
-    /// A drill that runs: its number, and what the region keeps of its answers.
+    /// A running drill: its ID and the share of traffic that the region keeps.
     Drill(u64, Kept),
-    /// What a region keeps of its answers for its capacity, per mille.
+    /// The share of its traffic that an overloaded region keeps, per mille.
     LoadShedding(RegionId, u16),
-    /// A region that a pool left, and when.
+    /// A region of a pool that waits for a manual failback, and the time of the failover.
     AwaitingFailback(PoolId, RegionId, u64),
-    /// A region of a pool that is out or starts slowly, and what it keeps of its answers, per mille.
+    /// A region of a pool that is out of service or in slow start, and the share of traffic that it keeps, per mille.
     SlowStart(PoolId, RegionId, u16),
     Disputed(EndpointId),
-    /// That a runtime weight is a traffic dial. Since version 2 of the feed.
+    /// Marks a runtime weight as a traffic dial. Requires feed version 2.
     Dial(RegionId, Option<PoolId>),
-    /// Which sites announce the anycast addresses. Since version 3 of the feed.
+    /// The announcement state of the anycast sites. Requires feed version 3.
     Anycast(Arc<Anycast>),
-    /// A signed zone without its private key. Since version 4 of the feed.
+    /// A signed zone without its private key. Requires feed version 4.
     SignedZone(DnsName, Box<SignedZone>),
-    /// What load balancers measured. Since version 5 of the feed.
+    /// RTTs measured by load balancers. Requires feed version 5.
     Measured(Arc<Measured>),
-    /// The addresses behind a host name. Since version 5 of the feed.
+    /// The resolved addresses of a host name. Requires feed version 5.
     Host(DnsName, Vec<IpAddr>),
-    /// Which part of its servers a load balancer has up. Since version 5 of the feed.
+    /// The percentage of a load balancer's servers that are up. Requires feed version 5.
     ServerShare(EndpointId, u8),
-    /// Records that were set beside the traffic file, by zone and name. Since version 5 of the feed.
+    /// Dynamic records, by zone and name. Requires feed version 5.
     SingleRecords(DnsName, DnsName, Arc<Records>),
-    /// A secondary zone with its records, if it has any. Since version 5 of the feed.
+    /// A secondary zone with its records, if it has any. Requires feed version 5.
     SecondaryZone(DnsName, Option<Arc<Zone>>),
 }
 
@@ -95,7 +95,7 @@ pub enum Key {
     SecondaryZone(DnsName),
 }
 
-/// What a drill makes of a region, without who and why.
+/// The effect of a drill on a region, without the owner and reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept {
     region: RegionId,
@@ -103,7 +103,7 @@ pub struct Kept {
     per_mille: u16,
 }
 
-/// A runtime weight, without who set it.
+/// A runtime weight without its actor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weight {
     weight: u16,
@@ -112,7 +112,7 @@ pub struct Weight {
     changed: Revision,
 }
 
-/// An override, without who said it and why.
+/// An override without its owner and reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Said {
     kind: OverrideKind,
@@ -203,13 +203,13 @@ impl Object {
         )
     }
 
-    /// Its bytes; equal objects give equal bytes.
+    /// Encodes the object. Equal objects produce equal bytes.
     pub fn encode(&self) -> Vec<u8> {
-        // Only a value without a length of its own could fail, and there is none.
+        // Postcard fails only on sequences of unknown length, which objects do not contain.
         postcard::to_stdvec(self).unwrap_or_default()
     }
 
-    /// Which sites announce, if there are any.
+    /// Returns the anycast object, or `None` if no node announces routes.
     pub(super) fn anycast(state: &State) -> Option<Self> {
         let anycast = &state.anycast;
         (!anycast.announcers.is_empty()).then(|| Self::Anycast(Arc::new(anycast.without_reasons())))
@@ -289,7 +289,7 @@ impl Object {
         }
     }
 
-    /// Puts it into a state in the place of the one of its key.
+    /// Inserts the object into a state, replacing any object with the same key.
     pub(super) fn put(self, state: &mut State) {
         fn put<K: Ord + Clone, V: Clone>(map: &mut Arc<BTreeMap<K, V>>, key: K, value: V) {
             Arc::make_mut(map).insert(key, value);

@@ -1,4 +1,4 @@
-//! The part of the agreed state that answers follow from.
+//! The serving state: the part of the replicated state that DNS answers depend on.
 
 use super::difference::Difference;
 use super::frame::{Frame, Mark};
@@ -6,10 +6,10 @@ use super::object::{Key, Object};
 use super::sum::Sum;
 use crate::State;
 
-/// The part of the agreed state that answers follow from, with its sum.
+/// The part of the replicated state that DNS answers depend on, with its checksum.
 ///
-/// It is a [`State`] whose other parts are empty: what compiles a member's state compiles this one to
-/// the same answers.
+/// It wraps a [`State`] whose other parts are empty. Compiling it produces the same answers as compiling a member's
+/// full state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Serving {
     state: State,
@@ -17,7 +17,7 @@ pub struct Serving {
 }
 
 impl Serving {
-    /// The serving part of a member's state.
+    /// Extracts the serving part of a member's state.
     pub fn of(state: &State) -> Self {
         let mut serving = Self::default();
         for frame in all_of(state, Mark::default()) {
@@ -72,13 +72,13 @@ impl Serving {
         }
     }
 
-    /// Takes over where the sender says that the objects lead.
+    /// Adopts the revision and time that the sender reported for the received objects.
     pub(super) fn stand_at(&mut self, mark: &Mark) {
         self.state.history = mark.revision.history;
         self.state.index = mark.revision.index;
         self.state.config_index = mark.config_index;
         self.state.time_ms = mark.time_ms;
-        // The sum cannot be verified without all objects.
+        // The checksum cannot be verified without all objects.
         if self.state.is_partial {
             self.sum = mark.sum;
         }

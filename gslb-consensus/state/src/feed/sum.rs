@@ -5,11 +5,11 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The sum of the SHA-256 of every object, in four numbers: the order of objects plays no part, and
-/// one that comes or goes moves it at the cost of that one.
+/// The sum of the SHA-256 hashes of all objects, in four 64-bit lanes. It does not depend on the order of objects, and
+/// adding or removing an object costs one hash.
 ///
-/// It finds mistakes and damage. It is no proof against a sender that means harm: the sender is known
-/// by its certificate.
+/// The checksum detects bugs and corruption. It does not protect against a malicious sender; senders are authenticated
+/// by their certificates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sum([u64; 4]);
 
@@ -18,7 +18,7 @@ impl Sum {
         self.change(object, u64::wrapping_add);
     }
 
-    /// Takes an object out that was taken in before.
+    /// Removes a previously added object from the checksum.
     pub fn remove(&mut self, object: &Object) {
         self.change(object, u64::wrapping_sub);
     }

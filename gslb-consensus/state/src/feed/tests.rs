@@ -1,4 +1,4 @@
-//! Frames, sums and what a follower makes of them.
+//! Tests for feed frames, checksums and their assembly on a follower.
 
 use super::frame::FRAME_MAX;
 use super::*;
@@ -35,7 +35,8 @@ fn weight(weight: u16, declared: u16) -> RuntimeWeight {
     RuntimeWeight { weight, declared, actor, at_ms: 2, changed }
 }
 
-/// What a follower that has the old state makes of the difference, which tells no secret.
+/// Returns a follower's state after it receives the delta from `old` to `new`. Asserts that the delta contains no
+/// secrets.
 fn followed(old: &State, new: &State) -> Arc<State> {
     let mut assembly = Assembly::default();
     take_all(&mut assembly, full(old)).unwrap().unwrap();
@@ -99,7 +100,7 @@ fn what_is_forged_missing_or_out_of_place_is_found_and_the_last_state_stays() {
         assembly.take(Frame::Beat(Beat { mark, ..Beat::default() })).unwrap_err();
     }
     assert_eq!(assembly.mark(), before);
-    // And a full sets all right.
+    // A full transfer recovers from all these errors.
     take_all(&mut assembly, full(&two)).unwrap().unwrap();
 }
 
@@ -148,7 +149,7 @@ fn a_drill_is_told_by_what_its_region_keeps_and_nothing_else_of_it() {
         let new = &State { index: old.index + 1, ..new.clone() };
         assert_eq!(kept(&followed(old, new)), expected);
     }
-    // What else happens to a drill moves nothing.
+    // Changes to other fields of a drill produce no objects.
     let mut noted = with(3, Some(drill(500)));
     Arc::make_mut(&mut noted.drills).running.get_mut(&4).unwrap().refused_more = 7;
     assert_eq!(delta(&half, &noted).len(), 2);
@@ -195,7 +196,7 @@ fn observers_are_told_which_sites_announce_but_not_who_said_so() {
     assert!(Versions::of(&early).hold(1) && !Versions::of(&now).hold(1));
     let got = followed(&early, &now);
     assert_eq!(*got.anycast, now.anycast.without_reasons());
-    // What a relay passes on is the same.
+    // A relaying observer computes the same checksum.
     assert_eq!(Serving::of(&got).mark().sum, Serving::of(&now).mark().sum);
     assert!(followed(&now, &state(3, &[1])).anycast.announcers.is_empty());
 }
@@ -219,7 +220,7 @@ fn an_observer_knows_which_zones_are_signed_but_not_their_private_keys() {
     let (plain, signed, back) = (with(1, false), with(2, true), with(3, false));
     let got = followed(&plain, &signed);
     assert_eq!(got.dnssec[&zone].dnskey(), signed.dnssec[&zone].dnskey());
-    // An observer that feeds others refuses those that know no signed zones, as a member does.
+    // Like a member, a relaying observer refuses followers whose feed version lacks signed zones.
     assert!(!Versions::of(&got).hold(3) && Versions::of(&got).hold(4));
     assert!(followed(&signed, &back).dnssec.is_empty());
 }

@@ -1,27 +1,27 @@
-//! The feed version that two nodes use.
+//! Negotiation of the feed version between two nodes.
 //!
-//! Version 1 has no traffic dials, anycast routes or signed zones: who speaks only that is fed while there are none.
-//! Version 4 has no measured round trips, no addresses behind host names and no shares of servers: the same holds. Nor
-//! has it what the probes of the node that feeds say: who speaks only it is not told. No released version had those
-//! between.
+//! Version 1 lacks traffic dials, anycast routes and signed zones. Version 4 lacks measured RTTs, resolved host
+//! addresses and server shares. A follower is served only while the state contains nothing that its version lacks.
+//! Version 4 also lacks the sender's local probe results, which are simply not sent to such a follower. No release used
+//! versions 2 and 3.
 
 use crate::State;
 use std::fmt;
 use std::str::FromStr;
 
-/// The versions of the feed that this software speaks.
+/// The feed versions that this software supports.
 pub const VERSIONS: Versions = Versions { min: 1, max: 5 };
 
-/// The first version that has traffic dials, anycast routes and signed zones; its followers fetch the signatures.
+/// The first version with traffic dials, anycast routes and signed zones. Its followers fetch the signatures.
 const SIGNED: u16 = 4;
 
-/// The first version that has measured round trips, addresses behind host names and shares of servers.
+/// The first version with measured RTTs, resolved host addresses and server shares.
 const MEASURED: u16 = 5;
 
-/// The first version that tells what the probes of the node that feeds say while it has no quorum.
+/// The first version that carries the sender's local probe results while it has no quorum.
 pub const PROBES: u16 = 5;
 
-/// A range of versions of the feed, both ends included.
+/// An inclusive range of feed versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
     pub min: u16,
@@ -29,7 +29,7 @@ pub struct Versions {
 }
 
 impl Versions {
-    /// Those in which a state can be told.
+    /// Returns the versions that can represent `state`.
     pub fn of(state: &State) -> Self {
         let is_old = state.dnssec.is_empty()
             && state.anycast.announcers.is_empty()
@@ -46,7 +46,7 @@ impl Versions {
         (self.min..=self.max).contains(&version)
     }
 
-    /// The newest version that both speak.
+    /// Returns the newest version that both sides support.
     pub fn agree(self, theirs: Self) -> Result<u16, String> {
         let newest = self.max.min(theirs.max);
         if newest >= self.min.max(theirs.min) {
@@ -59,7 +59,7 @@ impl Versions {
     }
 }
 
-/// Whether it has what only the newest version tells.
+/// Returns whether the state contains data that only the newest version can carry.
 fn has_newest(state: &State) -> bool {
     !(state.latency.measured.is_empty()
         && state.hosts.is_empty()

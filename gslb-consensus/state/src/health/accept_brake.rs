@@ -51,7 +51,7 @@ impl Change for AcceptBrake {
 }
 
 impl State {
-    /// Lets the health of a pool be what the votes say, now and for a while, whatever the brake would hold.
+    /// Applies the votes for a pool and suspends its mass-failure brake for a while.
     pub(super) fn follow_votes(&mut self, pool: &Pool, monitor: &Monitor) {
         let now_ms = self.time_ms;
         let brakes = &mut Arc::make_mut(&mut self.brakes).pools;
@@ -61,7 +61,7 @@ impl State {
         for (endpoint, up) in self.all_due(pool, monitor) {
             self.set_agreed_health(&endpoint, up, monitor);
         }
-        // What was followed is not taken back for what falls later.
+        // A later brake must not revert the failures accepted here.
         let fallen = &mut Arc::make_mut(&mut self.brakes).fallen;
         for endpoint in &pool.endpoints {
             fallen.remove(&endpoint.id);

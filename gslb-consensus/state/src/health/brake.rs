@@ -1,5 +1,5 @@
-//! The brake on failures that hit every region of a pool at once: then the fault is more likely with
-//! who looks than with all that is looked at.
+//! The mass-failure brake. When every region of a pool fails at once, the cause is more likely the probing nodes than
+//! the endpoints.
 //!
 //! ```text
 //!         at once more than the share of *each* region falls
@@ -11,15 +11,16 @@
 //!   +----------------------- the window is over ------------------------ accepted
 //! ```
 //!
-//! At once is within the time by which two verdicts of one cause can lie apart, by the monitor's own
-//! interval, timeout and thresholds. Braked: what fell in that time counts as up again, nothing of the
-//! pool goes down, all recoveries are followed. Accepted: everything is followed. A region that had nothing
-//! up before plays no part; with one region left there is nothing to compare, and the brake holds nothing.
-//! So a region that dies alone, and all but one that die, are followed at once; and when the load of one
-//! that died breaks another one later, the dead one stays out.
+//! Failures count as simultaneous if they occur within the window in which verdicts with a common cause can arrive,
+//! which is derived from the monitor's interval, timeout and thresholds. While a pool is braked, endpoints that failed
+//! in that window count as up again, no endpoint goes down, and all recoveries apply. Once the brake is accepted, all
+//! verdicts apply. Regions that had no endpoint up are ignored. With only one region left there is nothing to compare,
+//! and the brake does not engage. So the failure of one region, or of all but one, takes effect immediately. If the
+//! load of a failed region later breaks another region, the first region stays out.
 //!
-//! A pool with a fallback is not held if no more than the share of any region is in doubt. In doubt is an endpoint that
-//! falls, unless nodes of two sites confirm that it is down, or all that probe it where the nodes have one site.
+//! A pool with a fallback is not braked if the unconfirmed failures in each region stay within the brake's threshold. A
+//! failure is confirmed if nodes at two sites confirm it or, in a cluster with one site, if all nodes that probe the
+//! endpoint do.
 
 use crate::{Generation, State};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
@@ -31,23 +32,24 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Brake {
     pub since_ms: u64,
-    /// When an operator said that it is true what the probing nodes say.
+    /// Time at which the probe results were accepted, in ms of cluster time. `None` while they are frozen.
     pub accepted_ms: Option<u64>,
-    /// When it ends, for fewer would fall by now: what comes back first says nothing of the rest yet.
+    /// Time at which the brake is released, set once failures drop below the threshold. The delay gives the remaining
+    /// endpoints time to recover too.
     pub ends_ms: Option<u64>,
 }
 
-/// The brakes, and what fell lately.
+/// The brakes of all pools and the recent endpoint failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Brakes {
-    /// Pools whose verdicts are frozen, or were and are followed.
+    /// Brakes of the pools whose health is frozen or was recently accepted.
     pub pools: BTreeMap<PoolId, Brake>,
-    /// When endpoints went down lately, agreed ms since 1970.
+    /// Times of recent endpoint failures, in cluster time (ms since 1970).
     pub(crate) fallen: BTreeMap<EndpointId, u64>,
 }
 
 impl Brakes {
-    /// Since when the verdicts of a pool are frozen; none: they are not.
+    /// Returns since when a pool's health has been frozen, or `None` if it is not frozen.
     pub fn since(&self, pool: &PoolId) -> Option<u64> {
         self.pools.get(pool).filter(|brake| brake.accepted_ms.is_none()).map(|brake| brake.since_ms)
     }
@@ -55,22 +57,23 @@ impl Brakes {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outage {
-    /// No more than its share of some region.
+    /// The failures in at least one region are within the threshold.
     Partial,
-    /// More of every region; the fault may be with who looks.
+    /// The failures exceed the threshold in every region, but the probing nodes may be at fault.
     Doubtful,
-    /// More of every region, and no more than the share of any is in doubt.
+    /// The failures exceed the threshold in every region, and no region's unconfirmed failures exceed it.
     Confirmed,
 }
 
-/// What votes make of an endpoint whose health they change.
+/// An endpoint and the health that the votes call for (`true` for up).
 pub(crate) type Due = (EndpointId, bool);
 
-/// By how much a report may come later than the one before it for no reason of the endpoints, ms.
+/// Allowance for reporting delays that are unrelated to the endpoints, in ms.
 const REPORT_MS: u64 = 1_000;
 
 impl State {
-    /// What of `due` is followed in a pool, and what else the brake changes.
+    /// Filters the health changes in `due` through the pool's brake. Returns the changes to apply, including any that
+    /// the brake adds.
     pub(crate) fn brake(&mut self, pool: &Pool, monitor: &Monitor, due: Vec<Due>) -> Vec<Due> {
         let mut is_braked = false;
         if let Some(brake) = self.brakes.pools.get(&pool.id) {
@@ -106,14 +109,14 @@ impl State {
         }
     }
 
-    /// Whether what held the verdicts of a pool is over, now that fewer would fall: nothing does any more, or
-    /// by now all had the time to come back.
+    /// Returns whether a brake can be released after failures have dropped below the threshold. It can if no endpoint
+    /// is still failing, or if all endpoints have had time to recover.
     fn has_passed(&mut self, pool: &Pool, monitor: &Monitor) -> bool {
         if self.falling(pool, monitor).next().is_none() {
             return true;
         }
         let known = self.brakes.pools.get(&pool.id).and_then(|brake| brake.ends_ms);
-        // What is held down by its cooldown is probed at the usual pace, and may be seen so much later.
+        // Endpoints in cooldown are probed at the normal interval, so allow one more interval.
         let takes_ms = self.window_ms(monitor).saturating_add(monitor.interval_ms);
         let ends_ms = known.unwrap_or(self.time_ms.saturating_add(takes_ms));
         self.set_end(&pool.id, Some(ends_ms));
@@ -128,12 +131,12 @@ impl State {
         }
     }
 
-    /// When the next brake ends by time, agreed ms since 1970.
+    /// Returns when the next brake is due for release, in cluster time (ms since 1970).
     pub(crate) fn next_release_ms(&self) -> Option<u64> {
         self.brakes.pools.values().filter_map(|brake| brake.ends_ms).min()
     }
 
-    /// Ends the brakes that are due by agreed time.
+    /// Releases the brakes that are due in cluster time.
     pub(crate) fn release_brakes(&mut self) {
         let (now, config) = (self.time_ms, Arc::clone(&self.config));
         let is_due = |brake: &Brake| brake.ends_ms.is_some_and(|at| at <= now);
@@ -144,7 +147,7 @@ impl State {
         }
     }
 
-    /// Within which time the verdicts of one cause come, ms.
+    /// Returns the window in which verdicts with a common cause arrive, in ms.
     fn window_ms(&self, monitor: &Monitor) -> u64 {
         let slowest = match &monitor.check {
             Check::Calculated(calculated) => {
@@ -156,7 +159,8 @@ impl State {
         slowest.saturating_add(REPORT_MS).min(BRAKE_WINDOW_MS_MAX)
     }
 
-    /// Freezes a pool: what fell since then is up again, as if it had not, and nothing more falls.
+    /// Engages a pool's brake. Endpoints that failed since `since_ms` are set up again, and further failures are
+    /// ignored.
     fn pull(&mut self, pool: &Pool, due: Vec<Due>, since_ms: u64) -> Vec<Due> {
         let brake = Brake { since_ms: self.time_ms, accepted_ms: None, ends_ms: None };
         let mut follows: Vec<Due> =
@@ -173,7 +177,8 @@ impl State {
         follows
     }
 
-    /// Whether more than the pool's share of each region falls, or fell since then.
+    /// Classifies an outage by whether the endpoints that are failing, or failed since `since_ms`, exceed the pool's
+    /// threshold in every region.
     fn outage(&self, pool: &Pool, monitor: &Monitor, since_ms: u64) -> Outage {
         let mut regions: BTreeMap<&RegionId, [u32; 3]> = BTreeMap::new();
         for endpoint in pool.endpoints.iter().filter(|e| self.is_good(&e.id, since_ms)) {
@@ -196,8 +201,8 @@ impl State {
         }
     }
 
-    /// Whether an endpoint is down whatever the network of one site does: by nodes of two, or by all that probe it where
-    /// there is one site.
+    /// Returns whether an endpoint's failure is confirmed: by nodes at two sites or, in a cluster with one site, by all
+    /// nodes that probe it.
     fn is_confirmed(&self, id: &EndpointId) -> bool {
         let site = |node: u64| self.sites.get(&node).map_or("", String::as_str);
         let sites: BTreeSet<&str> =
@@ -208,7 +213,7 @@ impl State {
         confirming.len() > 1 || (sites.len() == 1 && others.is_empty() && !confirmed.is_empty())
     }
 
-    /// Whether an endpoint is up, or was at that time.
+    /// Returns whether an endpoint is up now or was still up at `since_ms`.
     fn is_good(&self, id: &EndpointId, since_ms: u64) -> bool {
         let fell = self.brakes.fallen.get(id);
         self.is_agreed(id, true) || fell.is_some_and(|at_ms| *at_ms >= since_ms)
@@ -218,7 +223,7 @@ impl State {
         self.health.agreed.get(id).is_some_and(|health| health.up == up)
     }
 
-    /// The endpoints of a pool that its probing nodes call down and that the brake holds up.
+    /// Returns the endpoints of a pool that are down by vote but kept up by the brake.
     pub fn held_by_brake(&self, id: &PoolId) -> Vec<&EndpointId> {
         let Some(pool) = self.config.pools.get(id) else { return Vec::new() };
         let monitor = pool.monitor.as_ref().and_then(|monitor| self.config.monitors.get(monitor));
@@ -226,7 +231,7 @@ impl State {
         self.falling(pool, monitor).collect()
     }
 
-    /// The endpoints of a pool that are up by what is agreed, and down by the votes.
+    /// Returns the endpoints of a pool whose committed health is up but whose votes are down.
     fn falling<'p>(
         &self,
         pool: &'p Pool,
@@ -236,7 +241,7 @@ impl State {
         ids.filter(|id| self.is_agreed(id, true) && self.wanted(id, monitor) == Some(false))
     }
 
-    /// What the votes make of each endpoint of a pool.
+    /// Returns the health that the votes call for, for each endpoint of a pool with a decisive vote.
     pub(super) fn all_due(&self, pool: &Pool, monitor: &Monitor) -> Vec<Due> {
         let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
         ids.filter_map(|id| Some((id.clone(), self.wanted(id, monitor)?))).collect()
@@ -249,7 +254,7 @@ impl State {
         }
     }
 
-    /// Drops the brakes that a new configuration has no pool for, and looks at the others anew.
+    /// After a configuration change, drops the brakes of removed or unmonitored pools and re-evaluates the others.
     pub(crate) fn follow_brakes(&mut self) {
         if self.generation == Generation::FIRST || self.brakes.pools.is_empty() {
             return;
@@ -260,7 +265,7 @@ impl State {
             .retain(|id, _| config.pools.get(id).is_some_and(|pool| pool.monitor.is_some()));
         let now_ms = self.time_ms;
         for brake in Arc::make_mut(&mut self.brakes).pools.values_mut() {
-            // If it is by the new configuration that fewer fall, nobody is waited for.
+            // If the new configuration brings the failures below the threshold, release the brake without delay.
             if (brake.accepted_ms, brake.ends_ms) == (None, None) {
                 brake.ends_ms = Some(now_ms);
             }

@@ -4,18 +4,18 @@ use crate::State;
 use gslb_model::{EndpointId, Pool};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the health checks say of an endpoint.
+/// The health check result of one endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CheckResult {
     Passing,
     Failing,
     /// No node has a result yet.
     NoResult,
-    /// Its pool has no monitor.
+    /// The endpoint's pool has no monitor.
     Unchecked,
 }
 
-/// What the health checks say of all endpoints.
+/// The health check results of all endpoints.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checks {
     failing: BTreeSet<EndpointId>,
@@ -23,7 +23,7 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// What the nodes have agreed on.
+    /// Returns the committed results, including failures that the brake suppresses.
     pub fn agreed(state: &State) -> Self {
         let up = |up| {
             move |(id, health): (&EndpointId, &crate::Health)| (health.up == up).then(|| id.clone())
@@ -39,7 +39,7 @@ impl Checks {
         checks
     }
 
-    /// The same where one node has newer results that the others do not know.
+    /// Overlays one node's local results, which may be newer than the committed results.
     pub fn seen_by(mut self, own: &BTreeMap<EndpointId, bool>) -> Self {
         self.note(own.iter().map(|(id, up)| (id, *up)));
         self

@@ -1,4 +1,4 @@
-//! Health that may change soon: answers get a shorter TTL meanwhile.
+//! Detects health that may change soon, so that answers can use a shorter TTL in the meantime.
 
 use crate::drill::plan::WHOLE;
 use crate::{Generation, State, Why};
@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unsettled {
-    /// The verdicts of the pool are frozen: too much of it fell at once.
+    /// The pool's health is frozen, because too many endpoints failed at once.
     Frozen(PoolId),
-    /// A probing node says another thing of an endpoint than what is agreed.
+    /// A probing node's vote on an endpoint differs from the committed health.
     Disputed(EndpointId),
-    /// A region is on its way out or back, by a drill or a slow start.
+    /// A region's traffic is ramping down or up because of a drill or a slow start.
     Ramping(RegionId),
 }
 
@@ -27,7 +27,7 @@ impl fmt::Display for Unsettled {
 }
 
 impl State {
-    /// Why what is answered from a pool may change soon; none: nothing says so.
+    /// Returns why a pool's answers may change soon, or `None` if they are stable.
     pub fn unsettled(&self, pool: &Pool) -> Option<Unsettled> {
         let is_partial = |keep: u16| (1..WHOLE).contains(&keep);
         if !(self.slow_starts.is_empty() && self.drills.running.is_empty()) {
@@ -40,7 +40,7 @@ impl State {
                 return Some(Unsettled::Ramping(region.clone()));
             }
         }
-        // Observers are told what is disputed, and not of the brake: that changes the words only.
+        // Observers receive the disputed endpoints but not the brakes. This affects only the reported reason.
         let endpoint = self.disputes(pool).next()?;
         Some(match self.brakes.since(&pool.id) {
             Some(_) => Unsettled::Frozen(pool.id.clone()),
@@ -48,18 +48,18 @@ impl State {
         })
     }
 
-    /// The endpoints of a pool of which a probing node says another thing than what is agreed and answered by.
+    /// Returns the endpoints of a pool for which a probing node's vote differs from the committed health in use.
     pub fn disputes<'s>(&'s self, pool: &'s Pool) -> impl Iterator<Item = &'s EndpointId> {
         let endpoints = if self.disputed.is_empty() { &[] } else { &*pool.endpoints };
-        // What an operator says of an endpoint counts whatever the probing nodes say.
+        // An override takes precedence over probes, so a dispute about an overridden endpoint is irrelevant.
         let by_probes = |why: Why| matches!(why, Why::Probes | Why::NoVerdictYet);
         let disputed = endpoints.iter().filter(|e| self.disputed.contains(&e.id));
         disputed.filter(move |e| by_probes(self.endpoint_state(pool, e).1)).map(|e| &e.id)
     }
 
-    /// Takes down whether a probing node says another thing of an endpoint than what is agreed.
+    /// Records whether any probing node's vote on an endpoint differs from its committed health.
     pub(crate) fn follow_dispute(&mut self, endpoint: &EndpointId) {
-        // Members of the version before do not, and all must come to the same.
+        // Members of generation 1 do not track disputes, and all members must reach the same state.
         if self.generation == Generation::FIRST {
             return;
         }
@@ -76,7 +76,7 @@ impl State {
         }
     }
 
-    /// The same for all that were disputed, once the configuration is another.
+    /// Re-evaluates all disputed endpoints after a configuration change.
     pub(crate) fn follow_disputes(&mut self) {
         let known = Arc::clone(&self.disputed);
         known.iter().for_each(|endpoint| self.follow_dispute(endpoint));

@@ -6,7 +6,7 @@ use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Drops the votes of a probing node, if it has not spoken since.
+/// Drops the votes of a probing node, unless it has sent a newer report since.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpireProbingNode {
     pub node: u64,

@@ -1,4 +1,4 @@
-//! Pools with a fallback, whose clients get it when the nodes confirm that every region is down.
+//! Tests for pools with a fallback, which is served when the nodes confirm that every region is down.
 
 use super::verdict_tests::{ALL, traffic};
 use crate::bench::Bench;
@@ -24,7 +24,7 @@ pool = "web"
 policy = "sorry"
 "#;
 
-/// Nodes at these sites, which found all endpoints of a pool up.
+/// Builds a cluster with nodes at the given sites, all of which report every endpoint as up.
 fn all_up(sites: [&str; 3], more: &str) -> Bench {
     let mut bench = Bench::new(Generation::NEWEST, 3, &(traffic("", "") + more));
     for (node, site) in (1..).zip(sites) {
@@ -35,7 +35,7 @@ fn all_up(sites: [&str; 3], more: &str) -> Bench {
     bench
 }
 
-/// A node calls all endpoints down, and has confirmed these.
+/// Reports all endpoints as down from one node, and marks the given failures as confirmed.
 fn fails(bench: &mut Bench, node: u64, confirmed: &[&str]) {
     let changes = ALL.map(|id| (id.parse().unwrap(), false, "refused".to_owned())).to_vec();
     let report = Report { node, incarnation: 1, seq: bench.state.index + 1, changes };
@@ -53,7 +53,7 @@ fn nodes_of_two_sites_or_all_of_one_confirm_that_every_region_is_down() {
         (["a", "a", "b"], [&ALL, &ALL, none], [false, false, false]),
         (["a", "a", "a"], [&ALL, &ALL, &ALL], [false, false, true]),
         (["", "", ""], [&ALL, none, &ALL], [false, false, false]),
-        // Half of each region is in doubt, which is not more than half of it.
+        // Half of each region is unconfirmed, which does not exceed the threshold of 50 %.
         (["a", "b", "c"], [halves, halves, none], [false, true, true]),
         (["a", "b", "c"], [&ALL[..4], &ALL[..4], &ALL[..4]], [false, false, false]),
     ] {
@@ -80,7 +80,7 @@ fn what_is_confirmed_later_ends_the_brake_and_what_fails_on_the_way_back_begins_
     fails(&mut bench, 3, &ALL);
     assert_eq!(bench.down(), ALL);
     assert!(bench.state.brakes.since(&pool).is_none());
-    // The first that is back turns clients away, for all of them come to it.
+    // The first region to recover receives all clients and fails again under the load.
     for up in [true, false] {
         bench.now_ms += 5_000;
         (1..=3).for_each(|node| bench.vote(node, up, &ALL[..2]));

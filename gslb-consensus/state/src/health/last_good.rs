@@ -1,15 +1,15 @@
-//! What a pool gave out when it last had a region that was up, drawn from agreed health.
+//! Reconstructs from committed health which endpoints a pool served when it last had a region up.
 
 use crate::{EndpointState, State};
 use gslb_model::Pool;
 
 impl State {
-    /// The states of the endpoints of a pool, in its order, when a region of it was last up; none: one is
-    /// now, or never was.
+    /// Returns the states of a pool's endpoints, in pool order, as they were when a region was last up. Returns `None`
+    /// if a region is up now or none ever was.
     ///
-    /// These follow from agreed health alone, so they are the same on every node and after a restart: the
-    /// endpoints that probes called down last count as up, as many as a region needs. One that an operator
-    /// took out stays out.
+    /// The result depends only on committed health, so it is the same on every node and after a restart. The most
+    /// recently failed endpoints count as up until one region has enough of them. Endpoints that an operator took out
+    /// stay out.
     pub fn last_good(&self, pool: &Pool) -> Option<Vec<EndpointState>> {
         let endpoints = pool.endpoints.iter();
         let mut states: Vec<EndpointState> =
@@ -24,7 +24,7 @@ impl State {
         });
         let mut fallen: Vec<_> = fallen.collect();
         fallen.sort_by_key(|(since_ms, ..)| std::cmp::Reverse(*since_ms));
-        // What fell at one moment was up together.
+        // Endpoints that failed at the same moment are restored together.
         for together in fallen.chunk_by_mut(|(one, ..), (other, ..)| one == other) {
             let mut is_enough = false;
             for (_, endpoint, state) in together {
@@ -49,7 +49,7 @@ mod tests {
     use gslb_model::{Endpoint, Target};
     use std::sync::Arc;
 
-    /// The endpoints `a1 a2 a3` in region `a` and `b1 b2` in `b`.
+    /// Builds a pool with endpoints `a1 a2 a3` in region `a` and `b1 b2` in region `b`.
     fn pool(min_healthy: u16) -> Pool {
         let endpoint = |id: &&str| Endpoint {
             id: id.parse().unwrap(),
@@ -63,7 +63,7 @@ mod tests {
         Pool { min_healthy, ..Pool::new("p".parse().unwrap(), monitor, endpoints) }
     }
 
-    /// What was last up when each of these fell at that moment.
+    /// Returns the last good endpoints, given the failure time of each endpoint in `fell`.
     fn told(pool: &Pool, fell: &[(&str, u64)], drained: &[&str]) -> Option<String> {
         let mut state = State::default();
         let agreed = &mut Arc::make_mut(&mut state.health).agreed;
@@ -91,12 +91,12 @@ mod tests {
     fn what_fell_last_is_what_was_good_last() {
         let fell = |at: [u64; 5]| ["a1", "a2", "a3", "b1", "b2"].into_iter().zip(at).collect();
         for (needs, at, last) in [
-            // b was the last region that was up, and of it the one that fell last.
+            // Region b was up last, and its most recently failed endpoint is the last good one.
             (1, [1, 2, 3, 4, 5], "b2"),
             (1, [1, 2, 3, 5, 5], "b1 b2"),
             (1, [9, 9, 9, 4, 5], "a1 a2 a3"),
             (1, [5, 5, 5, 5, 5], "a1 a2 a3 b1 b2"),
-            // One is not enough to be up: when the second fell, the region did.
+            // A region needs two endpoints, so it went down when its second-to-last endpoint failed.
             (2, [1, 2, 3, 4, 5], "b1 b2"),
             (2, [1, 4, 6, 3, 5], "a2 a3 b2"),
             (2, [7, 8, 9, 4, 5], "a2 a3"),

@@ -1,4 +1,4 @@
-//! Health that the nodes agree on: who probes what, what each of them found, and what follows from that.
+//! Replicated health: probe assignment, the votes of the probing nodes, and the committed health derived from them.
 //!
 //! ```text
 //! Report of a node --> votes --quorum of the monitor--> agreed health --> transitions, manual failback, slow start

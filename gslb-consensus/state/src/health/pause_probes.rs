@@ -12,7 +12,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseProbes {
     pub region: RegionId,
-    /// For how long; none: they are resumed.
+    /// Duration of the pause, in ms. `None` resumes the probes.
     pub for_ms: Option<u64>,
     pub reason: String,
 }
@@ -65,7 +65,7 @@ impl PauseProbes {
         Scope::Within(self.region.clone(), None)
     }
 
-    /// The same when so much time has passed.
+    /// Shortens the pause by `passed_ms` so that it keeps its original end.
     pub(crate) fn later_by(self, passed_ms: u64) -> Self {
         let for_ms = self.for_ms.and_then(|ms| ms.checked_sub(passed_ms)).filter(|ms| *ms > 0);
         Self { for_ms, ..self }
@@ -80,7 +80,7 @@ impl PauseProbes {
 }
 
 impl State {
-    /// Whether an endpoint is not probed for now, so that what was agreed of it stays.
+    /// Returns whether an endpoint's probes are paused, which freezes its committed health.
     pub fn is_probe_paused(&self, endpoint: &EndpointId) -> bool {
         let is_paused = |region| self.probe_pauses.contains_key(region);
         !self.probe_pauses.is_empty()
@@ -103,7 +103,7 @@ impl State {
         ended.into_iter().map(end).collect()
     }
 
-    /// What probes found that were under way when the pause began counts from now on.
+    /// Applies the results of probes that were in flight when the pause began.
     fn follow_probes_of(&mut self, region: &RegionId) {
         let own = self.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
         let own: BTreeSet<EndpointId> = own.map(|(_, endpoint)| endpoint.id.clone()).collect();
@@ -133,7 +133,7 @@ mod tests {
         }
         (1..=3).for_each(|node| bench.vote(node, true, &["fra-1", "iad-1"]));
         bench.done(pause(Some(60_000), "CHG-1"));
-        // A probe that was under way.
+        // The result of a probe that was in flight arrives during the pause.
         (1..=3).for_each(|node| bench.vote(node, false, &["fra-1", "iad-1"]));
         assert_eq!(bench.down(), ["iad-1"]);
         assert_eq!(bench.state.next_expiry(), Some(bench.now_ms + 60_000));

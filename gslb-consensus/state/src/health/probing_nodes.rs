@@ -1,24 +1,24 @@
-//! Which nodes probe an endpoint.
+//! Assigns probing nodes to endpoints.
 //!
 //! ```text
 //! nodes that report --> rendezvous hash of (endpoint, node) --> the best of each site
 //!                       --> the second best of each site --> ... the first n of these
 //! ```
 //!
-//! Every node finds the same ones by the agreed state. When one of them falls silent only its place is
-//! taken by another; a node that reports for the first time, or again, takes over a fair share.
+//! Every node computes the same assignment from the replicated state. When a node goes silent, only its endpoints are
+//! reassigned. A node that starts or resumes reporting takes over a fair share.
 
 use crate::State;
 use gslb_model::{EndpointId, Monitor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The nodes that can probe, each with its site; nodes that tell no site share one without a name.
+/// The nodes that can probe, each with its site. Nodes that report no site share one unnamed site.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProbingNodes(BTreeMap<u64, String>);
 
 impl ProbingNodes {
-    /// Those of a state: its members that report; one that was added may not run yet.
+    /// Returns the members that are reporting. A newly added member may not be running yet.
     pub fn of(state: &State) -> Self {
         let reports = |id: &u64| {
             state.health.probing_nodes.get(id).is_some_and(|probing_node| probing_node.live)
@@ -27,7 +27,7 @@ impl ProbingNodes {
         Self(state.nodes.keys().filter(|id| reports(id)).map(|id| (*id, site(id))).collect())
     }
 
-    /// The nodes that probe an endpoint; none: all of them.
+    /// Returns the nodes assigned to an endpoint, or `None` if all nodes probe it.
     pub fn assigned(&self, endpoint: &EndpointId, monitor: &Monitor) -> Option<BTreeSet<u64>> {
         let wanted = usize::from(monitor.vantages?);
         if wanted >= self.0.len() {
@@ -52,7 +52,7 @@ impl ProbingNodes {
     }
 }
 
-/// How well a node suits an endpoint: each pair has a number of its own, the same on every node.
+/// Returns the rendezvous hash of an endpoint and a node, which is the same on every node.
 fn score(endpoint: &EndpointId, node: u64) -> u64 {
     // FNV-1a over the name, then the finalizer of SplitMix64 over both.
     let name = endpoint.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
@@ -68,11 +68,12 @@ fn mixed(mut bits: u64) -> u64 {
 }
 
 impl State {
-    /// Drops the votes of nodes that probe an endpoint no more: what they saw last grows old. Gives the
-    /// endpoints whose health is then to be drawn anew, of these and of `lost`, which lost a vote already.
+    /// Drops the votes of nodes that are no longer assigned to an endpoint, because those votes would become stale.
+    /// Returns the endpoints whose health must be recomputed, chosen from the affected endpoints and from `lost`, which
+    /// have already lost a vote.
     ///
-    /// These are the ones on which all that are asked have voted. Of the others it is drawn when the node
-    /// that took over has probed: until then the one remaining vote must not change agreed health.
+    /// Only endpoints on which all assigned nodes have voted are returned. The others are recomputed once the newly
+    /// assigned node has probed, because a single remaining vote must not change the committed health.
     pub(crate) fn drop_unassigned(
         &mut self,
         mut lost: BTreeSet<EndpointId>,

@@ -1,4 +1,4 @@
-//! Records the share of servers that a load balancer has up.
+//! Records the percentage of each load balancer's servers that are up.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutServerShares {
-    /// What changed, percent; none: all are up.
+    /// The changed percentages by endpoint. `None` if all servers are up.
     pub shares: BTreeMap<EndpointId, Option<u8>>,
 }
 

@@ -1,4 +1,4 @@
-//! A node reports probe results that changed, and which endpoints are down whatever its own network does.
+//! A node reports changed probe results, including failures that its own network cannot have caused.
 
 use super::Report;
 use crate::command::change::{Change, Sender};
@@ -7,12 +7,13 @@ use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Verdicts of one probing node, with failures that it has confirmed: the endpoint refused or reset the connection or answered
-/// with an HTTP status from 500 on, or it is silent while the node reaches its references.
+/// The verdicts of one probing node, with the failures that it has confirmed. A failure is confirmed if the endpoint
+/// refused or reset the connection, returned an HTTP status of 500 or above, or timed out while the node could reach
+/// its reference hosts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportFailures {
     pub report: Report,
-    /// Those of the endpoints which are confirmed to be down.
+    /// The endpoints in the report that are confirmed to be down.
     pub confirmed: BTreeSet<EndpointId>,
 }
 

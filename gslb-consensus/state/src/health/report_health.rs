@@ -11,11 +11,11 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub node: u64,
-    /// Chosen anew at each start of that node, rising; the votes of an earlier one are dropped.
+    /// A number that increases with each start of the node. Reports from an earlier incarnation are refused.
     pub incarnation: u64,
-    /// Counts the reports of this incarnation.
+    /// Sequence number of the report within this incarnation.
     pub seq: u64,
-    /// The verdicts that changed: up or down, and why.
+    /// The changed verdicts: the endpoint, whether it is up, and the reason.
     pub changes: Vec<(EndpointId, bool, String)>,
 }
 
@@ -35,7 +35,8 @@ impl Change for Report {
 }
 
 impl State {
-    /// Takes over the verdicts of a probing node; `confirmed` are the endpoints that are down whatever its own network does.
+    /// Records the verdicts of a probing node. `confirmed` lists the failures that the node's own network cannot have
+    /// caused.
     pub(super) fn report_health(
         &mut self,
         report: &Report,
@@ -54,7 +55,7 @@ impl State {
             Some(known) if known.incarnation == report.incarnation && known.seq >= report.seq => {
                 return Ok(());
             }
-            // Votes of the start before stand until the new start has its own verdict on each endpoint.
+            // A vote from the previous incarnation remains until the new incarnation reports on that endpoint.
             _ => {}
         }
         let probing_node =
@@ -70,7 +71,7 @@ impl State {
         let table = Arc::make_mut(&mut self.health);
         let mut touched: BTreeSet<EndpointId> = BTreeSet::new();
         for (endpoint, up, reason) in &report.changes {
-            // Not declared any more, or another node's to probe by now.
+            // Skip endpoints that were removed from the configuration or reassigned to other nodes.
             if !is_asked(endpoint) {
                 continue;
             }

@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthTransition {
-    /// Log index of the command that caused it.
+    /// Log index of the command that caused the transition.
     pub index: u64,
     pub at_ms: u64,
     pub endpoint: EndpointId,
     pub up: bool,
-    /// How many probing nodes that count said up, and how many down.
+    /// Number of up votes and number of down votes from live probing nodes.
     pub votes: (u16, u16),
-    /// The reason of the newest deciding vote, or what else caused it.
+    /// The reason given by the newest deciding vote, or a note that the brake caused the transition.
     pub reason: String,
 }
 
@@ -29,7 +29,7 @@ impl HealthTransitions {
         push_newest(&mut self.0, Arc::new(transition), HEALTH_TRANSITIONS_MAX);
     }
 
-    /// The newest first.
+    /// Iterates over the transitions, newest first.
     pub fn newest(&self) -> impl Iterator<Item = &HealthTransition> {
         self.0.iter().rev().map(AsRef::as_ref)
     }

@@ -1,4 +1,4 @@
-//! What the cluster makes of the verdicts of its probing nodes: quorums, assignment, the brake.
+//! Tests for deriving health from the verdicts of probing nodes: quorums, assignment and the brake.
 
 use crate::bench::{Bench, read, record};
 use crate::command::{AcceptBrake, ExpireProbingNode, PutConfig, RemoveNode, SetSite};
@@ -6,7 +6,8 @@ use crate::{Command, Envelope, Generation, RefusalCode, State};
 use gslb_model::EndpointId;
 use std::sync::Arc;
 
-/// Three regions with two endpoints each in a pool; `monitor` and `pool` say more of them.
+/// Returns a traffic file with one pool of three regions and two endpoints each. `monitor` and `pool` add settings to
+/// those tables.
 pub(crate) fn traffic(monitor: &str, pool: &str) -> String {
     format!(
         r#"
@@ -32,7 +33,7 @@ endpoints = [
     )
 }
 
-/// A cluster of so many nodes, each of which probes.
+/// Builds a cluster of `nodes` probing nodes.
 pub(crate) fn cluster(nodes: u64, monitor: &str, pool: &str) -> Bench {
     Bench::new(Generation::NEWEST, nodes, &traffic(monitor, pool))
 }
@@ -47,7 +48,7 @@ impl Bench {
         self.done(Command::ExpireProbingNode(ExpireProbingNode { node, incarnation: 1, seq }));
     }
 
-    /// Who probes an endpoint.
+    /// Returns the nodes assigned to an endpoint.
     fn assigned(&self, endpoint: &str) -> Vec<u64> {
         let probing_nodes = crate::ProbingNodes::of(&self.state);
         let monitor = &self.state.config.monitors["m"];
@@ -56,20 +57,20 @@ impl Bench {
         all().filter(|node| probing_nodes.probes(*node, &id, monitor)).collect()
     }
 
-    /// The endpoints that are agreed to be down.
+    /// Returns the endpoints whose committed health is down.
     pub(crate) fn down(&self) -> Vec<&str> {
         let agreed = self.state.health.agreed.iter();
         agreed.filter(|(_, health)| !health.up).map(|(id, _)| id.as_str()).collect()
     }
 }
 
-/// Every endpoint, region by region.
+/// All endpoints, ordered by region.
 pub(crate) const ALL: [&str; 6] = ["fra-1", "fra-2", "iad-1", "iad-2", "sin-1", "sin-2"];
 
 #[test]
 fn every_rule_decides_over_one_two_three_and_five_probing_nodes_and_one_site() {
-    // What the monitor says; nodes; how many of them say down, from the first; whether it is down.
-    // Before, all said up.
+    // Each row has the monitor settings, the node count, the number of down votes, and whether the endpoint ends up
+    // down. All nodes vote up first.
     let table: &[(&str, u64, u64, bool)] = &[
         ("", 1, 1, true),
         ("", 2, 1, false),
@@ -91,7 +92,7 @@ fn every_rule_decides_over_one_two_three_and_five_probing_nodes_and_one_site() {
         ("quorum = \"2\"", 3, 1, false),
         ("quorum = \"2\"", 3, 2, true),
         ("quorum = \"2\"", 5, 2, true),
-        // With too few that look, or from too few places, what was stays.
+        // With too few probing nodes or sites, the health stays unchanged.
         ("min_vantages = 2", 1, 1, false),
         ("min_vantages = 2", 2, 2, true),
         ("min_vantages = 3", 3, 2, true),
@@ -117,13 +118,13 @@ fn verdicts_from_several_sites_are_enough_only_if_they_are_of_several_sites() {
     bench.vote(1, false, &["fra-1"]);
     bench.vote(2, false, &["fra-1"]);
     assert!(bench.down().is_empty(), "one site only");
-    // The third tells no site, which is another one.
+    // The third node reports no site, which counts as a separate site.
     bench.vote(3, true, &["fra-1"]);
     assert_eq!(bench.down(), ["fra-1"]);
     bench.done(Command::RemoveNode(RemoveNode { id: 3 }));
     assert_eq!(bench.down(), ["fra-1"], "what was agreed stays");
 
-    // What they said stands, and is of two sites once one of them tells another.
+    // Existing votes come from two sites once one node reports a different site.
     let mut bench = cluster(2, "min_regions = 2", "");
     (1..=2).for_each(|node| bench.site(node, "ams"));
     (1..=2).for_each(|node| bench.vote(node, false, &["fra-1"]));
@@ -155,7 +156,7 @@ fn only_the_votes_of_assigned_nodes_count_and_another_takes_the_place_of_a_silen
     assert!(votes.keys().all(|node| now.contains(node)), "{votes:?}");
     now.iter().for_each(|node| bench.vote(*node, true, &["fra-1"]));
     assert!(bench.down().is_empty());
-    // One whose own path is broken changes nothing when the other one is gone.
+    // A node with a broken network path cannot change the health alone after the other assigned node is removed.
     bench.vote(b, false, &["fra-1"]);
     bench.done(Command::RemoveNode(RemoveNode { id: *now.iter().find(|id| **id != b).unwrap() }));
     assert!(bench.down().is_empty());
@@ -204,13 +205,13 @@ fn a_node_takes_over_once_it_is_there_and_what_was_agreed_stands_until_it_has_lo
     );
     bench.vote(3, false, &taken);
     assert_eq!(bench.down(), taken);
-    // Taken for silent and heard again, it has its place again.
+    // A node that was expired as silent gets its assignments back when it reports again.
     bench.expire(3);
     bench.vote(3, true, &[]);
     assert!(taken.iter().all(|id| bench.assigned(id) == [2, 3]));
 }
 
-/// A cluster of three that found everything up.
+/// Builds a cluster of three nodes that report every endpoint as up.
 fn all_up(pool: &str) -> Bench {
     let mut bench = cluster(3, "", pool);
     (1..=3).for_each(|node| bench.vote(node, true, &ALL));
@@ -218,7 +219,7 @@ fn all_up(pool: &str) -> Bench {
     bench
 }
 
-/// Two of three nodes say it, which is enough.
+/// Sends the same verdict from two of the three nodes, which is a majority.
 fn agreed(bench: &mut Bench, up: bool, endpoints: &[&str]) {
     bench.vote(1, up, endpoints);
     bench.vote(2, up, endpoints);
@@ -231,7 +232,7 @@ fn a_region_that_dies_and_all_but_one_that_die_are_followed_at_once() {
     assert_eq!(bench.down(), ALL[..2]);
     agreed(&mut bench, false, &ALL[2..4]);
     assert_eq!(bench.down(), ALL[..4]);
-    // Half of the last one is not more than half of it.
+    // The failure of exactly half of the last region does not exceed the threshold.
     agreed(&mut bench, false, &ALL[4..5]);
     assert_eq!(bench.down(), ALL[..5]);
     assert!(bench.state.brakes.pools.is_empty());
@@ -253,11 +254,11 @@ fn what_falls_in_every_region_at_once_is_held_until_it_is_over() {
         let pool = "web".parse().unwrap();
         assert!(bench.state.brakes.since(&pool).is_some());
         assert_eq!(bench.state.held_by_brake(&pool).len(), 6);
-        // Time alone ends nothing.
+        // The brake is not released by time alone.
         bench.now_ms += 3_600_000;
         bench.vote(3, false, &ALL);
         assert!(bench.down().is_empty());
-        // One region is there again: if the others are not within 30 s, two have died, which is followed.
+        // One region recovers. If the other two do not follow within 30 s, their failures are applied.
         agreed(&mut bench, true, &ALL[4..]);
         bench.pass(29_999);
         assert!(bench.down().is_empty());
@@ -272,7 +273,7 @@ fn what_falls_in_every_region_at_once_is_held_until_it_is_over() {
 
 #[test]
 fn what_breaks_under_the_load_of_a_region_that_died_brings_the_dead_one_not_back() {
-    // By the monitor's times two verdicts of one cause are 20 s apart at most.
+    // With this monitor's timing, verdicts with a common cause are at most 20 s apart.
     for (later_ms, is_held) in [(20_000, true), (20_001, false)] {
         let mut bench = all_up("");
         agreed(&mut bench, false, &ALL[..4]);
@@ -289,7 +290,7 @@ fn an_operator_accepts_what_is_held_and_what_falls_right_after() {
     let accept = Command::AcceptBrake(AcceptBrake { pool, reason });
     assert_eq!(bench.refused(&accept).0, RefusalCode::NotFound);
     agreed(&mut bench, false, &ALL[..5]);
-    // A region of which half is left is not hit by more than half.
+    // The last region has lost only half of its endpoints, which does not exceed the threshold.
     assert_eq!(bench.down(), ALL[..5]);
     agreed(&mut bench, false, &ALL[5..]);
     assert!(bench.down().is_empty());
@@ -299,7 +300,7 @@ fn an_operator_accepts_what_is_held_and_what_falls_right_after() {
     assert_eq!(bench.down(), ALL[1..]);
     agreed(&mut bench, false, &["fra-1"]);
     assert_eq!(bench.down(), ALL, "still accepted");
-    // Accepted was this time: the next one is looked at anew.
+    // The acceptance expires, so a later mass failure engages the brake again.
     agreed(&mut bench, true, &ALL);
     bench.now_ms += 3_600_000;
     agreed(&mut bench, false, &ALL);
@@ -323,11 +324,11 @@ fn the_share_of_the_brake_is_declared_and_off_is_off() {
     let mut bench = all_up("brake = \"off\"");
     agreed(&mut bench, false, &ALL);
     assert_eq!(bench.down(), ALL);
-    // More than a quarter of each: one of two.
+    // One of two endpoints in each region exceeds a threshold of 25 %.
     let mut bench = all_up("brake = \"25%\"");
     agreed(&mut bench, false, &["fra-1", "iad-1", "sin-1"]);
     assert!(bench.down().is_empty());
-    // A configuration that has none lets go of what is held.
+    // Disabling the brake applies the failures that it held back.
     bench.put(&traffic("", "brake = \"off\""));
     assert_eq!(bench.down(), ["fra-1", "iad-1", "sin-1"]);
 }
@@ -378,7 +379,7 @@ fn a_configuration_is_written_as_before_unless_that_cannot_hold_it() {
     ] {
         let config = read(monitor, pool);
         assert_eq!(kind(&config), (70, 2), "{monitor}{pool}");
-        // And a state that holds it is of the newest format, whatever its generation.
+        // A state with such a configuration is written in format 4 even in generation 1.
         let state = State { config, ..State::default() };
         assert_eq!((state.encode()[0], State::decode(&state.encode())), (4, Ok(state)));
     }

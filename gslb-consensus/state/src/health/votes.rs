@@ -1,4 +1,4 @@
-//! Votes of probing nodes, and the health that follows from them.
+//! The votes of probing nodes and the committed health derived from them.
 
 use crate::{Generation, HealthTransition, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId};
@@ -18,12 +18,13 @@ pub struct Vote {
     pub up: bool,
     pub since_ms: u64,
     pub reason: String,
-    /// Whether it is down and that cannot be the fault of the node's own network. Format 11 has it not.
+    /// Whether the vote is a failure that the node's own network cannot have caused. Stored only from snapshot format
+    /// 12 on.
     #[serde(skip)]
     pub is_confirmed: bool,
 }
 
-/// What the probing nodes agree on for one endpoint.
+/// The committed health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
     pub up: bool,
@@ -35,12 +36,12 @@ pub struct HealthTable {
     #[serde(rename = "vantages")]
     pub probing_nodes: BTreeMap<u64, ProbingNode>,
     pub votes: BTreeMap<EndpointId, BTreeMap<u64, Vote>>,
-    /// Agreed health; an endpoint that is not here was never voted on and counts as up.
+    /// Committed health by endpoint. An endpoint that is missing has never been voted on and counts as up.
     pub agreed: BTreeMap<EndpointId, Health>,
 }
 
 impl HealthTable {
-    /// Whether the probing nodes agree that an endpoint is up; up while nobody has voted.
+    /// Returns whether an endpoint's committed health is up. An endpoint without votes counts as up.
     pub fn is_up(&self, endpoint: &EndpointId) -> bool {
         self.agreed.get(endpoint).is_none_or(|h| h.up)
     }
@@ -51,7 +52,7 @@ impl HealthTable {
         of_node.collect()
     }
 
-    /// Which nodes have confirmed that endpoints are down.
+    /// Returns, for each endpoint, the nodes that have confirmed its failure.
     pub(crate) fn confirmed(&self) -> BTreeMap<&EndpointId, BTreeSet<u64>> {
         let nodes = |votes: &BTreeMap<u64, Vote>| -> BTreeSet<u64> {
             let confirmed = votes.iter().filter(|(_, vote)| vote.is_confirmed);
@@ -61,7 +62,7 @@ impl HealthTable {
         all.filter(|(_, nodes)| !nodes.is_empty()).collect()
     }
 
-    /// Takes over what [`Self::confirmed`] gave.
+    /// Restores the confirmations returned by [`Self::confirmed`].
     pub(crate) fn confirm(&mut self, confirmed: &BTreeMap<EndpointId, BTreeSet<u64>>) {
         for (endpoint, nodes) in confirmed {
             let votes = self.votes.get_mut(endpoint).into_iter().flatten();
@@ -71,15 +72,16 @@ impl HealthTable {
         }
     }
 
-    /// Drops every vote and probing node; agreed health stays as it was.
+    /// Drops all votes and probing nodes, but keeps the committed health.
     pub(crate) fn forget_votes(&mut self) {
         self.probing_nodes.clear();
         self.votes.clear();
     }
 
-    /// Drops what a new configuration no longer probes; an endpoint that is probed another way keeps its last health.
+    /// Drops the votes and health of endpoints that a new configuration no longer probes. An endpoint whose probe
+    /// changed loses its votes but keeps its last health.
     pub(crate) fn follow(&mut self, old: &Config, new: &Config) {
-        // Whether heartbeats decide on a pool, alone or beside probes.
+        // Returns whether a pool's monitor uses pushed heartbeats, alone or together with probes.
         let listens = |config: &Config, pool: &Pool| {
             let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
             let mut probes = monitor.into_iter().flat_map(|monitor| config.leaves(monitor));
@@ -96,7 +98,8 @@ impl HealthTable {
             }
             _ => false,
         };
-        // Silence says something only of an endpoint that has reported in.
+        // Missing heartbeats count only after an endpoint's first heartbeat, so clear the up state of a newly
+        // push-monitored endpoint.
         let waits = |id: &EndpointId| {
             new.endpoint(id).is_some_and(|(pool, _)| listens(new, pool)) && !same(id)
         };
@@ -114,9 +117,11 @@ impl State {
         self.agree_on(&touched);
     }
 
-    /// The endpoints of which the same votes may say something else than by an earlier configuration.
+    /// Returns the endpoints whose quorum rule differs from that in `old`, so that the same votes may give another
+    /// result.
     ///
-    /// None in generation 1, which knows one quorum: members of the version before draw nothing anew.
+    /// The result is empty in generation 1, which supports only one quorum rule and whose members never recompute
+    /// health.
     pub(crate) fn with_another_quorum(&self, old: &Config) -> BTreeSet<EndpointId> {
         let is_other = |pool: &&Arc<Pool>| {
             let known = pool.monitor.as_ref().and_then(|id| old.monitors.get(id));
@@ -127,7 +132,7 @@ impl State {
         pools.flat_map(|pool| &pool.endpoints).map(|endpoint| endpoint.id.clone()).collect()
     }
 
-    /// Draws from the votes what is agreed of these endpoints, pool by pool.
+    /// Recomputes the committed health of the given endpoints from their votes, pool by pool.
     pub(crate) fn agree_on(&mut self, touched: &BTreeSet<EndpointId>) {
         let config = Arc::clone(&self.config);
         let mut by_pool: BTreeMap<&PoolId, (&Pool, Vec<EndpointId>)> = BTreeMap::new();
@@ -141,7 +146,7 @@ impl State {
         }
     }
 
-    /// Draws from the votes what is agreed of endpoints of one pool.
+    /// Recomputes the committed health of the given endpoints of one pool from their votes.
     pub(crate) fn settle_pool(&mut self, pool: &Pool, endpoints: Vec<EndpointId>) {
         let config = Arc::clone(&self.config);
         let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
@@ -149,7 +154,7 @@ impl State {
         let due = endpoints.iter().cloned();
         let mut due: Vec<(EndpointId, bool)> =
             due.filter_map(|id| self.wanted(&id, monitor).map(|up| (id, up))).collect();
-        // Members of the version before know no brake, and all must come to the same.
+        // Members of generation 1 have no brake, and all members must reach the same state.
         if self.generation > Generation::FIRST {
             due = self.brake(pool, monitor, due);
         }
@@ -161,7 +166,7 @@ impl State {
         self.follow_starts(pool);
     }
 
-    /// What the votes that count make of an endpoint; none: what was agreed stays.
+    /// Returns whether the live votes put an endpoint up or down, or `None` if its committed health stays unchanged.
     pub(crate) fn wanted(&self, endpoint: &EndpointId, monitor: &Monitor) -> Option<bool> {
         if self.is_probe_paused(endpoint) {
             return None;
@@ -174,14 +179,15 @@ impl State {
         monitor.quorum.decides(ups, downs, sites.len())
     }
 
-    /// The votes on an endpoint of probing nodes that are live; only those that are asked to probe it have one.
+    /// Returns the votes of live probing nodes on an endpoint. Only assigned nodes have a vote.
     pub fn counted(&self, endpoint: &EndpointId) -> impl Iterator<Item = (u64, &Vote)> {
         let votes = self.health.votes.get(endpoint).into_iter().flatten();
         let live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|v| v.live);
         votes.filter(move |(node, _)| live(node)).map(|(node, vote)| (*node, vote))
     }
 
-    /// Records the transition, if it is one; `monitor` is that of the endpoint's pool.
+    /// Sets an endpoint's committed health and records the transition if it changed. `monitor` is the monitor of the
+    /// endpoint's pool.
     pub(crate) fn set_agreed_health(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
         let before = self.health.agreed.get(endpoint).map(|health| health.up);
         if before == Some(up) {

@@ -1,4 +1,4 @@
-//! The applied configurations that are kept, and what each of them was.
+//! The history of applied configurations.
 
 use super::back::{Back, ReverseDelta};
 use super::revert::Past;
@@ -17,7 +17,7 @@ pub struct AppliedConfig {
     pub at_ms: u64,
     pub actor: String,
     pub reason: String,
-    /// What it was made from, if not from a file.
+    /// The undo or rollback that produced this configuration. `None` if it came from a file.
     pub past: Option<Past>,
     pub added: u32,
     pub changed: u32,
@@ -26,7 +26,7 @@ pub struct AppliedConfig {
 }
 
 impl AppliedConfig {
-    /// What ended by it, in words.
+    /// Describes the overrides and runtime weights that this configuration removed.
     pub fn ended(&self) -> Vec<String> {
         self.back().map(|back| back.ended.told()).unwrap_or_default()
     }
@@ -38,13 +38,13 @@ impl AppliedConfig {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppliedConfigs {
-    /// Where the configuration before the oldest of them was applied.
+    /// Revision of the configuration that preceded the oldest entry.
     since: Revision,
     entries: VecDeque<Arc<AppliedConfig>>,
 }
 
 impl AppliedConfigs {
-    /// All of them, oldest first.
+    /// Iterates over the entries, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &AppliedConfig> {
         self.entries.iter().map(AsRef::as_ref)
     }
@@ -53,18 +53,18 @@ impl AppliedConfigs {
         self.iter().find(|applied| applied.revision == revision)
     }
 
-    /// The oldest revision of which the configuration is known.
+    /// Returns the oldest revision whose configuration can be reconstructed.
     pub fn since(&self) -> Revision {
         self.since
     }
 
-    /// Where the configuration was applied that one replaced.
+    /// Returns the revision of the configuration that was replaced at `revision`.
     pub(super) fn before(&self, revision: Revision) -> Revision {
         let before = self.iter().rev().find(|applied| applied.revision < revision);
         before.map_or(self.since, |applied| applied.revision)
     }
 
-    /// The newest that was neither taken back nor takes another one back.
+    /// Returns the newest entry that is not an undo and has not been undone.
     pub fn newest_standing(&self) -> Option<&AppliedConfig> {
         let mut taken_back = Vec::new();
         self.iter().rev().find(|applied| {
@@ -79,18 +79,19 @@ impl AppliedConfigs {
         })
     }
 
-    /// Who took one back, if that was not taken back in turn.
+    /// Returns the entry that undid `revision`, unless that undo was itself undone.
     pub fn undone_by(&self, revision: Revision) -> Option<&AppliedConfig> {
         let undo = self.iter().rev().find(|by| by.past == Some(Past::Undo(revision)))?;
         self.undone_by(undo.revision).is_none().then_some(undo)
     }
 
-    /// Those behind a revision, the newest first.
+    /// Returns the entries after `revision`, newest first.
     pub(super) fn after(&self, revision: Revision) -> impl Iterator<Item = &AppliedConfig> {
         self.iter().rev().take_while(move |applied| applied.revision > revision)
     }
 
-    /// Adds one; beyond the bounds the oldest go, and never this one: the last apply can be taken back.
+    /// Adds an entry and evicts the oldest entries beyond the limits. The new entry is always kept, so that the last
+    /// apply can be undone.
     fn push(&mut self, applied: AppliedConfig) {
         self.entries.push_back(Arc::new(applied));
         let mut bytes: usize = self.iter().map(|of| of.back.as_slice().len()).sum();
@@ -105,12 +106,12 @@ impl AppliedConfigs {
 }
 
 impl State {
-    /// Whether applied configurations are kept: members of the version before would not have them.
+    /// Returns whether the configuration history is recorded. Members older than generation 13 do not record it.
     pub fn keeps_applied(&self) -> bool {
         self.generation >= Generation::THIRTEENTH
     }
 
-    /// Takes down that a configuration was put over that of the state `before`.
+    /// Adds a history entry for a configuration that replaced the one in `before`.
     pub(crate) fn keep_applied(
         &mut self,
         before: &Self,
@@ -121,7 +122,7 @@ impl State {
         if !self.keeps_applied() {
             return;
         }
-        // A configuration has far fewer objects.
+        // A configuration has far fewer than `u32::MAX` objects.
         let count = |objects: &Objects| u32::try_from(objects.len()).unwrap_or(u32::MAX);
         let applied = AppliedConfig {
             revision: self.revision(),
@@ -160,7 +161,8 @@ impl State {
         self.walked_back_to(revision)
     }
 
-    /// Shows the configurations that were replaced since a time, newest first, each with when it was.
+    /// Calls `visit` with each configuration that was replaced since `at_ms` and the time of its replacement, newest
+    /// first.
     pub(crate) fn replaced_since(&self, at_ms: u64, mut show: impl FnMut(u64, &Config)) {
         let mut config = (*self.config).clone();
         for applied in self.applied.iter().rev().take_while(|of| of.at_ms >= at_ms) {
@@ -171,11 +173,11 @@ impl State {
         }
     }
 
-    /// Whether a monitor as it was before one of the kept configurations is as asked.
+    /// Returns whether any monitor of an earlier configuration in the history satisfies `predicate`.
     pub fn had_monitor(&self, is_one: impl Fn(&Monitor) -> bool) -> bool {
         let backs: Result<Vec<Back>, String> =
             self.applied.iter().rev().map(AppliedConfig::back).collect();
-        // What cannot be read may hold anything.
+        // An unreadable entry could contain a matching monitor.
         let Ok(backs) = backs else { return true };
         let Some(last) = backs.iter().rposition(|back| back.changes.has_old_monitors()) else {
             return false;
@@ -187,7 +189,7 @@ impl State {
         })
     }
 
-    /// The configuration behind all that applied up to a revision.
+    /// Reconstructs the configuration at `revision` by reverting all later entries.
     pub(super) fn walked_back_to(&self, revision: Revision) -> Result<Config, String> {
         let mut config = (*self.config).clone();
         for applied in self.applied.after(revision) {
@@ -201,7 +203,7 @@ impl State {
 mod tests {
     use super::*;
 
-    /// Adds one that takes so many bytes; gives the revisions that are kept, and since when all is known.
+    /// Adds an entry of `bytes` bytes. Returns the retained log indexes and the oldest index that can be reconstructed.
     fn push(applies: &mut AppliedConfigs, index: u64, bytes: usize) -> (Vec<u64>, u64) {
         applies.push(AppliedConfig {
             revision: Revision { history: 0, index },

@@ -1,4 +1,4 @@
-//! The reverse delta from a configuration to the one before it.
+//! The reverse delta from a configuration to its predecessor.
 
 use crate::command::codec::append;
 use crate::config::changes::Changes;
@@ -9,17 +9,17 @@ use gslb_model::Config;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// All that taking back one applied configuration needs. Its bytes are agreed state: they change with a
-/// new generation only.
+/// The data needed to undo one applied configuration. Its encoding is part of the replicated state and may change only
+/// with a new generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Back {
     pub(super) changes: Changes,
     pub(super) ended: Ended,
-    /// Turns the changed objects as it left them into the changed and removed ones as they were.
+    /// Delta from the new versions of the changed objects to the old versions of the changed and removed objects.
     delta: ChunkBytes,
 }
 
-/// The part of a [`Back`] that depends on the two configurations alone.
+/// The part of an [`UndoRecord`] that depends only on the two configurations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReverseDelta {
     pub(super) changes: Changes,
@@ -35,17 +35,17 @@ impl ReverseDelta {
         Self { changes, packed_changes, delta: delta.as_slice().into() }
     }
 
-    /// Returns the encoded [`Back`] that leads from `after` to `before`.
+    /// Returns the encoded [`UndoRecord`] that reverts `after` to `before`.
     pub(super) fn pack(&self, before: &State, after: &State) -> ChunkBytes {
         let rest = (Ended::new(before, after), &self.delta);
         append(&rest, self.packed_changes.clone()).as_slice().into()
     }
 }
 
-/// What operators had set and a configuration ended, for it declared something else or nothing there.
+/// The overrides and runtime weights that a new configuration dropped, because it changed or removed their targets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Ended {
-    /// Overrides, with the end that they had.
+    /// The dropped overrides, with their original expiry.
     pub(super) overrides: BTreeMap<OverrideTarget, Override>,
     pub(super) weights: BTreeMap<Weighed, (RuntimeWeight, bool)>,
 }
@@ -56,7 +56,7 @@ pub(super) fn weight_told((pool, region): &Weighed, weight: u16) -> String {
 }
 
 impl Ended {
-    /// What one state has set and the next one has not.
+    /// Collects the overrides and runtime weights that exist in `before` but not in `after`.
     fn new(before: &State, after: &State) -> Self {
         let mut overrides = (*before.overrides).clone();
         overrides.retain(|target, _| !after.overrides.contains_key(target));
@@ -91,7 +91,7 @@ impl Back {
         postcard::from_bytes(bytes.as_slice()).map_err(|error| error.to_string())
     }
 
-    /// Turns the configuration into the one before; it must be the very one that was applied.
+    /// Reverts `config` to its predecessor. `config` must be exactly the configuration that was applied.
     pub(super) fn step(&self, config: &mut Config) -> Result<(), String> {
         let changed = self.changes.changed.of(config);
         let delta = std::iter::once(self.delta.as_slice());

@@ -1,4 +1,4 @@
-//! What undoes each change that was not an apply: a weight, an override, a rule, a schedule, a user.
+//! Inverse commands for changes other than configurations, such as weights, overrides, rules, schedules and users.
 
 use super::revert::{Past, Revert};
 use crate::tsig::KEY_ACTOR;
@@ -16,18 +16,18 @@ pub struct Inverse {
     pub at_ms: u64,
     pub actor: String,
     pub change: String,
-    /// What it is about, as the change left it.
+    /// Description of the affected object after the change.
     left: String,
-    /// The command that puts back what was there: its kind, then its body.
+    /// The encoded command that restores the previous state: its kind, then its body.
     command: ChunkBytes,
 }
 
-/// Those of the newest changes, oldest first.
+/// The inverses of the most recent changes, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inverses(VecDeque<Arc<Inverse>>);
 
 impl Inverses {
-    /// All of them, oldest first.
+    /// Iterates over the inverses, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Inverse> {
         self.0.iter().map(AsRef::as_ref)
     }
@@ -36,7 +36,8 @@ impl Inverses {
         self.iter().find(|of| of.revision == revision)
     }
 
-    /// Programs send very many updates: these drive out each other, and nothing that operators want to undo.
+    /// Adds an inverse. DNS updates can be very frequent, so they have a separate limit and never evict the changes of
+    /// operators.
     fn push(&mut self, inverse: Inverse) {
         let is_update = inverse.is_of_update();
         let most = if is_update { UPDATE_INVERSES_MAX } else { INVERSES_MAX };
@@ -63,9 +64,9 @@ impl Inverse {
 }
 
 impl State {
-    /// Takes down what undoes a change of the state `before`, if something does.
+    /// Records the inverse of a change to the state `before`, if the change can be undone.
     pub(crate) fn keep_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
-        // Members of the version before keep none.
+        // Members older than generation 13 do not record inverses.
         if self.generation < Generation::THIRTEENTH {
             return;
         }
@@ -94,7 +95,7 @@ impl State {
         )
     }
 
-    /// Whether a command undoes a change that was not an apply.
+    /// Returns whether a command undoes a change other than a configuration.
     pub fn undoes_one_change(&self, command: &Command) -> bool {
         let Command::Revert(Revert { to: Past::Undo(revision), .. }) = command else {
             return false;
@@ -102,7 +103,7 @@ impl State {
         self.inverses.at(*revision).is_some()
     }
 
-    /// The command by which a change is undone, if nothing was changed there since.
+    /// Returns the proposal that undoes a change. Refuses if the object has changed again since.
     pub(super) fn undone(&self, inverse: &Inverse, revert: &Revert) -> Result<Proposal, Reply> {
         let command = match inverse.command() {
             Ok(command) => command.later_by(self.time_ms.saturating_sub(inverse.at_ms)),

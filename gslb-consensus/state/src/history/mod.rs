@@ -1,4 +1,4 @@
-//! The recently applied configurations, so that each can be undone.
+//! The history of recent changes, which allows each to be undone.
 //!
 //! ```text
 //!  PutConfig --> AppliedConfig: when, who, why, and Back: what leads to the configuration before
@@ -8,11 +8,11 @@
 //!  Revert (undo, apply --from-revision) --> the PutConfig that it comes to --> applied as ever
 //! ```
 //!
-//! Rights, drills, safety rules and the audit trail judge what a [`Revert`] comes to, as if somebody had sent
-//! that file. Nothing is kept below generation 13: members of the version before would not have it.
+//! Authorization, drills, safety rules and the audit trail treat the result of a [`Revert`] as if it had been sent as a
+//! file. No history is recorded below generation 13, because older members do not record it.
 //!
-//! A change of a weight, an override, a rule, a schedule or a user is undone by an [`Inverse`]: the command that
-//! puts back what was there.
+//! A change of a weight, an override, a rule, a schedule or a user is undone by an [`Inverse`], which is the command
+//! that restores the previous value.
 
 mod applied;
 mod back;

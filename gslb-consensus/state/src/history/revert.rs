@@ -18,9 +18,9 @@ use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Past {
-    /// That of now without what was applied there.
+    /// The current state without the change made at this revision.
     Undo(Revision),
-    /// All of it as it was there.
+    /// The whole configuration as it was at this revision.
     At(Revision),
 }
 
@@ -33,15 +33,15 @@ impl fmt::Display for Past {
     }
 }
 
-/// Replaces the configuration by one that follows from those that were applied.
+/// Undoes an earlier change, or replaces the configuration with an earlier one from the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revert {
     pub to: Past,
-    /// If given: refused unless the configuration last changed at this log index.
+    /// If set, the command is refused unless the configuration last changed at this log index.
     pub expect: Option<u64>,
-    /// Why, for the audit trail; empty: nobody said.
+    /// The reason for the audit trail. Empty if none was given.
     pub reason: String,
-    /// Whether it is to apply whatever safety rules say, which only an admin may want, with a reason.
+    /// Whether to bypass safety rules. This requires the admin role and a reason.
     pub overrules: bool,
 }
 
@@ -61,7 +61,7 @@ impl Change for Revert {
 
 impl Revert {
     pub(crate) fn scope(&self, _: &State) -> Scope {
-        // What cannot be undone is refused by its own check.
+        // A revert that is not resolved to another command is refused by its own check, so its scope is empty.
         Scope::Regions(Vec::new())
     }
 }
@@ -72,7 +72,7 @@ impl State {
         !matches!(revert.to, Past::Undo(revision) if self.inverses.at(revision).is_some())
     }
 
-    /// What a [`Revert`] comes to in this state.
+    /// Resolves a [`Revert`] to the proposal that it stands for in this state.
     pub(crate) fn reverted(&self, revert: &Revert) -> Result<Proposal, Reply> {
         if let Past::Undo(revision) = revert.to
             && let Some(inverse) = self.inverses.at(revision)
@@ -92,7 +92,7 @@ impl State {
         Ok(Command::PutConfig(put).into())
     }
 
-    /// The configuration of now with all that one apply touched as it was before.
+    /// Returns the current configuration with the objects changed at `revision` reset to their previous values.
     fn without(&self, revision: Revision) -> Result<Config, Reply> {
         let unreadable = |why| Reply::refused(RefusalCode::Invalid, why);
         let Some(applied) = self.applied.at(revision) else {
@@ -111,7 +111,7 @@ impl State {
         Ok(next)
     }
 
-    /// Refuses to take back what was changed since it applied, and names the change.
+    /// Refuses an undo if any of its objects has changed since, and names the later change.
     fn check_untouched(&self, revision: Revision, back: &Back, then: &Config) -> Result<(), Reply> {
         for objects in back.changes.all() {
             let others = objects.differing(then, &self.config);
@@ -129,7 +129,8 @@ impl State {
         Ok(())
     }
 
-    /// Sets again what an apply had ended that is taken back now, unless something else is set there.
+    /// When a configuration is undone, restores the overrides and weights that it dropped, unless they have been set
+    /// again.
     pub(crate) fn give_back_ended(&mut self, past: Option<Past>) {
         let Some(Past::Undo(revision)) = past else { return };
         let Some(applied) = self.applied.at(revision) else { return };
@@ -142,7 +143,7 @@ impl State {
         }
     }
 
-    /// Sets a runtime weight again, if the file declares what it did then.
+    /// Restores a runtime weight if the configured weight is the same as when it was set.
     fn give_back_weight(&mut self, key: Weighed, of: RuntimeWeight, is_dial: bool) {
         let (pool, region) = &key;
         let is_same = self.config.regions.get(region).is_some_and(|now| now.weight == of.declared);
@@ -159,7 +160,7 @@ impl State {
         weights.put(key, Some(of));
     }
 
-    /// Sets an override again for the time that it had left at `ended_ms`.
+    /// Restores an override for the duration that remained at `ended_ms`.
     fn give_back_override(&mut self, target: OverrideTarget, of: Override, ended_ms: u64) {
         let is_free = !self.overrides.contains_key(&target) && self.overrides.len() < OVERRIDES_MAX;
         if !is_free || !target.exists(&self.config) {

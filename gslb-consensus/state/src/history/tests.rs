@@ -1,4 +1,4 @@
-//! Going back, and what is kept for it.
+//! Tests for undo, rollback and the history that supports them.
 
 use super::{Past, Revert};
 use crate::bench::{Bench, clear, endpoint, golden, put, read, record, region, rule, user};
@@ -31,7 +31,7 @@ endpoints = [
 ]
 "#;
 
-/// Another team's file.
+/// A traffic file of another team, used as a mistaken apply.
 const OTHER: &str = r#"
 regions = [{ id = "iad", weight = 7 }]
 [[zones]]
@@ -43,7 +43,7 @@ ns1 60 A 192.0.2.53
 """
 "#;
 
-/// One node, and nothing declared.
+/// Builds a cluster with one node and an empty configuration.
 fn cluster(generation: Generation) -> Bench {
     let mut bench = Bench { now_ms: 1_000_000, ..Bench::empty(generation) };
     bench.done(Command::AddNode(record("n1")));
@@ -51,7 +51,7 @@ fn cluster(generation: Generation) -> Bench {
 }
 
 impl Bench {
-    /// Where it applied.
+    /// Applies a command and returns its revision.
     fn made(&mut self, command: Command) -> Revision {
         self.done(command);
         self.state.revision()
@@ -110,7 +110,7 @@ fn a_file_of_another_team_is_taken_back_with_all_that_it_ended() {
     let back = bench.made(undo(mistake));
     assert_eq!(bench.state.config, before.config);
     assert_eq!(bench.told()[1..], ["0.7 file +1 ~2 -4", "0.8 undo 0.7 +4 ~2 -1"]);
-    // The time that it had left counts from now on, and whoever compares sees that it was set anew.
+    // The remaining duration counts from the undo, and the override gets a new revision for preconditions.
     let drained = &bench.state.overrides[&region("fra")];
     assert_eq!((drained.expires_ms, drained.changed), (Some(bench.now_ms + 50_000), back));
     assert_eq!((drained.owner.as_str(), drained.since_ms), ("ann", 1_000_000));
@@ -137,7 +137,7 @@ fn what_was_set_since_stays() {
     assert!(bench.state.weights.regions.is_empty(), "another weight is declared");
     bench.done(weigh("iad", None, 5));
     bench.done(undo(mistake));
-    // Over the declared weight of then it would count for what it is not.
+    // The newer runtime weight referred to the mistaken configured weight, so the undo replaces it with the original.
     assert_eq!(bench.state.weights.regions["iad"].weight, 20);
 }
 
@@ -158,7 +158,7 @@ fn one_apply_is_taken_back_from_under_later_ones_unless_they_touched_the_same() 
     bench.done(undo(again));
     bench.done(undo(address));
     assert_eq!(bench.state.config, read(SHOP));
-    // What came later needs it.
+    // A later configuration depends on the objects that the undo would remove.
     let api = "names = [{ name = \"api.shop.example\", pool = \"web\" }, ";
     bench.put(&SHOP.replace("names = [", api));
     bench.refused_because(undo(first), RefusalCode::Invalid, "was applied since");
@@ -200,7 +200,7 @@ fn all_is_restored_as_it_was_at_any_revision_since_the_oldest() {
     {
         bench.refused_because(command, RefusalCode::NotFound, why);
     }
-    // The cluster began again from a backup: what was given up since is not known.
+    // After a restore from a backup, only listed revisions of an earlier history can be resolved.
     bench.state.history = 2;
     bench.done(at(first));
     bench.refused_because(at(between), RefusalCode::NotFound, "is not kept");
@@ -231,7 +231,7 @@ fn every_node_comes_to_the_same_whatever_way_the_state_came_to_it() {
     ];
     for step in steps {
         assert_eq!(step(&mut one), step(&mut other));
-        // By a snapshot.
+        // The second node reloads its state from a snapshot after each step.
         other.state = State::decode(&other.state.encode()).unwrap();
         assert_eq!(one.state, other.state);
         assert_eq!(one.state.encode(), other.state.encode());
@@ -286,8 +286,8 @@ fn the_bytes_of_the_commands_are_golden() {
     golden(Command::SetRule(rule), 112, b"\x01r\x01\x04\x01x");
 }
 
-/// Every node works out by itself what takes a configuration back: another cut of the differences would part
-/// nodes of two versions.
+/// Every node computes the reverse delta itself, so different chunk boundaries would make nodes of two versions
+/// diverge.
 #[test]
 fn what_is_kept_of_an_apply_is_golden() {
     let mut bench = cluster(Generation::NEWEST);
@@ -335,7 +335,7 @@ fn weights_overrides_and_rules_are_undone_unless_they_were_changed_since() {
     assert_eq!(weight(&bench), Some(50), "an undo is undone like any change");
     assert_eq!(bench.audited().change, format!("undo {undone}: set-weight fra 50"));
 
-    // What was set for a time ends when it would have.
+    // A restored timed override keeps its original expiry.
     bench.done(drain(region("fra"), Some(60_000)));
     let cleared = bench.made(clear(region("fra")));
     let ends_ms = bench.now_ms + 60_000;
@@ -353,7 +353,7 @@ fn weights_overrides_and_rules_are_undone_unless_they_were_changed_since() {
     bench.done(undo(removed));
     assert_eq!(bench.state.rules["two"].reason, "CHG-1");
     assert_eq!(State::decode(&bench.state.encode()), Ok(bench.state.clone()));
-    // It needs the rights that the change itself needs.
+    // An undo requires the same rights as the original change.
     bench.done(user("bob", Grant::of(Role::Operator)));
     let ruled = bench.made(rule("two", None));
     let (code, _) = bench.refused_as(Proof::UserCertificate, "bob", undo(ruled));
@@ -363,7 +363,7 @@ fn weights_overrides_and_rules_are_undone_unless_they_were_changed_since() {
 #[test]
 fn an_undo_shuts_nobody_out() {
     let mut bench = cluster(Generation::NEWEST);
-    // The state says nothing of an admin who has it by certificate.
+    // An admin who has only a certificate has no user entry in the state.
     let put = |role| user("bob", Grant::of(role));
     assert!(bench.state.grant_of("bob", Proof::AdminCertificate).is_ok());
     let first = bench.made(put(Role::Viewer));

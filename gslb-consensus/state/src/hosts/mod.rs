@@ -1,7 +1,7 @@
-//! The addresses behind host names of endpoints, as all nodes answer and probe by them.
+//! The resolved addresses of endpoint host names, which all nodes use for answers and probes.
 //!
-//! The leader sums up what the nodes find and writes down what changed ([`PutHosts`]). Names in zones of the cluster are not
-//! in here: their addresses follow from the configuration.
+//! The leader combines the nodes' lookup results and logs the changes ([`PutHosts`]). Names in the cluster's own zones
+//! are not stored here, because their addresses come from the configuration.
 
 mod put_hosts;
 
@@ -14,11 +14,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// By name, in order; none: the name does not exist any more.
+/// Sorted addresses by host name. An empty list means that the name no longer exists.
 pub type Hosts = BTreeMap<DnsName, Vec<IpAddr>>;
 
 impl State {
-    /// The addresses behind a host name; none: no node has found them yet.
+    /// Returns the addresses of a host name, or `None` if no node has resolved it yet.
     pub fn addresses_of(&self, host: &DnsName) -> Option<Vec<IpAddr>> {
         match self.config.host_name(host) {
             HostName::Own(addresses) => Some(addresses),
@@ -26,8 +26,8 @@ impl State {
         }
     }
 
-    /// A pool with the addresses behind its aliases in the place of these, as far as they are known. A region stays, though no
-    /// address of it is.
+    /// Returns a pool in which each alias endpoint is replaced by its resolved addresses. An alias without known
+    /// addresses is kept, so that its region stays in the pool.
     pub fn with_addresses(&self, pool: &Pool) -> Arc<Pool> {
         let of = |endpoint: &Endpoint| {
             let Target::Alias(host) = &endpoint.target else { return vec![endpoint.clone()] };
@@ -35,7 +35,7 @@ impl State {
             if addresses.is_empty() {
                 return vec![endpoint.clone()];
             }
-            // Together they weigh as much as the endpoint.
+            // Split the endpoint's weight among its addresses.
             let share = endpoint.weight / u16::try_from(addresses.len()).unwrap_or(u16::MAX);
             let weight = share.max(endpoint.weight.min(1));
             let one =

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutHosts {
-    /// What changed; none: no endpoint has the name any more.
+    /// The changed addresses by host name. `None` if no endpoint uses the name any more.
     pub hosts: BTreeMap<DnsName, Option<Vec<IpAddr>>>,
 }
 

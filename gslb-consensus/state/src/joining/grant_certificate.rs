@@ -10,7 +10,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GrantCertificate {
     pub node: u64,
-    /// SHA-256 of its new public key.
+    /// SHA-256 hash of the node's new public key.
     pub key: [u8; 32],
 }
 

@@ -1,4 +1,4 @@
-//! Invites, and the certificates that were granted.
+//! Invites and the node certificates that were granted.
 
 use crate::command::change::or_none;
 use crate::expiry::Ended;
@@ -9,31 +9,31 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Joining {
-    /// The key by which the nodes sign certificates of nodes; none: they sign none.
+    /// The CA key with which nodes sign node certificates. `None` if they cannot sign any.
     pub issuer: Option<SealedIssuer>,
-    /// Invites by the name of the node that they let in.
+    /// Invites by the name of the invited node.
     pub invites: BTreeMap<String, Invite>,
-    /// The newest certificate that was granted to each node by that key.
+    /// The newest certificate that the issuing key granted to each node.
     pub granted: BTreeMap<u64, Granted>,
 }
 
-/// The key by which the nodes sign, sealed under the cluster key.
+/// The CA key that signs node certificates, encrypted with the cluster key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedIssuer {
-    /// The sealed bytes; only who has the cluster key opens them.
+    /// The encrypted key, which can be decrypted only with the cluster key.
     pub sealed: Vec<u8>,
-    /// When its own certificate ends, s since 1970.
+    /// Expiry of the issuer's own certificate, in seconds since 1970.
     pub ends_s: u64,
 }
 
-/// An invite: it lets one node in, once.
+/// A single-use invite that lets one node join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invite {
     pub record: NodeRecord,
-    /// SHA-256 of the whole text of its token.
+    /// SHA-256 hash of the whole token string.
     pub sha256: [u8; 32],
     pub by: String,
-    /// When it ends, agreed ms since 1970.
+    /// Expiry in cluster time (ms since 1970).
     pub expires_ms: u64,
     pub spent: Option<Spent>,
 }
@@ -41,7 +41,7 @@ pub struct Invite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spent {
     pub node: u64,
-    /// SHA-256 of its public key: with it, it may ask again if the answer was lost.
+    /// SHA-256 hash of the node's public key. The node may retry with the same key if the reply was lost.
     pub key: [u8; 32],
 }
 
@@ -49,9 +49,9 @@ pub struct Spent {
 pub struct Granted {
     /// SHA-256 of the public key.
     pub key: [u8; 32],
-    /// From when it counts, agreed ms since 1970.
+    /// Start of validity in cluster time (ms since 1970).
     pub from_ms: u64,
-    /// When it ends, agreed ms since 1970.
+    /// End of validity in cluster time (ms since 1970).
     pub ends_ms: u64,
 }
 
@@ -60,7 +60,7 @@ impl State {
         self.joining.invites.values().map(|invite| invite.expires_ms).min()
     }
 
-    /// Only the end of an invite that was not spent is worth telling.
+    /// Removes expired invites. Only unused invites are returned for the audit trail.
     pub(crate) fn end_invites(&mut self) -> Vec<Ended> {
         let now = self.time_ms;
         if self.first_invite_end().is_none_or(|at| at > now) {
@@ -76,7 +76,7 @@ impl State {
         ended
     }
 
-    /// An invite in words, without its hash, or that there is none.
+    /// Describes an invite for the audit trail, without its hash. Returns "none" if it does not exist.
     pub(crate) fn invite_told(&self, name: &str) -> String {
         let told = |invite: &Invite| match invite.spent {
             Some(spent) => format!("spent by node {}", spent.node),

@@ -1,4 +1,4 @@
-//! How nodes come into the cluster by themselves: invites, and the key that signs their certificates.
+//! Self-service joining of nodes: invites and the CA key that signs node certificates.
 //!
 //! ```text
 //!  PutInvite --> waits ---- SpendInvite (key) --> spent: the node has its number
@@ -6,8 +6,8 @@
 //!                  +---- agreed time has passed ----+--> gone
 //! ```
 //!
-//! Of an invite's secret only the SHA-256 is here, and the key that signs is sealed: who reads the
-//! state, a backup or the log cannot join by them.
+//! The state holds only the SHA-256 hash of an invite's secret, and the signing key is encrypted. Reading the state, a
+//! backup or the log is therefore not enough to join.
 
 mod grant_certificate;
 mod invites;

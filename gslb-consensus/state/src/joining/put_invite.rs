@@ -10,9 +10,9 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutInvite {
     pub record: NodeRecord,
-    /// SHA-256 of the whole text of its token.
+    /// SHA-256 hash of the whole token string.
     pub sha256: [u8; 32],
-    /// For how long, ms of agreed time.
+    /// Lifetime of the invite, in ms of cluster time.
     pub for_ms: u64,
     pub reason: String,
 }
@@ -28,7 +28,7 @@ impl Change for PutInvite {
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check(state)?;
-        // One that waits for the same node is replaced: its token may be lost.
+        // Replace any pending invite for the same node, since its token may have been lost.
         let invite = Invite {
             record: self.record.clone(),
             sha256: self.sha256,

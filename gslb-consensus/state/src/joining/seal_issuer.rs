@@ -1,4 +1,4 @@
-//! Gives the nodes the key by which they sign certificates of nodes.
+//! Stores the CA key with which nodes sign node certificates.
 
 use super::SealedIssuer;
 use crate::command::change::{Change, Sender, both, or_none};
@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealIssuer {
-    /// The key, sealed under the cluster key.
+    /// The key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
-    /// When its own certificate ends, s since 1970.
+    /// Expiry of the issuer's own certificate, in seconds since 1970.
     pub ends_s: u64,
     pub reason: String,
 }

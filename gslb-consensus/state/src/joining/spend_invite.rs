@@ -1,4 +1,4 @@
-//! A node joins by its invite.
+//! Redeems an invite to add a node.
 
 use super::Spent;
 use crate::command::change::{Change, Sender, both, or_none};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpendInvite {
     pub name: String,
-    /// SHA-256 of the token that it showed.
+    /// SHA-256 hash of the token that the node presented.
     pub sha256: [u8; 32],
     pub key: [u8; 32],
 }
@@ -28,7 +28,7 @@ impl Change for SpendInvite {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        // Gives the node of an invite its number; asked again with the same key, the same number.
+        // Assign an ID to the invited node. A retry with the same key returns the same ID.
         let known = state.joining.invites.get(&self.name);
         let Some(invite) = known.filter(|invite| invite.sha256 == self.sha256) else {
             let who = worded!(state.generation, "An admin", "An operator");

@@ -1,4 +1,4 @@
-//! The rules of invites, and the bytes that they leave behind.
+//! Tests for invites and their encoding.
 
 use crate::bench::{Bench, golden};
 use crate::command::{
@@ -56,12 +56,12 @@ fn an_invite_lets_in_one_node_and_gives_the_same_key_the_same_number() {
     let told = ("node n2 joins by its invite", "none", "node 2 n2, raft r:1, api a:1");
     assert_eq!(bench.newest_record(), told);
     assert_eq!(bench.state.joining.granted[&2].ends_ms, 1_000 + CERTIFICATE_MS);
-    // The answer was lost: asked again, later.
+    // The reply was lost, so the node retries later.
     bench.now_ms += HOUR / 2;
     assert_eq!(bench.done(spend("n2", 1, 8)), Some(2));
     let (code, why) = bench.refused(spend("n2", 1, 9));
     assert!(code == RefusalCode::Conflict && why.contains("spent by node 2"), "{why}");
-    // Whose node was removed does not come back by it, and its number is given to nobody.
+    // A removed node cannot rejoin with its old invite, and its ID is not reused.
     bench.done(Command::RemoveNode(RemoveNode { id: 2 }));
     assert!(!bench.state.joining.granted.contains_key(&2));
     assert_eq!(bench.refused(spend("n2", 1, 8)).0, RefusalCode::Conflict);
@@ -77,7 +77,7 @@ fn a_token_that_is_of_another_node_or_unknown_lets_nobody_in() {
     for command in [spend("n2", 2, 8), spend("n3", 1, 8), spend("n4", 1, 8), spend("n2", 9, 8)] {
         assert_eq!(bench.refused(command).0, RefusalCode::NotFound);
     }
-    // A new invite for the same node is the only one.
+    // A new invite for the same node replaces the old one.
     bench.done(invite("n2", 5, HOUR));
     assert_eq!(bench.refused(spend("n2", 1, 8)).0, RefusalCode::NotFound);
     bench.done(remove("n2"));

@@ -1,11 +1,12 @@
-//! Lets the next table of measured round trips exceed the budget for large changes.
+//! Lets the next table of measured RTTs exceed the budget for large changes.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Ends a rollback, and records the override in the audit trail. The leader acts on the override when it logs the command.
+/// Ends a rollback of the RTT table and records a budget override in the audit trail. The leader acts on the override
+/// when it logs the command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForceLatency {
     pub reason: String,

@@ -1,4 +1,4 @@
-//! Rolls back to the previous table of measured round trips, and keeps it.
+//! Rolls back to the previous table of measured RTTs and pins it.
 
 use super::{Held, Latency};
 use crate::command::change::{Change, Sender, both, or_none};
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldLatency {
-    /// Or lets new tables come again.
+    /// `true` rolls back and pins the table. `false` accepts new tables again.
     pub is_held: bool,
     pub reason: String,
 }
@@ -86,7 +86,7 @@ mod tests {
             assert_eq!(networks(&bench), count - 1);
             bench.done(Command::UseMeasured(UseMeasured {}));
             assert_eq!(networks(&bench), count);
-            // What was put is no longer staged.
+            // The chunks of an applied table are no longer staged.
             assert!(bench.state.staged.is_empty());
             assert_eq!(bench.refused(put).0, RefusalCode::NotStaged);
         }

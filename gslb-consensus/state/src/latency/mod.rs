@@ -1,4 +1,4 @@
-//! The round trips that load balancers measured, as the nodes answer by them.
+//! The table of RTTs measured by load balancers, which the nodes use for latency steering.
 //!
 //! ```text
 //! PutMeasured: new table -> next                                every 10 minutes at most, by the leader
@@ -24,16 +24,16 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Latency {
     pub measured: Arc<Measured>,
-    /// What comes after it: nodes build ahead what answers by it take.
+    /// The next table. Nodes build their lookup structures for it before it becomes active.
     pub next: Option<Arc<Measured>>,
-    /// The table before it.
+    /// The previous table, kept for a rollback.
     pub before: Arc<Measured>,
-    /// When it was replaced last, agreed ms.
+    /// Time at which the active table was last replaced, in ms of cluster time.
     pub at_ms: u64,
     pub held: Option<Held>,
 }
 
-/// That no new table is taken.
+/// A rollback that pins the RTT table, so that no new table is accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
     pub by: String,

@@ -1,4 +1,4 @@
-//! Stores the next table of measured round trips from its staged chunks.
+//! Stores the next table of measured RTTs from its staged chunks.
 
 use crate::command::change::{Change, Sender};
 use crate::{ChunkBytes, ChunkName, Generation, Reply, State};
@@ -13,7 +13,7 @@ pub struct PutMeasured {
 }
 
 impl PutMeasured {
-    /// What must be staged before, and the command.
+    /// Returns the chunks to stage for a table and the command that refers to them.
     pub fn of(measured: &Measured) -> (Vec<ChunkBytes>, Self) {
         let bytes = postcard::to_stdvec(measured).unwrap_or_default();
         let chunks: Vec<ChunkBytes> = bytes.chunks(CHUNK_BYTES_MAX).map(ChunkBytes::from).collect();

@@ -1,4 +1,4 @@
-//! Switches all nodes to the next table of measured round trips.
+//! Switches all nodes to the next table of measured RTTs.
 
 use super::Latency;
 use crate::command::change::{Change, Sender};

@@ -1,9 +1,9 @@
-//! Adds a node under a new number.
+//! Adds a node with a new ID.
 
 use crate::command::change::{Change, Sender, both};
 use crate::{Generation, NodeRecord, Reply, State};
 
-/// The record as a command: it is that of a new node.
+/// As a command, a node record adds a new node.
 impl Change for NodeRecord {
     fn summary(&self, _: Generation) -> String {
         format!("node add {}", self.name)
@@ -19,7 +19,7 @@ impl Change for NodeRecord {
 }
 
 impl State {
-    /// Records a node under the next number.
+    /// Adds a node with the next unused ID and returns that ID.
     pub(crate) fn add_node(&mut self, record: &NodeRecord) -> Result<u64, Reply> {
         let id = self.last_node_id + 1;
         self.check_node_name(None, &record.name)?;

@@ -1,11 +1,11 @@
-//! Adds an observer under a new number.
+//! Adds an observer with a new ID.
 
 use crate::command::change::{Change, Sender, both};
 use crate::{Generation, ObserverRecord, Reply, State};
 use gslb_model::limits::OBSERVERS_MAX;
 use std::sync::Arc;
 
-/// The record as a command: it is that of a new observer.
+/// As a command, an observer record adds a new observer.
 impl Change for ObserverRecord {
     fn summary(&self, _: Generation) -> String {
         format!("node add {} --observer", self.name)
@@ -16,7 +16,7 @@ impl Change for ObserverRecord {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        // Records an observer under a number of its own, which no node and no observer ever had.
+        // The observer gets an ID that no node or observer has ever had.
         state.check_node_name(None, &self.name)?;
         if state.observers.len() >= OBSERVERS_MAX {
             refuse!(Limit, "a cluster has at most {OBSERVERS_MAX} observers");

@@ -4,26 +4,26 @@ use crate::{Generation, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How long a voter must be silent before autopilot takes it for dead, if nothing is declared, ms.
+/// Default time for which a voter must be silent before autopilot considers it dead, in ms.
 const DEAD_MS: u64 = 300_000;
 
-/// What is agreed of the nodes beside their records.
+/// The desired role of each node and the autopilot settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DesiredRoles {
-    /// What an operator wants of a node; none: that it votes once it has caught up.
+    /// Desired roles by node ID. A node without an entry becomes a voter once it has caught up.
     pub roles: BTreeMap<u64, DesiredRole>,
     pub autopilot_off: bool,
-    /// How long a voter must be silent before autopilot takes it for dead, ms; none: five minutes.
+    /// Time for which a voter must be silent before autopilot considers it dead, in ms. `None` means five minutes.
     pub dead_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DesiredRole {
-    /// It follows and has no vote: it stands by.
+    /// Whether the node is a standby, which replicates the log but does not vote.
     pub learner: bool,
-    /// It does not lead, and says that queries should go elsewhere.
+    /// Whether the node is drained, so that it does not lead and signals that queries should go elsewhere.
     pub drained: bool,
-    /// This node takes its vote; then it is removed, or stands by if it is to be a learner.
+    /// The node that takes over this node's vote. This node is then removed, or becomes a standby if `learner` is set.
     pub replaced_by: Option<u64>,
 }
 
@@ -32,12 +32,12 @@ impl DesiredRoles {
         self.roles.get(&id).copied().unwrap_or_default()
     }
 
-    /// How long a voter must be silent before autopilot takes it for dead, ms.
+    /// Returns how long a voter must be silent before autopilot considers it dead, in ms.
     pub fn dead_ms(&self) -> u64 {
         self.dead_ms.unwrap_or(DEAD_MS)
     }
 
-    /// Forgets what was wanted of a node that is no more.
+    /// Deletes the desired role of a removed node and any replacement that refers to it.
     pub(crate) fn forget(&mut self, id: u64) {
         self.roles.remove(&id);
         for role in self.roles.values_mut().filter(|role| role.replaced_by == Some(id)) {
@@ -46,14 +46,14 @@ impl DesiredRoles {
         self.forget_defaults();
     }
 
-    /// A role that asks for nothing is not kept, so that equal wishes are equal states.
+    /// Removes entries that equal the default role, so that equivalent settings produce equal states.
     pub(super) fn forget_defaults(&mut self) {
         self.roles.retain(|_, role| *role != DesiredRole::default());
     }
 }
 
 impl DesiredRole {
-    /// As the audit trail has it.
+    /// Describes the role for the audit trail.
     pub(crate) fn in_words(self, generation: Generation) -> String {
         let role = if self.learner {
             worded!(generation, "standby", "stands by")
@@ -67,7 +67,7 @@ impl DesiredRole {
 }
 
 impl State {
-    /// The node that an operator means by a name or a number.
+    /// Returns the ID of the node or observer with the given name or ID.
     pub fn node_named(&self, node: &str) -> Option<u64> {
         let found = self.nodes.iter().find(|(id, r)| r.name == node || id.to_string() == node);
         let observers = self.observers.iter();

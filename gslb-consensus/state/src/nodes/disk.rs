@@ -5,56 +5,58 @@ use std::fmt;
 
 const MIB: u64 = 1 << 20;
 
-/// So many slow commits within the last minute are no accident, if they are one in a hundred.
+/// Minimum number of slow commits in the last minute for a disk to count as slow. They must also be at least 1 % of all
+/// commits.
 const SLOW_MIN: u64 = 3;
 
-/// One commit that took so many times the limit is told at once: it comes near an election.
+/// Multiple of the limit at which a single commit marks the disk as slow, because such a stall comes close to
+/// triggering an election.
 const STALL: u64 = 8;
 
-/// How far the room has run short; the order is that of the steps.
+/// How low a node is on disk space. The variants are ordered by severity.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SpaceLevel {
     #[default]
     Roomy,
-    /// Compacted; configurations are refused.
+    /// The log is compacted and new configurations are refused.
     Low,
-    /// Another node should lead.
+    /// The node gives up leadership.
     Short,
     /// Raft is stopped on this node.
     Full,
 }
 
-/// The room that a node has, as it says it.
+/// The free disk space that a node reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Space {
-    /// Free bytes of the file system of the data folder; none: the system did not say.
+    /// Free bytes in the file system of the data directory. `None` if the operating system did not report them.
     pub free_bytes: Option<u64>,
-    /// What the node does about it.
+    /// The severity level, which determines how the node reacts.
     pub level: SpaceLevel,
-    /// Free bytes at which it takes configurations again.
+    /// Free bytes required before the node accepts configurations again.
     pub wanted_bytes: u64,
 }
 
-/// How long commits to the log took within the last minute.
+/// Latency statistics of commits to the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskPace {
-    /// Commits since the node started.
+    /// Number of commits since the node started.
     pub commits: u64,
-    /// How long they took in all, microseconds.
+    /// Total duration of all commits since the node started, in microseconds.
     pub total_us: u64,
-    /// Commits of the last minute.
+    /// Number of commits in the last minute.
     pub last_minute: u64,
-    /// Those of them that took longer than the limit.
+    /// Number of commits in the last minute that exceeded the limit.
     pub slow: u64,
-    /// The slowest of them, or the one that is under way if it is slower, ms.
+    /// Duration of the slowest commit in the last minute, including a commit in progress, in ms.
     pub slowest_ms: u64,
-    /// Half of the heartbeat interval: what takes longer is slow, ms.
+    /// Threshold for a slow commit, in ms: half of the Raft heartbeat interval.
     pub limit_ms: u64,
 }
 
 impl DiskPace {
-    /// Whether the disk is too slow for the timers of the cluster.
+    /// Returns whether the disk is too slow for the cluster's Raft timers.
     pub fn is_slow(&self) -> bool {
         let often = self.slow >= SLOW_MIN && self.slow * 100 >= self.last_minute;
         let stalls = self.limit_ms > 0 && self.slowest_ms >= self.limit_ms * STALL;
@@ -63,7 +65,7 @@ impl DiskPace {
 }
 
 impl fmt::Display for Space {
-    /// What is wrong, what the node does about it, and what to do.
+    /// Formats the disk space problem, the node's reaction and the remedy.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let step = match self.level {
             SpaceLevel::Roomy => return f.write_str("enough disk space"),

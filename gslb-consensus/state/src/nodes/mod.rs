@@ -1,4 +1,4 @@
-//! The nodes of the cluster: members and observers, where they are, and what role an operator wants each to have.
+//! The cluster's members and observers, with their sites and desired roles.
 
 mod add_node;
 mod add_observer;

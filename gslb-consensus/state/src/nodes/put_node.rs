@@ -1,4 +1,4 @@
-//! Sets the record of a known number.
+//! Sets the record of the node with a given ID.
 
 use crate::command::change::{Change, Sender, both};
 use crate::{Generation, NodeRecord, Reply, State};

@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
-    /// Its name, unique, for people.
+    /// The node's unique, human-readable name.
     pub name: String,
-    /// Where the other nodes reach it, `host:port`.
+    /// Raft address at which other nodes reach the node, as `host:port`.
     pub raft: String,
-    /// Where operators and other nodes reach its API, `host:port`.
+    /// Address at which operators and other nodes reach the node's API, as `host:port`.
     pub api: String,
 }
 
 impl State {
-    /// A node or an observer in words, or that there is none.
+    /// Describes a node or observer for the audit trail. Returns "none" if it does not exist.
     pub(crate) fn node_told(&self, id: u64) -> String {
         let node = self.nodes.get(&id);
         let node =
@@ -28,25 +28,25 @@ impl State {
     }
 }
 
-/// A node, and where it is to be found.
+/// The identity and addresses of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownNode {
-    /// Its number.
+    /// The node ID.
     pub id: u64,
-    /// Its name.
+    /// The node name.
     pub name: String,
-    /// Where the other nodes reach it, `host:port`.
+    /// Raft address at which other nodes reach the node, as `host:port`.
     pub raft: String,
-    /// Where operators reach its API, `host:port`.
+    /// Address at which operators reach the node's API, as `host:port`.
     pub api: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObserverRecord {
-    /// Its name, unique among all nodes.
+    /// The observer's name, unique among all nodes.
     pub name: String,
-    /// Where other observers may follow it, `host:port`.
+    /// Address at which other observers can follow this observer's feed, as `host:port`.
     pub feed: String,
-    /// Where operators reach its API, `host:port`.
+    /// Address at which operators reach the observer's API, as `host:port`.
     pub api: String,
 }

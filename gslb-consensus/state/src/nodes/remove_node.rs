@@ -5,7 +5,7 @@ use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Removes a node or an observer; its number is never given again.
+/// Removes a node or an observer. Its ID is never reused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoveNode {
     pub id: u64,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetAutopilot {
     pub on: bool,
-    /// How long a voter must be silent before it is taken for dead, ms; none: as it was.
+    /// Time for which a voter must be silent before it is considered dead, in ms. `None` keeps the current value.
     pub dead_ms: Option<u64>,
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Sets what role a node should have: drain, demote, promote, replace.
+//! Sets a node's desired role in order to drain, demote, promote or replace it.
 
 use super::DesiredRole;
 use crate::command::change::{Change, Sender, both};
@@ -6,11 +6,11 @@ use crate::{Command, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Says what is wanted of a node; what is not given stays as it is.
+/// Changes a node's desired role. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetDesiredRole {
     pub id: u64,
-    /// Whether it stands by as a learner; false: it votes once it has caught up.
+    /// `true` makes the node a standby (Raft learner). `false` makes it a voter once it has caught up.
     pub learner: Option<bool>,
     pub drained: Option<bool>,
     pub replaced_by: Option<u64>,
@@ -39,7 +39,7 @@ impl Change for SetDesiredRole {
         let desired_roles = Arc::make_mut(&mut state.desired_roles);
         let role = desired_roles.roles.entry(self.id).or_default();
         if let Some(learner) = self.learner {
-            // What it was to make place for is over: it votes again, or stands by.
+            // Promoting or demoting a node cancels its pending replacement.
             *role = DesiredRole { learner, replaced_by: None, ..*role };
         }
         role.drained = self.drained.unwrap_or(role.drained);
@@ -58,7 +58,7 @@ impl Change for SetDesiredRole {
 }
 
 impl SetDesiredRole {
-    /// A vote that another node takes is not given back: it may be on its way.
+    /// Returns the inverse command, or `None` if a replacement is involved, because the vote may already be moving.
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
         let DesiredRole { learner, drained, replaced_by } = before.desired_roles.role(self.id);
         let is_plain = self.replaced_by.is_none() && replaced_by.is_none();
@@ -83,7 +83,7 @@ impl SetDesiredRole {
         self.replaced_by.map_or(Ok(()), |replacement| self.check_replacement(state, replacement))
     }
 
-    /// Refuses a replacement that is no node, or is on its way out itself.
+    /// Refuses a replacement node that does not exist, is the same node, or is itself drained or being replaced.
     fn check_replacement(&self, state: &State, by: u64) -> Result<(), Reply> {
         let role = state.desired_roles.role(by);
         let why = if by == self.id {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetSite {
     pub node: u64,
-    /// What fails together has one name; empty: it is not told.
+    /// The site name, shared by nodes that can fail together. Empty if the node reports no site.
     pub site: String,
 }
 
@@ -37,7 +37,7 @@ impl Change for SetSite {
         } else {
             sites.insert(self.node, self.site.clone());
         }
-        // A rule may count the sites that a verdict comes from.
+        // A quorum rule may count the sites that votes come from, so recompute health.
         let voted = state.health.votes.keys().cloned().collect();
         let touched = state.drop_unassigned(voted);
         state.agree_on(&touched);

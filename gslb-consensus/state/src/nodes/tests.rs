@@ -1,4 +1,4 @@
-//! The rules of roles, one table each, and the bytes that they leave behind.
+//! Tests for node roles and observers, and for their encoding.
 
 use crate::bench::{Bench, golden, record};
 use crate::command::{PassTime, RemoveNode, SetAutopilot, SetDesiredRole};
@@ -116,7 +116,7 @@ fn a_snapshot_of_generation_2_holds_the_observers_and_its_last_bytes_are_golden(
     bench.state.generation = Generation::SECOND;
     bench.done(observer("e"));
     let bytes = bench.state.encode();
-    // Nothing else behind them.
+    // All snapshot fields after the observers are empty.
     let tail = b"\x02\x01\x04\x01e\x03f:1\x03a:1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
     assert_eq!((bytes[0], &bytes[bytes.len() - tail.len()..]), (4, &tail[..]));
     assert_eq!(State::decode(&bytes), Ok(bench.state));
@@ -151,7 +151,7 @@ fn an_observer_shares_the_numbers_and_names_of_the_nodes_and_has_no_role() {
     assert!(code == RefusalCode::Invalid && why.contains("is an observer"), "{why}");
     let by = bench.refused(role(1, |set| set.replaced_by = Some(4)));
     assert_eq!(by.0, RefusalCode::Invalid);
-    // Removed, it is gone, and its number is never given again.
+    // A removed observer's ID is never reused.
     bench.done(Command::RemoveNode(RemoveNode { id: 4 }));
     assert!(bench.state.observers.is_empty());
     assert_eq!(bench.refused(Command::RemoveNode(RemoveNode { id: 4 })).0, RefusalCode::NotFound);

@@ -1,11 +1,11 @@
-//! The place data that was rolled out to all nodes.
+//! The GeoIP database that is rolled out to all nodes.
 //!
 //! ```text
 //! RollOutPlaces: files -> next                    the nodes fetch and load them
 //! UsePlaces:     active -> before, next -> active  once every node that the leader hears has loaded them
 //! ```
 //!
-//! Only names and hashes of files are agreed on; the nodes hand the files on among themselves.
+//! Only file names and hashes are replicated. The nodes transfer the files among themselves.
 
 mod roll_out_places;
 mod use_places;
@@ -18,22 +18,22 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlaceData {
-    /// What all nodes answer by.
+    /// The rollout that all nodes currently use for answers.
     pub active: Rollout,
     pub next: Option<Rollout>,
-    /// The files before the active ones, for a rollback; none: there was one, or nothing was rolled out yet.
+    /// The previously active files, kept for a rollback. `None` after a rollback or before the first rollout.
     pub before: Option<Vec<PlaceFile>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollout {
-    /// None: each node uses the files of its own configuration.
+    /// The database files. If empty, each node uses the files from its own configuration.
     pub files: Vec<PlaceFile>,
     pub by: String,
     pub reason: String,
-    /// When it was asked for, or became active, agreed ms.
+    /// Time at which the rollout was requested or, once active, was activated, in ms of cluster time.
     pub at_ms: u64,
-    /// Log index at which it was asked for.
+    /// Log index at which the rollout was requested.
     pub index: u64,
 }
 
@@ -46,7 +46,7 @@ impl PlaceData {
     }
 }
 
-/// File names for people.
+/// Returns the file names as a human-readable list.
 pub fn names(files: &[PlaceFile]) -> String {
     if files.is_empty() {
         return "the files of each node".to_owned();

@@ -1,4 +1,4 @@
-//! Starts a rollout of place data: it is used once all nodes have loaded it.
+//! Starts the rollout of a GeoIP database, which becomes active once all nodes have loaded it.
 
 use super::{PlaceData, Rollout, names};
 use crate::command::change::{Change, Sender, both};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RollOutPlaces {
-    /// None: each node is to use the files of its own configuration.
+    /// The database files. If empty, each node uses the files from its own configuration.
     pub files: Vec<PlaceFile>,
     pub reason: String,
 }
@@ -34,7 +34,7 @@ impl Change for RollOutPlaces {
         if is_active && places.next.is_none() {
             refuse!(Conflict, "the nodes use this place data already");
         }
-        // Back to what is active: the nodes need not load anything.
+        // Rolling out the active files only cancels the pending rollout, since the nodes have them loaded.
         places.next = (!is_active).then_some(Rollout { files, by, reason, at_ms, index });
         Ok(None)
     }
@@ -71,7 +71,7 @@ mod tests {
         bench.done(roll_out(&[file(1)]));
         assert!(bench.state.places.active.files.is_empty());
         assert_eq!(used(&mut bench), [file(1)]);
-        // Another one came first: what the nodes have loaded is not what is next.
+        // A newer rollout supersedes the one that the nodes have loaded.
         bench.done(roll_out(&[file(2)]));
         let index = bench.state.places.next.as_ref().unwrap().index;
         bench.done(roll_out(&[file(3)]));

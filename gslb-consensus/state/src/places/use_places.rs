@@ -1,4 +1,4 @@
-//! Switches all nodes to the place data that they have loaded.
+//! Switches all nodes to the GeoIP database that they have loaded.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsePlaces {
-    /// Log index at which it was asked for.
+    /// Log index at which the rollout was requested.
     pub index: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Conflicts between the traffic file and single records.
+//! Detects conflicts between the traffic file and dynamic records.
 
 use crate::Reply;
 use gslb_model::record::rtype;
@@ -7,16 +7,16 @@ use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::iter::successors;
 use std::sync::Arc;
 
-/// RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS and CDNSKEY: the cluster makes them itself.
+/// The types that the cluster generates itself: RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS and CDNSKEY.
 const OF_SIGNATURES: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
 
-/// Why records of a type cannot be served at a name beside what the traffic file declares; none: they can.
+/// Returns why dynamic records of this name and type conflict with the traffic file, or `None` if they can be served.
 pub(super) fn clash(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Option<String> {
     let (word, here) = (type_word(rtype), || zone.records_of(name).map(|record| record.rtype));
     if zone.is_secondary() {
         return Some(format!("{} is a secondary zone: change it at its primary", zone.name));
     }
-    // Types of questions and of the transport are no data (RFC 6895 3.1).
+    // QTYPEs and meta-types are not zone data (RFC 6895 3.1).
     if OF_SIGNATURES.contains(&rtype) || matches!(rtype, 0 | 41 | 128..=255) {
         return Some(format!("{word} records cannot be set"));
     }
@@ -47,7 +47,7 @@ pub(super) fn clash(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) ->
         .or_else(|| if rtype == rtype::NS { clash_below(config, zone, name) } else { None })
 }
 
-/// Refuses to remove what the traffic file declares. Without a type or data, any is meant.
+/// Refuses to remove records that the traffic file defines. A type or data of `None` matches any value.
 pub(super) fn check_removal(
     config: &Config,
     zone: &Zone,
@@ -59,8 +59,8 @@ pub(super) fn check_removal(
     if steered_types(config, name).into_iter().any(is_meant) {
         refuse!(Conflict, "{name} is a steered name: the traffic file says what it answers");
     }
-    // The SOA record, all NS records of the apex at once and its last one stay, and nobody is told (RFC 2136 3.4.2.3,
-    // 3.4.2.4).
+    // Requests to delete the SOA record, the whole apex NS RRset or the last apex NS record are silently ignored (RFC
+    // 2136 3.4.2.3, 3.4.2.4).
     let is_all = || data.is_none() || zone.rrset(name, rtype::NS).count() == 1;
     let stays = |of: u16| *name == zone.name && (of == rtype::SOA || of == rtype::NS && is_all());
     let would_go = |of: &RecordRef<'_>| {
@@ -73,7 +73,7 @@ pub(super) fn check_removal(
     Ok(())
 }
 
-/// The types of which a name has other records for each client.
+/// Returns the record types of a name whose answers depend on the client.
 pub(super) fn steered_types(config: &Config, name: &DnsName) -> Vec<u16> {
     let Some(steered) = config.names.get(name) else { return Vec::new() };
     let Some(pool) = config.pools.get(&steered.pool) else { return Vec::new() };
@@ -83,7 +83,7 @@ pub(super) fn steered_types(config: &Config, name: &DnsName) -> Vec<u16> {
     given.chain(steered.records.keys().filter_map(|word| type_number(word))).collect()
 }
 
-/// What stands above a name and keeps its records from being served.
+/// Returns the conflict, if any, with a zone, delegation, DNAME or steered wildcard at or above `name`.
 fn clash_above(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Option<String> {
     if let Some(other) = config.zone_of(name).filter(|of| of.name != zone.name) {
         return Some(format!("{name} is in the zone {}", other.name));
@@ -110,10 +110,11 @@ fn clash_above(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Opti
     (below > BELOW_MAX).then(|| format!("{name} lies too far below the steered name {steered}"))
 }
 
-/// Most labels between a steered wildcard and a name below it: each name in between is answered as the wildcard is.
+/// Maximum number of labels between a steered wildcard and a dynamic name below it. Each intermediate name needs a copy
+/// of the wildcard.
 const BELOW_MAX: usize = 4;
 
-/// What a delegation of a name would hide.
+/// Returns the conflict, if any, that delegating `name` would cause, such as hiding a name of the traffic file.
 fn clash_below(config: &Config, zone: &Zone, name: &DnsName) -> Option<String> {
     if name.is_wildcard() {
         return Some("a wildcard cannot be delegated (RFC 4592 4.2)".to_owned());
@@ -129,7 +130,7 @@ fn begins_with_underscore(name: &DnsName) -> bool {
     name.wire().get(1) == Some(&b'_')
 }
 
-/// The steered wildcard that answers for a name which the traffic file does not have (RFC 4592 3.3.1).
+/// Returns the steered wildcard that matches a name that is not in the traffic file (RFC 4592 3.3.1).
 pub(super) fn steered_wildcard<'c>(
     config: &'c Config,
     zone: &Zone,

@@ -1,4 +1,4 @@
-//! What must hold before records are changed (RFC 2136 2.4, 3.2). It is judged by what is served.
+//! Prerequisites of a record update (RFC 2136 2.4, 3.2), evaluated against the served records.
 
 use super::UpdateRcode;
 use super::clash::{clash, steered_types};
@@ -9,23 +9,23 @@ use gslb_model::{DnsName, RecordRef, Zone};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// A condition on the records of a name.
+/// A prerequisite on the records of a name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Condition {
     pub name: DnsName,
-    /// None: any.
+    /// The record type. `None` matches any type.
     pub rtype: Option<u16>,
-    /// The very data that they have.
+    /// The exact set of RDATA that the records must have, if given.
     pub data: Option<BTreeSet<Vec<u8>>>,
-    /// Whether there are such records, or none.
+    /// Whether matching records must exist (`true`) or must not exist (`false`).
     pub exist: bool,
 }
 
 impl Condition {
-    /// `with_hidden`: single records count that a later traffic file hides.
+    /// Checks the prerequisite. If `with_hidden` is set, dynamic records that the traffic file hides count too.
     ///
     /// # Errors
-    /// It does not hold: the text begins with the code that RFC 2136 2.2 has for it.
+    /// Returns a refusal whose message starts with the RCODE name from RFC 2136 2.2 if the prerequisite is not met.
     pub(super) fn check(&self, state: &State, zone: &Zone, with_hidden: bool) -> Result<(), Reply> {
         let Self { name, rtype, data, exist } = self;
         let is_meant = |of: u16| rtype.is_none_or(|rtype| rtype == of);
@@ -36,13 +36,13 @@ impl Condition {
         let own = own.iter().flat_map(|records| records.iter());
         let own = own.filter(|of| is_meant(of.rtype)).filter(counts);
         let mut all = zone.records_of(name).filter(|of| is_meant(of.rtype)).chain(own);
-        // Clients know the serial that is served, not that of the file.
+        // Clients see the served SOA serial, not the serial in the file.
         let soa = state.serials.get(&zone.name).and_then(|now| zone.soa_rdata_with_serial(*now));
         let served = |of: RecordRef<'_>| match &soa {
             Some(soa) if of.rtype == rtype::SOA => soa.clone(),
             _ => of.rdata.to_vec(),
         };
-        // Its data is another for each client, so that no condition on it holds.
+        // Steered records exist, but their RDATA differs per client, so it cannot be compared.
         let is_steered = steered_types(&state.config, name).into_iter().any(is_meant);
         let holds = match data {
             Some(data) => all.map(served).collect::<BTreeSet<_>>() == *data,

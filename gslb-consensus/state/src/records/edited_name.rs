@@ -7,7 +7,7 @@ use gslb_model::zone::{Records, RecordsBuilder};
 use gslb_model::{DnsName, RecordRef};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Bytes that a record takes in an answer beside its data.
+/// Size of a record in an answer excluding its RDATA, in bytes.
 const RECORD_HEAD: usize = 12;
 
 /// The RRsets of a name by type. None of them is empty.
@@ -44,7 +44,7 @@ impl EditedName {
         self.0.is_empty()
     }
 
-    /// Returns whether adding a record of this type would put a CNAME beside other records.
+    /// Returns whether adding a record of this type would make a CNAME coexist with other records.
     pub(super) fn conflicts_with(&self, rtype: u16) -> bool {
         if rtype == rtype::CNAME {
             self.0.keys().any(|known| *known != rtype::CNAME)
@@ -53,7 +53,7 @@ impl EditedName {
         }
     }
 
-    /// Adds a record, and returns the bytes that its RRset takes in an answer.
+    /// Adds a record and returns the size of its RRset in an answer, in bytes.
     ///
     /// A second CNAME replaces the first, and the whole RRset gets the TTL of the record (RFC 2181 5.2).
     pub(super) fn add(&mut self, record: RecordRef<'_>) -> usize {

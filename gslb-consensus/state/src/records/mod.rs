@@ -1,12 +1,13 @@
-//! Records that are set one by one, beside those of the traffic file.
+//! Dynamic records, which are set individually in addition to the records of the traffic file.
 //!
 //! ```text
 //! gslbctl record set, API --> UpdateRecords --> records by zone and name --+--> what is served
 //!                                               configuration -------------+
 //! ```
 //!
-//! What a name has of one type belongs to the traffic file if that declares it, and is refused here. If a later file
-//! declares it, the file counts. What was set before is kept, and is served again once no file declares it.
+//! An RRset that the traffic file defines cannot be set as a dynamic record. If a later file defines the same RRset,
+//! the file takes precedence. The dynamic records are then hidden but retained, and are served again once the file no
+//! longer defines the RRset.
 
 mod clash;
 mod condition;

@@ -1,4 +1,4 @@
-//! The configuration with the single records in it, as the nodes answer by it.
+//! Merges dynamic records into the configuration that the nodes serve.
 
 use super::clash::clash;
 use super::served_zone::{Beside, ServedZone};
@@ -7,17 +7,17 @@ use gslb_model::zone::{Records, RecordsBuilder};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::sync::Arc;
 
-/// A record that was set by itself.
+/// A dynamic record with its zone and status.
 #[derive(Clone, Debug)]
 pub struct SingleRecord<'s> {
     pub zone: &'s DnsName,
     pub record: RecordRef<'s>,
-    /// Why it is not served; none: it is.
+    /// The reason why the record is not served. `None` if it is served.
     pub hidden: Option<String>,
 }
 
 impl State {
-    /// All records that were set one by one.
+    /// Returns all dynamic records.
     pub fn single_records(&self) -> impl Iterator<Item = SingleRecord<'_>> {
         self.single_records.iter().flat_map(move |((apex, name), records)| {
             let zone = self.config.zones.get(apex);
@@ -31,8 +31,8 @@ impl State {
         })
     }
 
-    /// The configuration with the single records in its zones, and with the names that are answered as a steered
-    /// wildcard is.
+    /// Returns the configuration as served: with dynamic records merged into its zones, and with the copies of steered
+    /// wildcards that they require.
     pub fn served_config(&self) -> Arc<Config> {
         let whole = self.with_secondary_zones();
         if self.single_records.is_empty() {
@@ -55,7 +55,7 @@ impl State {
         Arc::new(served)
     }
 
-    /// The records of a zone, with the single ones that are served.
+    /// Returns the records of a zone, including the dynamic records that are served.
     pub fn records_of_zone(&self, zone: &Zone) -> Records {
         if self.secondary_zones.contains_key(&zone.name) {
             return zone.records.clone();
@@ -70,7 +70,7 @@ impl State {
 
 fn with(zone: &Zone, records: Vec<RecordRef<'_>>) -> Records {
     let mut builder = RecordsBuilder::default();
-    // All have been packed before, and fit into one zone: their number is limited.
+    // This cannot fail: the records were packed before, and their number is limited so that they fit in one zone.
     let pushed = records.into_iter().try_for_each(|record| builder.push(record));
     let merged = pushed.and_then(|()| zone.records.with(&builder.finish()));
     merged.unwrap_or_else(|_| zone.records.clone())
@@ -136,7 +136,7 @@ mod tests {
         assert!(bench.state.records_of_zone(zone).iter().count() == zone.records.len());
         bench.put(FILE);
         assert_eq!(served(&bench.state).0, alone);
-        // Once more below a wildcard that a later file has: what is hidden takes nothing out of it.
+        // Repeat below a wildcard that a later file adds. A hidden record must not exclude its name from the wildcard.
         let later = "\n[[names]]\nname = \"*.new.a.example\"\npool = \"web\"\n";
         bench.done(update(vec![add("x.new.a.example.", "A", "192.0.2.7")]));
         bench.done(update(vec![add("_y.x.new.a.example.", "TXT", "y")]));

@@ -1,4 +1,5 @@
-//! A zone with the single records in it, name by name: nothing here goes over the whole of it unless it says so.
+//! Per-name lookups in a zone merged with its dynamic records. Functions here do not scan the whole zone unless
+//! documented.
 
 use super::SingleRecords;
 use super::clash::{clash, steered_wildcard};
@@ -15,17 +16,17 @@ pub struct ServedZone<'s> {
     pub single: &'s SingleRecords,
 }
 
-/// All that a zone has beside what is declared.
+/// The records and names that a zone serves in addition to the traffic file.
 #[derive(Debug, Default)]
 pub struct Beside<'s> {
-    /// The single records that are served, in canonical order.
+    /// The dynamic records that are served, in canonical order.
     pub records: Vec<RecordRef<'s>>,
-    /// The names that are [answered as a steered wildcard is](ServedZone::answered_as), with that wildcard.
+    /// The names that are [copies of a steered wildcard](ServedZone::answered_as), each with that wildcard.
     pub between: BTreeMap<DnsName, &'s Arc<SteeredName>>,
 }
 
 impl<'s> ServedZone<'s> {
-    /// Goes over all single records of the zone.
+    /// Collects the zone's additions by scanning all its dynamic records.
     pub fn beside(self) -> Beside<'s> {
         let mut beside = Beside::default();
         let mut previous: Option<&DnsName> = None;
@@ -47,7 +48,7 @@ impl<'s> ServedZone<'s> {
         beside
     }
 
-    /// The static records of a name.
+    /// Returns the static (not steered) records of a name.
     pub fn records_of<'n>(self, name: &'n DnsName) -> Vec<RecordRef<'n>>
     where
         's: 'n,
@@ -57,27 +58,29 @@ impl<'s> ServedZone<'s> {
         records.map(|record| RecordRef { owner: name.wire(), ..record }).collect()
     }
 
-    /// The steered wildcard that a name is a copy of.
+    /// Returns the steered wildcard that a name is a copy of, if any.
     ///
-    /// A name such as `_acme-challenge.www` has `www` exist, too, which a steered wildcard answered for until then (RFC
-    /// 4592 2.2.2). So names in between, and the wildcards right below them, are answered as that wildcard is.
+    /// Adding a name such as `_acme-challenge.www` makes `www` exist as an empty non-terminal, so a steered wildcard
+    /// would stop matching it (RFC 4592 2.2.2). To prevent that, intermediate names and the wildcards directly below
+    /// them are served as copies of that wildcard.
     pub fn answered_as(self, name: &DnsName) -> Option<&'s Arc<SteeredName>> {
         let between = |name: &DnsName| {
-            // One with records of its own was taken out of the wildcard when these were set.
+            // A name with its own records stopped matching the wildcard when those records were set.
             let wildcard = steered_wildcard(self.config, self.zone, name)?;
             (self.first_single(name)? != name).then_some(wildcard)
         };
         between(name).or_else(|| between(&name.parent().filter(|_| name.is_wildcard())?))
     }
 
-    /// A name at or below this one that has records, is steered or is the apex of a zone.
+    /// Returns any name at or below `name` that has records, is steered or is the apex of a zone.
     pub fn one_at_or_below(self, name: &DnsName) -> Option<DnsName> {
         let single = || self.first_single(name).cloned();
         let copy = || self.answered_as(name).map(|_| name.clone());
         self.declared(name).next().or_else(single).or_else(copy)
     }
 
-    /// All of these, and the names of hidden single records; some more than once, and no copies of wildcards.
+    /// Returns all names at or below `name` that have records (even hidden ones), are steered or are a zone apex. Names
+    /// may repeat, and wildcard copies are omitted.
     pub fn all_at_and_below(self, name: &DnsName) -> impl Iterator<Item = DnsName> {
         let single = self.single.at_and_below(&self.zone.name, name);
         self.declared(name).chain(single.map(|(name, _)| name.clone()))
@@ -92,19 +95,19 @@ impl<'s> ServedZone<'s> {
         records.map(|record| record.owner_name()).chain(others.cloned())
     }
 
-    /// The first name at or below this one with single records that are served.
+    /// Returns the first name at or below `name` that has served dynamic records.
     fn first_single(self, name: &DnsName) -> Option<&'s DnsName> {
         let mut names = self.single.at_and_below(&self.zone.name, name);
         names.find(|(name, own)| !self.served(name, own).is_empty()).map(|(name, _)| name)
     }
 
-    /// The single records of a name that are served.
+    /// Returns the served dynamic records of a name.
     fn single_of(self, name: &DnsName) -> Vec<RecordRef<'s>> {
         let own = self.single.get(&(self.zone.name.clone(), name.clone()));
         own.map(|own| self.served(name, own)).unwrap_or_default()
     }
 
-    /// Returns those of `own`, the dynamic records of a name, that the traffic file does not hide.
+    /// Filters `own`, the dynamic records of a name, to the records that the traffic file does not hide.
     fn served(self, name: &DnsName, own: &'s Records) -> Vec<RecordRef<'s>> {
         let mut records: Vec<RecordRef<'s>> = own.iter().collect();
         let mut known = None;

@@ -1,4 +1,4 @@
-//! The records that were set one by one, by zone and name.
+//! Storage of dynamic records by zone and name.
 
 use crate::SharedMap;
 use gslb_model::DnsName;
@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// A zone, and a name in it.
+/// The apex of a zone and an owner name in that zone.
 type Key = (DnsName, DnsName);
 
-/// Neither a change nor a copy goes over all of them.
+/// All dynamic records. Neither an update nor a clone visits every record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SingleRecords {
     by_name: SharedMap<Key, Arc<Records>>,
@@ -24,12 +24,12 @@ impl SingleRecords {
         self.records
     }
 
-    /// What they take when they are packed.
+    /// Returns the total packed size of the records, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Those of a zone at a name and below it, in canonical order.
+    /// Returns a zone's dynamic records at and below `name`, in canonical order.
     pub fn at_and_below(
         &self,
         zone: &DnsName,

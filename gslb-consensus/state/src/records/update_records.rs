@@ -1,4 +1,4 @@
-//! Changes single records of a zone, all or none of them (RFC 2136 3).
+//! Changes the dynamic records of a zone atomically (RFC 2136 3).
 
 use super::clash::{check_removal, clash, steered_wildcard};
 use super::edited_name::EditedName;
@@ -20,10 +20,11 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateRecords {
     pub zone: DnsName,
-    /// What must hold, or nothing changes.
+    /// Prerequisites that must all be met for any edit to apply.
     pub conditions: Vec<Condition>,
     pub edits: Vec<Edit>,
-    /// Whether it is an update by RFC 2136: it goes by what is served, and what clashes with a CNAME is left out (3.4.2.2).
+    /// Whether this is an RFC 2136 DNS update. If so, only served records count, and additions that conflict with a
+    /// CNAME are ignored (3.4.2.2).
     pub is_dynamic: bool,
     pub reason: String,
 }
@@ -36,7 +37,7 @@ pub enum Edit {
         ttl: u32,
         data: Vec<u8>,
     },
-    /// Removes the records of a name that have this type and this data; none: any.
+    /// Removes the records of a name with this type and RDATA. `None` matches any value.
     Remove {
         name: DnsName,
         rtype: Option<u16>,
@@ -59,7 +60,7 @@ impl Edit {
     }
 }
 
-/// How many names a summary tells.
+/// Maximum number of RRsets listed in a summary.
 const TOLD: usize = 3;
 
 impl Change for UpdateRecords {
@@ -114,7 +115,7 @@ impl Change for UpdateRecords {
         if self.records_in(state) != before {
             state.note_cached(&self.zone, kept_s);
             let previous = state.serials.get(&self.zone).copied().unwrap_or_default();
-            // Never zero (RFC 2136 7.11).
+            // The serial must never be zero (RFC 2136 7.11).
             let serial = previous.wrapping_add(1).max(1);
             Arc::make_mut(&mut state.serials).insert(self.zone.clone(), serial);
         }
@@ -127,7 +128,7 @@ impl UpdateRecords {
         Scope::Objects(vec![ChangedObject::Zone(self.zone.clone())])
     }
 
-    /// Applies the edits in order. The records of a name are unpacked once, whatever the number of its edits.
+    /// Applies the edits in order. The records of each name are unpacked only once, regardless of the number of edits.
     fn apply_edits(&self, state: &mut State, zone: &Zone) -> Result<(), Reply> {
         let mut edited: BTreeMap<&DnsName, EditedName> = BTreeMap::new();
         for edit in &self.edits {
@@ -145,13 +146,14 @@ impl UpdateRecords {
                 }
                 Edit::Remove { rtype, data, .. } => {
                     let is_removed = own.remove(*rtype, data.as_deref());
-                    // Operators can remove what a later file hides; programs would take all to be gone.
+                    // Operators may remove dynamic records that the traffic file hides. A DNS update is refused
+                    // instead, because its client would assume that the RRset is gone.
                     if self.is_dynamic || !is_removed {
                         check_removal(&state.config, zone, name, *rtype, data.as_deref())?;
                     }
                 }
             }
-            // The limit below a wildcard counts the names that exist at each edit.
+            // Store the name now, because the limit below a wildcard counts the names that exist at each edit.
             if own.is_empty() != was_empty {
                 state.put_single_records(zone, name, own)?;
             }
@@ -159,19 +161,19 @@ impl UpdateRecords {
         edited.iter().try_for_each(|(name, own)| state.put_single_records(zone, name, own))
     }
 
-    /// The names whose records it changes, each once.
+    /// Returns the distinct names that the update edits.
     fn names(&self) -> BTreeSet<&DnsName> {
         self.edits.iter().map(Edit::name).collect()
     }
 
-    /// The single records that each of these names has.
+    /// Returns the dynamic records of each edited name.
     fn records_in(&self, state: &State) -> Vec<Option<Arc<Records>>> {
         let of = |name: &DnsName| state.single_records.get(&(self.zone.clone(), name.clone()));
         self.names().into_iter().map(|name| of(name).cloned()).collect()
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        // By name, the types that it changes; none among them: all.
+        // The edited types of each name. `None` stands for all types.
         let mut changed: BTreeMap<&DnsName, BTreeSet<Option<u16>>> = BTreeMap::new();
         for edit in &self.edits {
             changed.entry(edit.name()).or_default().insert(edit.rtype());
@@ -223,7 +225,7 @@ impl State {
         if zone.rrset(name, rtype).any(|known| known == record) {
             return Ok(());
         }
-        // One that is not later than the zone is left out (RFC 2136 3.4.2.2, RFC 1982 3.2).
+        // Ignore a SOA record whose serial is not newer than the zone's (RFC 2136 3.4.2.2, RFC 1982 3.2).
         if is_dynamic
             && rtype == rtype::SOA
             && let Some([s0, s1, s2, s3, ..]) = record.rdata.last_chunk::<20>()
@@ -238,7 +240,8 @@ impl State {
         if let Some(why) = clash(&self.config, zone, name, rtype) {
             refuse!(Conflict, why);
         }
-        // Each has names in between that are answered as the wildcard is.
+        // Limit the dynamic names below a steered wildcard, because each may need wildcard copies for its intermediate
+        // names.
         if let Some(encloser) =
             steered_wildcard(&self.config, zone, name).map(|of| of.name.parent())
             && let Some(encloser) = encloser
@@ -389,7 +392,7 @@ pub(super) mod tests {
         }
         let why = "are in the traffic file";
         bench.refused_because(remove("host1.a.example.", None), RefusalCode::Conflict, why);
-        // The same record once more, and others beside steered names, are no harm.
+        // Repeating a record of the file, or adding another type at a steered name, is allowed.
         bench.done(update(vec![add("host1.a.example.", "A", "192.0.2.54")]));
         assert!(bench.state.single_records.is_empty());
         for (name, word) in [("www.a.example.", "TXT"), ("_x.w.a.example.", "TXT")] {
@@ -501,7 +504,7 @@ pub(super) mod tests {
             data: data.map(<[u8]>::to_vec),
         };
         let (one, two) = ([192, 0, 2, 1].as_slice(), [192, 0, 2, 2].as_slice());
-        // Each edit, with the type and TTL of each record after it.
+        // Each step has an edit and the expected type and TTL of every record after it.
         let steps = [
             (put(1, 60, two), vec![(1, 60)]),
             (put(1, 90, one), vec![(1, 90), (1, 90)]),

@@ -1,4 +1,4 @@
-//! Whether a command violates a safety rule more than before.
+//! Checks whether a command makes the violation of a safety rule worse.
 
 use super::remaining::{Remaining, is_alone};
 use super::rule::Rule;
@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl State {
-    /// Refuses a command that made something worse by a rule than it was `before`.
+    /// Refuses a command that violates a safety rule more than the state `before` did.
     ///
-    /// Only what operators and schedules send is judged; what is observed is never.
+    /// Only commands from operators and schedules are checked, never health reports.
     pub(crate) fn judge_rules(&self, before: &Self, proposal: &Proposal) -> Result<(), Reply> {
         let moves_traffic = proposal.command.moves_traffic();
         if self.rules.is_empty() || proposal.overrides_safety() || !moves_traffic {
@@ -34,7 +34,7 @@ impl State {
         Ok(())
     }
 
-    /// The same state outside of every change freeze: what is previewed is made when it is over.
+    /// Returns a copy of the state without change freezes, to preview a change that will be made after the freeze.
     pub fn without_freezes(&self) -> Self {
         let mut state = self.clone();
         if state.rules.values().any(|of| matches!(of.rule, Rule::Freeze(_))) {
@@ -43,7 +43,7 @@ impl State {
         state
     }
 
-    /// How a rule is broken that was not, or not as much.
+    /// Describes how `rule` is newly or more severely violated, or returns `None` if it is not.
     fn broken(&self, before: &Self, rule: &Rule) -> Option<String> {
         match rule {
             Rule::AtLeast(count, regions) => self.too_few(before, regions, usize::from(*count)),
@@ -66,7 +66,7 @@ impl State {
             Rule::SitesNeverTogether(sites) => {
                 self.too_few_sites(before, sites, sites.len().saturating_sub(1))
             }
-            // Judged by the node that takes a request: the state does not know what is asked for.
+            // The node that handles the request checks this rule, because the state has no data on queries.
             Rule::MaxRemoval => None,
             Rule::Freeze(freeze) => freeze.holds(self.time_ms).then(|| {
                 worded!(
@@ -78,13 +78,13 @@ impl State {
         }
     }
 
-    /// That more of these regions are out than may be, over all pools or in one of them.
+    /// Describes the violation if too few of `regions` remain enabled, either overall or in one pool.
     fn too_few(&self, before: &Self, regions: &BTreeSet<RegionId>, least: usize) -> Option<String> {
         let may_be_out = regions.len().saturating_sub(least);
         let all: Vec<&RegionId> = regions.iter().collect();
         let whole = self.too_many_out(before, &all, may_be_out, |state, id| state.is_enabled(id));
         whole.or_else(|| {
-            // Each pool serves something else: one that is out everywhere else is no comfort to its clients.
+            // Check each pool too, because a region that is enabled in other pools does not help this pool's clients.
             self.config.pools.values().find_map(|pool| {
                 let there = pool.regions();
                 let here: Vec<&RegionId> = regions.iter().filter(|id| there.contains(id)).collect();
@@ -95,7 +95,7 @@ impl State {
         })
     }
 
-    /// That more of these anycast sites would leave than may.
+    /// Describes the violation if too few of the anycast `sites` remain announced.
     fn too_few_sites(
         &self,
         before: &Self,
@@ -133,31 +133,32 @@ impl State {
         })
     }
 
-    /// Whether a region takes traffic in some pool, or would if something else did not.
+    /// Returns whether a region can receive traffic in at least one pool, even if only as a standby.
     pub fn is_enabled(&self, region: &RegionId) -> bool {
         self.config.pools.values().any(|pool| self.is_enabled_in(pool, region))
     }
 
-    /// The same of one pool: there it has a weight, an endpoint that is up, and no drill that takes it out.
+    /// Returns whether a region is enabled in one pool: it has a weight, has an endpoint that is up, and is not being
+    /// drilled.
     fn is_enabled_in(&self, pool: &Pool, region: &RegionId) -> bool {
         self.share(pool, region) > 0
             && self.drill_on(&pool.id, region).is_none()
             && self.region_in(pool, region).up > 0
     }
 
-    /// Refuses what leaves names of a pool without any region that is up, by its probes and by operators: that
-    /// is an outage by hand. Just so what leaves only regions of weight 0, which somebody took the traffic from.
-    /// A pool of one region has nothing else to lose: its clients stay there, see [`State::stuck_names`].
+    /// Refuses a command that leaves a used pool without any region that is up, since that would be a self-inflicted
+    /// outage. Also refuses a command that leaves only regions of weight 0, which were deliberately given no traffic.
+    /// Pools with one region are exempt because their clients stay there; see [`State::stuck_names`].
     pub(crate) fn judge_what_is_left(
         &self,
         before: &Self,
         proposal: &Proposal,
     ) -> Result<(), Reply> {
         let command = &proposal.command;
-        // Versions before judged fewer commands or none, and all must come to the same.
+        // Older generations check fewer commands or none, and all members must reach the same result.
         let is_judged = match self.generation {
             Generation::FIRST => false,
-            // Without an override what probes found is followed again, and that is never judged.
+            // Clearing an override only lets probe results apply again, and those are never checked.
             generation if generation >= Generation::THIRTEENTH => {
                 command.moves_traffic() && !matches!(command, Command::ClearOverride(_))
             }
@@ -170,16 +171,16 @@ impl State {
             return Ok(());
         }
         let scope = match command {
-            // Any pool may be another one.
+            // A new configuration may change any pool.
             Command::PutConfig(_) => Scope::Cluster,
             other => other.scope(before),
         };
-        // Whether regions are down or taken out makes no difference here.
+        // Regions that are down and regions that were taken out are treated alike here.
         let left =
             |state: &Self, pool: &Pool| state.remaining(pool, None, None).max(Remaining::Down);
         let used: LazyCell<BTreeSet<&PoolId>, _> =
             LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
-        // What is left of a pool, if that is less than it was.
+        // Returns the pool and its remaining regions if the command made them worse.
         let worse = |pool: &Arc<Pool>| {
             let was = before.config.pools.get(&pool.id).filter(|was| !is_alone(was))?;
             if self.first_region_takes_traffic(pool) {
@@ -210,7 +211,8 @@ impl State {
         )
     }
 
-    /// Returns whether the first region of a pool is up and has a weight. It spares most pools a full evaluation.
+    /// Returns whether the first region of a pool is up and has a weight. This shortcut avoids a full evaluation for
+    /// most pools.
     fn first_region_takes_traffic(&self, pool: &Pool) -> bool {
         // Earlier generations do not count endpoints that are forced up.
         let first = pool.endpoints.first().filter(|_| self.generation >= Generation::THIRTEENTH);
@@ -218,7 +220,7 @@ impl State {
         region.is_some_and(|region| region.is_up() && region.weight > 0)
     }
 
-    /// The weight that counts of every region, and in every pool that has its own.
+    /// Returns the effective weight of every region, both overall and in each of its pools.
     fn all_weights(&self) -> BTreeMap<(Option<PoolId>, RegionId), u16> {
         let regions = self.config.regions.keys();
         let of_regions = regions.map(|id| ((None, id.clone()), self.region_weight(id)));

@@ -1,15 +1,15 @@
-//! Safety rules: what no command may bring about, whoever sends it.
+//! Safety rules, which forbid dangerous changes regardless of the sender.
 //!
 //! ```text
 //!  command -> apply -> state after it --judge: worse by a rule than before?--> refused, nothing changed
 //!                                            `--no--> kept
 //! ```
 //!
-//! They are judged within `apply`, over integers of the state, so that no client, node or schedule gets
-//! past them; only an admin does, by [`crate::Proposal::override_safety`], which the audit trail keeps. What
-//! probes report is never judged: an observed death is followed. A rule that is broken already stands
-//! in the way only of what makes it worse. [`rule`] has the kinds, [`week`] the times of the week,
-//! `remaining` what is left of a pool without a region.
+//! Rules are checked inside `apply` with integer arithmetic, so no client, node or schedule can bypass them. Only an
+//! admin can, with [`crate::Proposal::override_safety`], which is recorded in the audit trail. Probe reports are never
+//! checked, so observed failures always take effect. A rule that is already violated blocks only changes that make the
+//! violation worse. [`rule`] defines the kinds of rules, [`week`] the weekly times, and `remaining` computes which
+//! regions of a pool remain without a given region.
 
 pub mod rule;
 pub mod week;

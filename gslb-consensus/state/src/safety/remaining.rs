@@ -1,7 +1,7 @@
-//! What is left of a pool without one region.
+//! Computes which regions can serve a pool if one region is removed.
 //!
-//! Drains, weights, drills, `apply` and `undo` are judged by [`State::remaining`], and by it `status` knows which names stay
-//! on a region that was taken out.
+//! [`State::remaining`] is used to check drains, weights, drills, `apply` and `undo`. `status` also uses it to find
+//! names that stay on a region that was taken out.
 
 use crate::command::{SetOverride, SetWeight};
 use crate::drill::StartDrill;
@@ -15,16 +15,16 @@ use gslb_model::{AllDown, Pool, PoolId, RegionId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What takes the clients of a pool, worst first.
+/// The best kind of region that remains to serve a pool, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Remaining {
-    /// No region: there is none, or operators have taken them all out.
+    /// No region remains, either because there is none or because operators have taken all of them out.
     Nothing,
-    /// Only regions that the probes call down.
+    /// Only regions that fail their probes remain.
     Down,
-    /// Only regions of weight 0.
+    /// Only regions of weight 0 remain.
     WithoutWeight,
-    /// A region that takes traffic.
+    /// A region that is up and has a weight remains.
     Region,
 }
 
@@ -41,7 +41,8 @@ impl Family {
 }
 
 impl State {
-    /// What takes the clients of a pool once a region is `gone`, or those of them that want one kind of address.
+    /// Returns the best kind of region that remains in a pool without the region `gone`, optionally for one address
+    /// family.
     pub fn remaining(
         &self,
         pool: &Pool,
@@ -49,13 +50,14 @@ impl State {
         family: Option<Family>,
     ) -> Remaining {
         let state = |endpoint| self.endpoint_state(pool, endpoint).0;
-        // Versions before did not count what is forced up while its probes fail, unless a drill asked.
+        // Before generation 13, an endpoint that is forced up while its probes fail counted only in checks for drills.
         let counts_forced = self.generation >= Generation::THIRTEENTH || gone.is_some();
         let is_up = |endpoint| {
             state(endpoint) == EndpointState::Up
                 && (counts_forced || self.health.is_up(&endpoint.id))
         };
-        // One that awaits failback takes what nobody else can. Versions before let no drill count on it.
+        // A region that awaits failback still serves as a last resort. Before generation 14, drills could not rely on
+        // such a region.
         let waits = |of: &RegionInPool| {
             of.awaits_failback && gone.is_some() && self.generation < Generation::FOURTEENTH
         };
@@ -78,9 +80,11 @@ impl State {
         others.map(takes).max().unwrap_or(Remaining::Nothing)
     }
 
-    /// The pools that a drill of a region is about: those with another region. Where it is alone its clients stay.
+    /// Returns the pools that a drill of `region` affects, which are the pools that have another region. Clients of
+    /// single-region pools stay.
     ///
-    /// If it is alone in all, these: then there is nothing to rehearse. Versions before took all of them in any case.
+    /// If all pools have only this region, returns them all, so that the drill is refused. Before generation 14, all
+    /// pools are always returned.
     pub(crate) fn drilled_pools(
         &self,
         region: &RegionId,
@@ -93,18 +97,18 @@ impl State {
         pools
     }
 
-    /// Whether drills pass over a pool, because it has one region only.
+    /// Returns whether drills skip a pool because it has only one region.
     pub(crate) fn is_spared_by_drills(&self, pool: &PoolId) -> bool {
-        // The state of an observer has no generation, and is told of such drills only by members that know them. In a
-        // cluster of the first generation there are no drills.
+        // An observer's state always has generation 1, and only members that support skipping send it such drills. A
+        // real cluster of generation 1 has no drills.
         let is_known =
             self.generation >= Generation::FOURTEENTH || self.generation == Generation::FIRST;
         is_known && self.config.pools.get(pool).is_some_and(|pool| is_alone(pool))
     }
 
-    /// Refuses to take a region out where it alone serves all its pools: nothing would move.
+    /// Refuses to take out a region that is the only region of all its pools, because no traffic would move.
     ///
-    /// To be asked before a command is proposed. Once it is in the log no state refuses it for this.
+    /// Call this before proposing a command. `apply` does not repeat the check.
     pub fn check_something_moves(&self, proposal: &Proposal) -> Result<(), Reply> {
         if proposal.overrides_safety() {
             return Ok(());
@@ -128,7 +132,7 @@ impl State {
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
         let here = |name: &&Arc<SteeredName>| ids.contains(&name.pool);
         let mut names = self.config.names.values().filter(here).peekable();
-        // A weight and a drill leave the region up, so that nothing is resorted to.
+        // A weight or a drill leaves the region up, so only an override triggers the fallback.
         let has_fallback = |name: &Arc<SteeredName>| {
             matches!(command, Command::SetOverride(_))
                 && matches!(self.all_down(name), AllDown::Fallback(_))
@@ -150,14 +154,15 @@ impl State {
         refuse!(SafetyRule, "{what}. {hint}")
     }
 
-    /// What a name is answered with while no region of its pool is up.
+    /// Returns a name's policy for the case that no region of its pool is up.
     pub(super) fn all_down(&self, name: &SteeredName) -> &AllDown {
         let policy = name.policy.as_ref().and_then(|id| self.config.policies.get(id));
         policy.map_or(&AllDown::All, |policy| &policy.all_down)
     }
 }
 
-/// The region that a command takes out, and of which pool; none: of all. None at all: it takes none out.
+/// Returns the region that a command takes out and its pool (`None` for all pools). Returns `None` if the command takes
+/// no region out.
 fn taken_out(command: &Command) -> Option<(&RegionId, Option<&PoolId>)> {
     match command {
         Command::SetWeight(SetWeight { region, pool, weight: Some(0), .. })
@@ -175,7 +180,7 @@ fn taken_out(command: &Command) -> Option<(&RegionId, Option<&PoolId>)> {
     }
 }
 
-/// Whether all endpoints of a pool are in one region.
+/// Returns whether all endpoints of a pool are in one region.
 pub(super) fn is_alone(pool: &Pool) -> bool {
     pool.endpoints.windows(2).all(|two| matches!(two, [a, b] if a.region == b.region))
 }

@@ -1,4 +1,4 @@
-//! What is left without a region, and who goes by it.
+//! Tests for the regions that remain without a given region, and for the checks that depend on them.
 
 use super::{Family, Remaining};
 use crate::bench::{clear, drain, endpoint, in_pool, overriding, put, region, say, weigh};
@@ -27,12 +27,13 @@ ns1 60 A 192.0.2.53
 """
 "#;
 
-/// Pools by their endpoints: `fra4` is an IPv4 address in fra. Each has a name, `POOL.g.example`.
+/// Builds a state from pools and their endpoints, where `fra4` means an IPv4 address in fra. Each pool gets the name
+/// `POOL.g.example`.
 fn state(pools: &[(&str, &str)]) -> State {
     let mut file = TrafficFile::extending(DOCUMENT);
     for (n, (pool, endpoints)) in pools.iter().enumerate() {
         let name = file.name(format!("{pool}.g.example"), pool);
-        // A pool is called after the policy of its name, if it has one.
+        // A pool that is named after a policy uses that policy for its steered name.
         if matches!(*pool, "nodata" | "servfail" | "sorry") {
             name.policy(pool);
         }
@@ -105,7 +106,7 @@ fn what_takes_the_clients_of_a_region_is_known_for_each_kind_of_address() {
     }
 }
 
-/// The names that stay, as `region: pool get`.
+/// Returns the stuck names, each formatted as `region: pool answer`.
 fn stuck(state: &State) -> Vec<String> {
     let told = state.stuck_names().into_iter().map(|of| {
         let name = of.names[0].to_string();
@@ -138,7 +139,7 @@ fn names_stay_where_no_other_region_can_take_them() {
         (drain(region("fra")), &out),
         (say(region("fra"), OverrideKind::ForceDown, 60_000), &out),
         (say(region("fra"), OverrideKind::ForceUp, 60_000), &Vec::new()),
-        // The region is up, so that no policy has to resort to anything.
+        // The region is still up, so the all-down policies do not apply.
         (weigh("fra", 0), &with_family),
         (weigh("fra", 1), &Vec::new()),
         (drain(region("iad")), &Vec::new()),
@@ -162,7 +163,7 @@ fn a_drill_leaves_alone_what_only_its_region_serves() {
     assert_eq!(of(&during, "web"), EndpointState::Drained);
     assert_eq!(of(&during, "nodata"), EndpointState::Up);
     assert_eq!(stuck(&during), ["fra: nodata Region"]);
-    // Members of the version before know no such drill.
+    // Generation 13 does not skip single-region pools, so it refuses this drill.
     let old = State { generation: Generation::THIRTEENTH, ..before.clone() };
     let Err(Reply::Refused { code, message, .. }) = old.tried(drill("fra")) else { panic!() };
     assert_eq!(code, RefusalCode::Drill);
@@ -190,7 +191,7 @@ fn a_region_is_taken_out_only_if_something_can_move() {
         (&alone, drain(region("spare")), None),
         (&shared, drain(region("fra")), None),
         (&shared, drill("fra"), None),
-        // There clients can be sent.
+        // With a fallback, clients have somewhere to go.
         (&sorry, drain(region("fra")), None),
         (&sorry, weigh("fra", 0), Some(two)),
     ] {
@@ -204,7 +205,7 @@ fn a_region_is_taken_out_only_if_something_can_move() {
             (told, why) => told.is_none() && why.is_none(),
         };
         assert!(fits, "{}: {told:?}", command.summary());
-        // What is in the log already is judged as it always was.
+        // `apply` does not repeat this check, so logged commands behave as before.
         if !matches!(command, Command::StartDrill(_)) {
             assert!(state(pools).tried(&command).is_ok(), "{}", command.summary());
         }

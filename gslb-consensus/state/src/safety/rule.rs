@@ -1,4 +1,4 @@
-//! The kinds of safety rules, in the operator's words: `at-least 2 of fra,iad,sin`.
+//! The kinds of safety rules and their text syntax, such as `at-least 2 of fra,iad,sin`.
 
 use super::week::{Offset, WeekSpan};
 use crate::Revision;
@@ -9,31 +9,31 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-/// What no command may bring about.
+/// A constraint that no command may violate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rule {
-    /// So many of these regions are enabled.
+    /// At least this many of these regions must be enabled.
     AtLeast(u16, BTreeSet<RegionId>),
-    /// Of these regions at most one is not enabled.
+    /// At most one of these regions may be disabled.
     NeverTogether(BTreeSet<RegionId>),
-    /// No weight of these regions changes by more in one command; none named: of all.
+    /// One command may change the weight of these regions by at most this amount. An empty set means all regions.
     WeightStep(u16, BTreeSet<RegionId>),
-    /// Nothing is changed by hand or by schedule meanwhile.
+    /// No manual or scheduled traffic changes are allowed during this time.
     Freeze(Freeze),
-    // Generation 13 writes those that follow.
-    /// No configuration removes names that are asked for, or a large part of all, unless somebody was told.
+    // The following variants require generation 13.
+    /// A configuration may not remove names that receive queries, or a large part of all names, without confirmation.
     MaxRemoval,
-    /// So many of these anycast sites are announced.
+    /// At least this many of these anycast sites must be announced.
     SitesAtLeast(u16, BTreeSet<String>),
-    /// Of these anycast sites at most one is not announced.
+    /// At most one of these anycast sites may be unannounced.
     SitesNeverTogether(BTreeSet<String>),
 }
 
-/// When nothing is changed.
+/// A period in which changes are frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Freeze {
     Weekly(WeekSpan, Offset),
-    /// Once: from and until, agreed ms since 1970.
+    /// A single period with start and end in cluster time (ms since 1970).
     Once(u64, u64),
 }
 
@@ -45,7 +45,7 @@ pub struct SafetyRule {
     pub changed: Revision,
 }
 
-/// What a rule looks like, for who wrote something else.
+/// Syntax hint for parse errors.
 const EXPECTED: &str = "expected `at-least N of REGION,REGION`, `never-together REGION,REGION`, \
      `at-least N of sites SITE,SITE`, `never-together sites SITE,SITE`, `max-weight-step N`, `max-weight-step N of REGION,REGION`, `max-removal`, \
      `freeze fri 16:00-mon 06:00 [+01:00]` or `freeze FROM/UNTIL`";
@@ -121,7 +121,7 @@ impl FromStr for Rule {
         if let Some(rule) = of_sites(text.trim()) {
             return rule;
         }
-        // Words, days and regions are all lower-case.
+        // Keywords, day names and region IDs are all lower-case.
         let text = text.trim().to_ascii_lowercase();
         let (word, rest) = text.split_once(' ').unwrap_or((&text, ""));
         let rest = rest.trim();
@@ -163,7 +163,8 @@ impl FromStr for Rule {
     }
 }
 
-/// A rule about anycast sites; none: it is about something else. A site may have any name.
+/// Parses a rule about anycast sites, preserving the case of site names. Returns `None` if the text is another kind of
+/// rule.
 fn of_sites(text: &str) -> Option<Result<Rule, String>> {
     let (head, sites) = match text.to_ascii_lowercase().find(" sites ") {
         Some(at) => (text.get(..at)?.to_ascii_lowercase(), text.get(at + " sites ".len()..)?),

@@ -1,4 +1,4 @@
-//! Makes, replaces or removes a safety rule.
+//! Creates, replaces or removes a safety rule.
 
 use super::{Rule, SafetyRule};
 use crate::command::change::{Change, InLog, Sender, both, or_none};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetRule {
     pub name: String,
-    /// What it says; none: it is removed.
+    /// The new rule. `None` removes the rule.
     pub rule: Option<Rule>,
     pub reason: String,
 }
@@ -32,8 +32,7 @@ impl Change for SetRule {
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
-        // Makes, replaces or removes a rule. One that is broken already is taken: it stands in the way only
-        // of what makes it worse.
+        // A rule that is already violated is accepted. It blocks only changes that make the violation worse.
         if self.reason.trim().is_empty() || self.reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a rule needs a reason of 1 to {REASON_LEN_MAX} bytes");
         }
@@ -71,7 +70,7 @@ impl SetRule {
     }
 }
 
-/// Versions that do not know a kind of rule know by the number that they do not.
+/// Newer kinds of rules use their own command numbers, so that older versions detect that they do not support them.
 impl InLog for SetRule {
     fn kind(&self) -> u16 {
         match &self.rule {
@@ -83,7 +82,7 @@ impl InLog for SetRule {
 }
 
 impl SetRule {
-    /// What it is about, and where that last changed.
+    /// Returns a description of the rule and the revision of its last change.
     pub(crate) fn last_change(&self, state: &State) -> (String, Option<Revision>) {
         let changed = state.rules.get(&self.name).map(|of| of.changed);
         (format!("safety rule {}", self.name), changed)

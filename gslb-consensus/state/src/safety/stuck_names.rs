@@ -1,4 +1,4 @@
-//! Names whose clients stay on a region that was taken out, for no other region can take them.
+//! Finds names whose clients stay on a region that was taken out, because no other region can serve them.
 
 use super::remaining::{Family, Remaining, is_alone};
 use crate::traffic::WhyOut;
@@ -7,40 +7,40 @@ use gslb_model::{AllDown, DnsName, Pool, PoolId, RegionId, SteeredName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What clients get whom no other region takes.
+/// The answer that clients receive when no other region can serve them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StillGet {
-    /// The region that was taken out.
+    /// The addresses of the region that was taken out.
     Region,
-    /// The IPv4 addresses of that region; for IPv6 there are others.
+    /// The IPv4 addresses of the region that was taken out. IPv6 clients move to another region.
     RegionV4,
-    /// The IPv6 addresses of that region; for IPv4 there are others.
+    /// The IPv6 addresses of the region that was taken out. IPv4 clients move to another region.
     RegionV6,
-    /// No records, as the policy says.
+    /// No records (NODATA), as configured in the policy.
     Nodata,
-    /// SERVFAIL, as the policy says.
+    /// SERVFAIL, as configured in the policy.
     Servfail,
 }
 
-/// Names of a pool that no other region can take over from one that was taken out.
+/// Names of one pool that cannot move away from a region that was taken out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StuckNames<'s> {
     pub region: &'s RegionId,
     pub pool: &'s PoolId,
     pub get: StillGet,
-    /// The names, one at least.
+    /// The affected names. The list is never empty.
     pub names: Vec<&'s DnsName>,
 }
 
-/// The regions of a pool whose clients stay, and whether some region of it is up.
+/// The regions of a pool whose clients cannot move, and whether any region of the pool is up.
 struct StuckRegions<'s> {
     regions: Vec<(&'s RegionId, StillGet)>,
     is_up: bool,
 }
 
 impl State {
-    /// The names that no other region can take over from one that an operator or a drill has taken out.
+    /// Returns the names that cannot move away from a region that an operator or a drill has taken out.
     pub fn stuck_names(&self) -> Vec<StuckNames<'_>> {
         if !self.takes_something_out() {
             return Vec::new();
@@ -77,19 +77,19 @@ impl State {
         stuck.map(|((region, pool, get), names)| StuckNames { region, pool, get, names }).collect()
     }
 
-    /// Whether a pool has one region only, which an operator has taken out though its probes call it up: its clients are
-    /// served by that all the same.
+    /// Returns whether a pool's only region is healthy but was taken out by an operator, and therefore still serves the
+    /// clients.
     pub fn is_served_while_out(&self, pool: &Pool) -> bool {
         let Some(only) = pool.endpoints.first().filter(|_| is_alone(pool)) else { return false };
         self.region_in(pool, &only.region).why_out() == Some(WhyOut::TakenOut)
     }
 
-    /// What clients of a region still get that was taken out of a pool; none: others take them, or it was not.
-    /// `is_out`: operators have taken out all of its endpoints.
+    /// Returns the answer that clients of a removed region still receive, or `None` if they move or the region is not
+    /// removed. `is_out` means that operators have taken out all its endpoints.
     fn still_gets(&self, pool: &Pool, region: &RegionId, is_out: bool) -> Option<StillGet> {
         let is_drilled =
             || self.drills.running.values().any(|drill| drill.is_about(&pool.id, region));
-        // Its clients stay unless something of more worth than this remains.
+        // Clients stay unless the remaining regions rank higher than this.
         let worth = if self.is_set_to_zero(pool, region) {
             Remaining::WithoutWeight
         } else if is_out || is_drilled() {
@@ -107,7 +107,8 @@ impl State {
         }
     }
 
-    /// What the clients of a name get by its policy while no region of its pool is up; none: what is declared for that.
+    /// Returns the answer that a name's policy gives while no region of its pool is up, or `None` if a fallback is
+    /// configured.
     fn by_policy(&self, name: &SteeredName, get: StillGet) -> Option<StillGet> {
         match self.all_down(name) {
             AllDown::All | AllDown::LastGood => Some(get),
@@ -124,7 +125,7 @@ impl State {
             || weights.any(|of| of.weight == 0)
     }
 
-    /// Whether somebody has set the weight of a region in a pool to 0 at run time.
+    /// Returns whether a region that is up has a runtime weight of 0 in a pool.
     fn is_set_to_zero(&self, pool: &Pool, region: &RegionId) -> bool {
         let own = self.weights.pools.get(&(pool.id.clone(), region.clone()));
         let runtime = own.or_else(|| self.weights.regions.get(region));

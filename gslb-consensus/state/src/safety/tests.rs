@@ -1,4 +1,4 @@
-//! The rules, one table each.
+//! Tests for each kind of safety rule.
 
 use super::{Rule, SetRule};
 use crate::bench::{
@@ -21,7 +21,7 @@ endpoints = [
 ]
 "#;
 
-/// A name that the pool answers.
+/// A zone and a steered name that uses the pool.
 const NAMED: &str = r#"
 [[zones]]
 name = "g.example"
@@ -40,7 +40,7 @@ fn cluster() -> Bench {
 }
 
 impl Bench {
-    /// Refused by a rule, and nothing changed.
+    /// Asserts that a safety rule refuses the proposal and that the state is unchanged.
     fn barred(&mut self, proposal: impl Into<Proposal>, why: &str) {
         self.refused_because(proposal, RefusalCode::SafetyRule, why);
     }
@@ -74,7 +74,7 @@ fn so_many_regions_stay_enabled_whatever_takes_them_out() {
                 let mut bench = cluster();
                 bench.rule(text);
                 bench.done(first.clone());
-                // A second drill is barred by the first already.
+                // A second drill is already refused because of the first drill.
                 if matches!((&first, &out), (Command::StartDrill(_), Command::StartDrill(_))) {
                     continue;
                 }
@@ -94,7 +94,7 @@ fn a_region_that_is_out_in_one_pool_counts_there_whatever_it_does_in_others() {
     bench.rule("never-together fra,iad");
     bench.done(drain(in_pool("web", "fra")));
     bench.barred(drain(in_pool("web", "iad")), "in pool web 0 of 2 regions would be left");
-    // In the other pool it is the first.
+    // In pool mail, iad is the first region to be taken out.
     bench.done(drain(in_pool("mail", "iad")));
 }
 
@@ -108,10 +108,10 @@ fn the_last_region_that_is_up_is_taken_out_by_hand_only_if_that_is_said_to_be_me
     for out in [&drain(region("sin")), &force_down] {
         bench.barred(out, "pool web would have no region left that is up");
     }
-    // Somebody took the traffic from who has no weight: it is not to get all of it unseen.
+    // A region of weight 0 was deliberately given no traffic, so it must not silently receive all of it.
     bench.barred(weigh("sin", 0), "pool web would have only regions of weight 0 left");
     bench.done(overriding("INC-1", drain(region("sin"))));
-    // With nothing left there is nothing to lose.
+    // Once no region is left, further removals make nothing worse.
     bench.done(force_down);
 }
 
@@ -122,7 +122,7 @@ fn a_region_that_is_forced_up_counts_as_up_and_is_not_taken_out_as_the_last_one(
     for endpoint in ["f1", "i1", "s1"] {
         bench.vote(1, false, &[endpoint]);
     }
-    // Its probe is blocked, and an operator knows that it is well.
+    // The operator forces up a healthy region whose probes are blocked.
     bench.done(say(region("sin"), OverrideKind::ForceUp, 60_000));
     bench.barred(drain(region("sin")), "pool web would have no region left that is up");
     bench.done(clear(region("sin")));
@@ -135,7 +135,7 @@ fn an_observed_death_is_followed_and_counts_for_what_comes_after() {
     bench.vote(1, false, &["f1"]);
     bench.vote(1, false, &["i1"]);
     assert!(!bench.state.is_enabled(&"iad".parse().unwrap()));
-    // Broken as it is, it bars only what makes it worse.
+    // An already violated rule blocks only changes that make the violation worse.
     bench.barred(drain(region("sin")), "0 of 3 regions would be left enabled (none)");
     bench.done(drain(region("iad")));
     bench.done(weigh("fra", 50));
@@ -161,7 +161,7 @@ fn in_a_freeze_nothing_is_changed_but_a_drill_is_stopped() {
     bench.done(drill("fra"));
     bench.rule("freeze 5000/9000");
     bench.now_ms = 5_000;
-    // The steps that are due come with the first entry of the log.
+    // The next log entry executes the drill steps that are due.
     bench.vote(1, true, &["s1"]);
     let changed = put(&DOCUMENT.replace("80", "81"));
     for change in [weigh("iad", 5), drain(region("iad")), changed.clone()] {

@@ -1,4 +1,4 @@
-//! Times of the week by agreed time, at a fixed offset from UTC.
+//! Weekly times and spans, evaluated in cluster time at a fixed UTC offset.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -6,19 +6,19 @@ use std::str::FromStr;
 
 const MINUTE_MS: u64 = 60_000;
 pub const WEEK_MS: u64 = 7 * 24 * 60 * MINUTE_MS;
-/// 1970 began on a Thursday, three days into its week.
+/// Offset of the Unix epoch within its week: 1970 began on a Thursday, three days after Monday.
 const EPOCH_MS: u64 = 3 * 24 * 60 * MINUTE_MS;
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
-/// How far a clock on the wall is ahead of UTC, minutes; daylight saving is the operator's to follow.
+/// A UTC offset in minutes. Operators must adjust it for daylight saving time themselves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offset(i16);
 
-/// A moment of each week, ms since Monday 00:00.
+/// A time of the week, in ms since Monday 00:00.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WeekTime(u64);
 
-/// From one moment of each week to another; past Sunday it goes on.
+/// A weekly time span, which may wrap around from Sunday to Monday.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WeekSpan {
     pub from: WeekTime,
@@ -26,7 +26,7 @@ pub struct WeekSpan {
 }
 
 impl Offset {
-    /// The moment of the week that this is there.
+    /// Converts a timestamp to the local time of the week at this offset, in ms.
     pub fn week_ms(self, at_ms: u64) -> u64 {
         let ahead = i64::from(self.0) * MINUTE_MS as i64;
         (at_ms % WEEK_MS + EPOCH_MS + WEEK_MS).saturating_add_signed(ahead) % WEEK_MS
@@ -34,12 +34,12 @@ impl Offset {
 }
 
 impl WeekTime {
-    /// How long after this moment of the week another is, ms.
+    /// Returns the time from this point of the week forward to `week_ms`, in ms.
     fn until(self, week_ms: u64) -> u64 {
         (week_ms + WEEK_MS - self.0) % WEEK_MS
     }
 
-    /// When it was last, at or before a moment.
+    /// Returns the latest occurrence of this weekly time at or before `at_ms`.
     pub fn last_before(self, at_ms: u64, offset: Offset) -> u64 {
         at_ms.saturating_sub(self.until(offset.week_ms(at_ms)))
     }
@@ -53,7 +53,7 @@ impl WeekSpan {
         }
     }
 
-    /// Whether it holds a moment and so long after it.
+    /// Returns whether the span contains the whole period of `duration_ms` that starts at `at_ms`.
     pub fn holds(self, at_ms: u64, lasts_ms: u64, offset: Offset) -> bool {
         self.from.until(offset.week_ms(at_ms)).saturating_add(lasts_ms) < self.length()
     }
@@ -81,14 +81,14 @@ impl FromStr for Offset {
     }
 }
 
-/// Hours and minutes of `HH:MM`, or `H:MM`.
+/// Parses `HH:MM` or `H:MM` into hours and minutes.
 fn clock(text: &str) -> Option<(u64, u64)> {
     let (hours, minutes) = text.trim().split_once(':')?;
     let hours = if hours.len() == 1 { format!("0{hours}") } else { hours.to_owned() };
     Some((two(&hours, 23)?, two(minutes, 59)?))
 }
 
-/// A day by its name or the first three letters of it, in any letter case.
+/// Parses a day name or its first three letters, ignoring case.
 fn day(text: &str) -> Option<usize> {
     let name = text.to_ascii_lowercase();
     let ends = ["day", "sday", "nesday", "rsday", "day", "urday", "day"];
@@ -98,7 +98,7 @@ fn day(text: &str) -> Option<usize> {
     })
 }
 
-/// A number of two digits.
+/// Parses a two-digit number that is at most `max`.
 fn two(text: &str, most: u64) -> Option<u64> {
     let fits = text.len() == 2 && text.bytes().all(|b| b.is_ascii_digit());
     text.parse::<u64>().ok().filter(|number| fits && *number <= most)

@@ -1,4 +1,4 @@
-//! Secondary servers of others, which take zones from the nodes by zone transfer.
+//! External secondary servers, which receive zones from the nodes by zone transfer.
 //!
 //! ```text
 //! gslbctl secondary add --> SetSecondary --> who may transfer what, and who is notified
@@ -20,24 +20,24 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-/// By the names that operators gave them.
+/// Secondary servers by their operator-assigned names.
 pub type Secondaries = BTreeMap<String, Secondary>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secondary {
-    /// Without any: all.
+    /// The zones that the server may transfer. Empty means all zones.
     pub zones: BTreeSet<DnsName>,
-    /// The TSIG key that it must sign with.
+    /// The TSIG key that the server must sign its requests with.
     pub key: Option<DnsName>,
-    /// Where it must ask from; without any: anywhere.
+    /// The source prefixes that requests must come from. Empty means any address.
     pub from: Vec<Prefix>,
     pub notify: Vec<SocketAddr>,
-    /// For whom steered names are answered in its copy; none: they are left out.
+    /// The client whose answers are used for steered names in the transferred zone. `None` omits steered names.
     pub steered: Option<Client>,
     pub needs_tls: bool,
 }
 
-/// The client whose answers a secondary server gives to everybody.
+/// The representative client whose answers a secondary server serves to all clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Client {
     Unknown,
@@ -50,7 +50,7 @@ impl Secondary {
         self.zones.is_empty() || self.zones.contains(zone)
     }
 
-    /// Whether a request is its own, by the key that signed it and the address that it came from.
+    /// Returns whether a request with this TSIG key and source address belongs to this secondary.
     pub fn sent(&self, key: Option<&DnsName>, source: IpAddr) -> bool {
         let is_from = self.from.is_empty() || self.from.iter().any(|of| of.contains(source));
         is_from && self.key.as_ref().is_none_or(|own| Some(own) == key)
@@ -58,8 +58,8 @@ impl Secondary {
 }
 
 impl State {
-    /// What answers would follow from if every endpoint was healthy and had room: only what operators set counts, and
-    /// no drill.
+    /// Returns a copy of the state in which every endpoint is healthy, no region is overloaded and no drill runs. Only
+    /// the settings of operators affect its answers.
     pub fn if_all_healthy(&self) -> Self {
         let mut healthy = self.clone();
         healthy.health = Arc::default();
@@ -84,7 +84,7 @@ impl fmt::Display for Client {
     }
 }
 
-/// As an operator would say it: `shop.example., with key ns2., steered names as for a client in DE`.
+/// Formats a readable summary, such as `shop.example., with key ns2., steered names as for a client in DE`.
 impl fmt::Display for Secondary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fn list<T: ToString>(words: &str, of: impl IntoIterator<Item = T>) -> Option<String> {

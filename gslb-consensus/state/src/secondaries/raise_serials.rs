@@ -1,4 +1,4 @@
-//! Raises the serials of zones whose transfers hold other steered answers or signatures than before.
+//! Raises the serials of zones whose steered answers or signatures in outgoing transfers have changed.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// For each zone that secondaries take: SHA-256 of what its transfers hold beside its own records.
+/// For each zone with secondaries, the SHA-256 hash of the generated content of its transfers, excluding the zone's own
+/// records.
 pub type TransferDigests = BTreeMap<DnsName, [u8; 32]>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaiseSerials {
-    /// Those that changed; none: there is nothing beside them.
+    /// The changed digests by zone. `None` if the transfer contains only the zone's own records.
     pub digests: BTreeMap<DnsName, Option<[u8; 32]>>,
 }
 

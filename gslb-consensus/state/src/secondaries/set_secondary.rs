@@ -10,7 +10,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetSecondary {
     pub name: String,
-    /// None: it is removed.
+    /// The new settings. `None` removes the secondary.
     pub secondary: Option<Secondary>,
     pub reason: String,
 }

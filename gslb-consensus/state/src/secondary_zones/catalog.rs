@@ -5,10 +5,10 @@ use gslb_model::record::rtype;
 use gslb_model::{DnsName, Zone};
 use std::collections::BTreeMap;
 
-/// The member zones, each with the name in the catalog that lists it.
+/// Returns the member zones, each with the owner name of its PTR record in the catalog.
 ///
 /// # Errors
-/// The catalog is broken: nothing of it may count (RFC 9432 5.1).
+/// Fails if the catalog is broken, in which case none of it may be used (RFC 9432 5.1).
 pub(super) fn members(catalog: &Zone) -> Result<BTreeMap<DnsName, DnsName>, String> {
     let (version, zones) = (below(b"version", &catalog.name), below(b"zones", &catalog.name));
     let versions = version.iter().flat_map(|name| catalog.rrset(name, rtype::TXT));
@@ -20,7 +20,7 @@ pub(super) fn members(catalog: &Zone) -> Result<BTreeMap<DnsName, DnsName>, Stri
     let listed = catalog.records.from_owner(&zones).take_while(|record| record.is_in(&zones));
     for record in listed.filter(|record| record.rtype == rtype::PTR) {
         let node = record.owner_name();
-        // Properties stand further below.
+        // Skip member properties, which are deeper in the tree.
         if node.depth() != zones.depth() + 1 {
             continue;
         }
@@ -38,7 +38,7 @@ pub(super) fn members(catalog: &Zone) -> Result<BTreeMap<DnsName, DnsName>, Stri
     Ok(members)
 }
 
-/// The catalog that a member is to move to (RFC 9432 4.3.1).
+/// Returns the catalog that a member is migrating to, as given by its `coo` property (RFC 9432 4.3.1).
 pub(super) fn next_owner(catalog: &Zone, node: &DnsName) -> Option<DnsName> {
     let mut owners = catalog.rrset(&below(b"coo", node)?, rtype::PTR);
     let only = owners.next().filter(|_| owners.next().is_none())?;

@@ -1,4 +1,4 @@
-//! Which zones are secondary ones: it follows from the traffic file and from its catalogs.
+//! Derives the set of secondary zones from the traffic file and its catalog zones.
 
 use super::zone_map::Catalogs;
 use super::{Member, SecondaryZone, SecondaryZones, catalog};
@@ -11,7 +11,7 @@ use std::iter::successors;
 use std::sync::Arc;
 
 impl State {
-    /// Brings them up to date; `before` is the configuration that they followed until now.
+    /// Recomputes the set of secondary zones. `before` is the configuration that the current set was derived from.
     pub(crate) fn follow_secondary_zones(&mut self, before: &Config) {
         let mut next = SecondaryZones::default();
         for (apex, zone) in self.config.zones.iter().filter(|(_, zone)| zone.is_secondary()) {
@@ -26,7 +26,8 @@ impl State {
             }
             let known = self.known_zone(&apex, before);
             let catalog = &member.catalog;
-            // RFC 9432 5.4 has a zone begin anew under another name. It is answered until its records are there.
+            // RFC 9432 5.4 resets a zone whose member name changed. The old records are served until the new transfer
+            // completes.
             let has_others = known.member_of.as_ref() != Some(&member)
                 || before.zones.get(catalog) != self.config.zones.get(catalog);
             next.insert(apex, self.renewed(known, Some(member), has_others));
@@ -36,7 +37,7 @@ impl State {
         }
         let is_there =
             |apex: &DnsName| self.config.zones.contains_key(apex) || next.contains_key(apex);
-        // Those of zones that are gone are kept while there is room: they may come back.
+        // Serials of removed zones are retained up to a limit, in case the zones are added again.
         if self.serials.len() > 2 * ZONES_MAX {
             let kept = self.serials.iter().filter(|(apex, _)| is_there(apex));
             self.serials = Arc::new(kept.cloned().collect());
@@ -75,7 +76,7 @@ impl State {
         Arc::make_mut(&mut self.secondary_zones).catalogs = catalogs;
     }
 
-    /// Returns the members of all catalogs, and the undeclared zones that catalogs list in vain.
+    /// Returns the members of all catalogs, plus the listed zones that are neither accepted as members nor configured.
     fn listed_zones(&self) -> BTreeSet<DnsName> {
         let mut listed = BTreeSet::new();
         for (apex, known) in self.secondary_zones.iter() {
@@ -89,7 +90,8 @@ impl State {
         listed
     }
 
-    /// What there is of a zone. One that the file had records of is answered with these until its primary has sent its own.
+    /// Returns the current entry of a zone, or a new one. A zone that had records in the traffic file serves them until
+    /// its first transfer.
     fn known_zone(&self, apex: &DnsName, before: &Config) -> SecondaryZone {
         self.secondary_zones.get(apex).cloned().unwrap_or_else(|| SecondaryZone {
             zone: before.zones.get(apex).cloned(),
@@ -100,7 +102,8 @@ impl State {
         })
     }
 
-    /// The serial of other primaries says nothing of what is here.
+    /// Updates a zone's entry. If its source changed, a full transfer is requested, because serials of different
+    /// primaries are not comparable.
     fn renewed(
         &self,
         known: SecondaryZone,
@@ -113,7 +116,7 @@ impl State {
         }
     }
 
-    /// The zones that catalogs add to those of the traffic file.
+    /// Returns the zones that catalogs add to the zones of the traffic file.
     fn catalog_members(&self, declared: &SecondaryZones) -> BTreeMap<DnsName, Member> {
         let catalogs = self.config.zones.keys().filter(|apex| self.is_catalog(apex));
         let records = |apex: &DnsName| self.secondary_zones.get(apex)?.zone.as_ref();
@@ -125,11 +128,11 @@ impl State {
             Some(Member { catalog: catalog.clone(), node })
         };
         let mut members = BTreeMap::new();
-        // A zone stays with the catalog that listed it first, unless that one hands it over (RFC 9432 5.2, 5.5).
+        // A zone stays with the catalog that listed it first, unless that catalog hands it over (RFC 9432 5.2, 5.5).
         for (apex, known) in self.secondary_zones.iter() {
             let Some(was) = &known.member_of else { continue };
             let member = match listed.get(&was.catalog) {
-                // The catalog has expired: its members stay as they are (RFC 9432 5.1).
+                // The catalog has expired, so its members stay unchanged (RFC 9432 5.1).
                 Some(None) => Some(was.clone()),
                 _ => by(&was.catalog, apex).map(|own| {
                     let next =
@@ -149,7 +152,8 @@ impl State {
         members
     }
 
-    /// A catalog takes no names from a zone of the traffic file but those that the zone delegates.
+    /// Returns whether a catalog may add the zone `apex`. Inside a zone of the traffic file, only delegated names
+    /// qualify.
     fn may_be_member(&self, apex: &DnsName, declared: &SecondaryZones) -> bool {
         let steered = self.config.names.range(apex..).next();
         if self.config.zones.contains_key(apex) || steered.is_some_and(|(of, _)| of.is_in(apex)) {
@@ -160,7 +164,7 @@ impl State {
         let Some(above) = upwards().find_map(served) else { return true };
         let Some(above) = declared.get(&above.name).map_or(Some(above), |of| of.zone.as_ref())
         else {
-            // What it delegates is not known for now.
+            // The parent zone has no records, so its delegations are unknown. Keep only existing members.
             return self.secondary_zones.get(apex).is_some_and(|of| of.member_of.is_some());
         };
         let mut between = upwards().take_while(|name| *name != above.name);

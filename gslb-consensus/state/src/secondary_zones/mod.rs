@@ -6,8 +6,8 @@
 //!                                                            +--+ PutTransfer, NoteRefresh
 //! ```
 //!
-//! The leader asks the primaries, and only what differs goes through the log. Steered names of the traffic file are laid
-//! over the records when they are served.
+//! The leader queries the primaries, and only the differences go through the log. Steered names of the traffic file
+//! override the transferred records when the zone is served.
 
 mod catalog;
 mod follow;
@@ -33,31 +33,32 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondaryZone {
-    /// As the primary has it; none: it was not transferred yet, or has expired.
+    /// The zone as transferred from the primary. `None` before the first transfer and after expiry.
     pub zone: Option<Arc<Zone>>,
-    /// Whether the next transfer is to be of the whole zone, whatever serial the primary has.
+    /// Whether the next transfer must be a full transfer (AXFR), regardless of the primary's serial.
     pub wants_all: bool,
-    /// Log index at which either last changed.
+    /// Log index at which the records or the need for a full transfer last changed.
     pub index: u64,
-    /// When it was last transferred, ms; 0: never.
+    /// Time of the last transfer, in ms of cluster time. 0 before the first transfer.
     pub transferred_ms: u64,
-    /// When a primary last confirmed it, ms, as far as the log was told: see [`NoteRefresh`].
+    /// Last logged time at which a primary confirmed that the zone is current, in ms of cluster time. See
+    /// [`NoteRefresh`].
     pub confirmed_ms: u64,
-    /// Why the last refresh failed.
+    /// The error of the last refresh, if it failed.
     pub failure: Option<String>,
-    /// The catalog zone that lists it; none: the traffic file declares it.
+    /// The catalog that lists this zone. `None` if the traffic file defines the zone.
     pub member_of: Option<Member>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     pub catalog: DnsName,
-    /// The name in the catalog that lists it (RFC 9432 4.1).
+    /// The owner name of the member's PTR record in the catalog (RFC 9432 4.1).
     pub node: DnsName,
 }
 
 impl SecondaryZone {
-    /// When it expires unless a primary confirms it, ms (RFC 1034 4.3.5).
+    /// Returns when the zone expires unless a primary confirms it, in ms of cluster time (RFC 1034 4.3.5).
     pub fn expires_ms(&self) -> Option<u64> {
         let soa = self.zone.as_ref()?.soa()?;
         Some(self.confirmed_ms.saturating_add(u64::from(soa.expire) * 1_000))
@@ -65,7 +66,8 @@ impl SecondaryZone {
 }
 
 impl State {
-    /// The records of a zone, from the traffic file or from its primary; none: it has none, or is not served.
+    /// Returns the records of a zone, from the traffic file or from its primary. Returns `None` if the zone has no
+    /// records or is not served.
     pub fn zone(&self, apex: &DnsName) -> Option<&Arc<Zone>> {
         match self.secondary_zones.get(apex) {
             Some(secondary) => secondary.zone.as_ref().filter(|_| !self.is_catalog(apex)),
@@ -77,13 +79,13 @@ impl State {
         self.config.zones.contains_key(apex) || self.secondary_zones.contains_key(apex)
     }
 
-    /// The apexes of all zones: those of the traffic file, and those of its catalogs.
+    /// Returns the apexes of all zones, both from the traffic file and from catalogs.
     pub fn apexes(&self) -> impl Iterator<Item = &DnsName> {
         let members = self.secondary_zones.iter().filter(|(_, of)| of.member_of.is_some());
         self.config.zones.keys().chain(members.map(|(apex, _)| apex))
     }
 
-    /// Where a secondary zone comes from.
+    /// Returns the primaries of a secondary zone.
     pub fn primaries(&self, apex: &DnsName) -> Option<Primaries> {
         let declared = |apex| self.config.zones.get(apex)?.primaries();
         match &self.secondary_zones.get(apex)?.member_of {

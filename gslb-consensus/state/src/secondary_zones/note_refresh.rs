@@ -1,4 +1,4 @@
-//! The result of a refresh that transferred nothing.
+//! Records the result of a zone refresh that transferred nothing.
 
 use super::zone_map::Catalogs;
 use crate::command::change::{Change, Sender};
@@ -7,12 +7,12 @@ use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Logged when refreshes begin or cease to fail, and else four times within the zone's `expire`: so a new leader lets a
-/// zone expire a quarter of that too early at worst.
+/// The result of a refresh. It is logged when refreshes start or stop failing, and otherwise four times per SOA
+/// `expire` interval. A new leader therefore expires a zone at most a quarter of that interval early.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoteRefresh {
     pub zone: DnsName,
-    /// When a primary last confirmed it, ms.
+    /// Time at which a primary last confirmed that the zone is current, in ms since 1970.
     pub confirmed_ms: u64,
     pub failure: Option<String>,
 }

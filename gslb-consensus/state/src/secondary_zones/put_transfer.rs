@@ -12,18 +12,19 @@ use gslb_model::{DnsName, Zone};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Its bytes are those of the staged chunks, then `rest`: how long the records are that go, these, and those that come.
+/// The changes of one zone transfer. The payload is the staged chunks followed by `rest`. It holds the length of the
+/// removed records, the removed records and the added records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutTransfer {
     pub zone: DnsName,
-    /// The `index` of the secondary zone that it starts from.
+    /// The `index` of the secondary zone that the changes are based on.
     pub base: u64,
     pub chunks: Vec<ChunkName>,
     pub rest: ChunkBytes,
 }
 
 impl PutTransfer {
-    /// What must be staged before, and the command.
+    /// Computes the changes from `known` to `next`. Returns the chunks to stage and the command.
     pub fn of(known: &SecondaryZone, next: &Zone) -> (Vec<ChunkBytes>, Self) {
         let none = Records::default();
         let old = known.zone.as_ref().map_or(&none, |zone| &zone.records);
@@ -36,7 +37,7 @@ impl PutTransfer {
         (chunks, Self { zone: next.name.clone(), base: known.index, chunks: names, rest })
     }
 
-    /// The records that go, and those that come.
+    /// Decodes the removed records and the added records.
     fn difference(&self, state: &State) -> Option<(Records, Records)> {
         let mut bytes = state.staged.joined(&self.chunks)?;
         bytes.extend(self.rest.as_slice());
@@ -47,8 +48,10 @@ impl PutTransfer {
 }
 
 impl State {
+    /// Checks that a transferred zone can be accepted.
+    ///
     /// # Errors
-    /// Why the zone cannot be taken as its primary has it.
+    /// Fails if the zone exceeds the size limits, cannot be served or is a broken catalog.
     pub fn check_transfer(&self, zone: &Zone) -> Result<(), Reply> {
         let Size { records, bytes } = self.secondary_zones.total_with(&zone.name, Some(zone));
         if records > RECORDS_MAX || bytes > TRANSFER_BYTES_MAX {
@@ -99,7 +102,7 @@ impl Change for PutTransfer {
             Some(own) => next_serial(*own, theirs),
             None => theirs,
         };
-        // Catalogs may list what a zone of the traffic file delegates.
+        // A changed delegation in a configured zone can change which zones a catalog may add.
         let delegates_anew = known.member_of.is_none()
             && gone.iter().chain(new.iter()).any(|record| record.rtype == rtype::NS);
         let next = SecondaryZone {

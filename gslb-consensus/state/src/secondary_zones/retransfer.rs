@@ -1,4 +1,4 @@
-//! Forces a full transfer of a secondary zone, whatever serial its primary has.
+//! Forces a full transfer of a secondary zone, regardless of the primary's serial.
 
 use crate::command::change::{Change, Scope, Sender};
 use crate::config::ChangedObject;

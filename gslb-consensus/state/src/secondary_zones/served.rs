@@ -1,4 +1,4 @@
-//! Secondary zones as they are served: the primary's records, with the steered names of the traffic file over them.
+//! Builds secondary zones as served: the primary's records, overridden by the steered names of the traffic file.
 
 use crate::State;
 use gslb_model::record::rtype;
@@ -6,12 +6,12 @@ use gslb_model::zone::{Records, RecordsBuilder, type_word};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::sync::Arc;
 
-/// From this many records on, a transfer is tried by its changes instead of as a whole zone.
+/// Record count from which the trial of a transfer compiles only the changes instead of the whole zone.
 const LARGE_ZONE_RECORDS: usize = 4_096;
 
 impl State {
-    /// The configuration with the records of its secondary zones. One that has none is empty, and catalogs are left out:
-    /// they are nobody else's business (RFC 9432 6).
+    /// Returns the configuration with the records of its secondary zones filled in. A zone without records is empty.
+    /// Catalog zones are omitted because they must not be served (RFC 9432 6).
     pub fn with_secondary_zones(&self) -> Arc<Config> {
         if self.secondary_zones.is_empty() {
             return Arc::clone(&self.config);
@@ -33,15 +33,16 @@ impl State {
         Some(known.zone.as_ref().map_or_else(empty, |zone| self.under_steered_names(zone)))
     }
 
-    /// The same as it would be with another configuration.
+    /// Like `with_secondary_zones`, but as if `config` had been applied.
     pub fn with_secondary_zones_of(&self, config: Arc<Config>) -> Arc<Config> {
         let mut next = Self { config, ..self.clone() };
         next.follow_secondary_zones(&self.config);
         next.with_secondary_zones()
     }
 
-    /// Returns a state that serves only the zone `apex`, for the trial of the transfer that led from `previous` to this
-    /// state. Its cost does not depend on other zones. Steered names are left out: they only make answers smaller.
+    /// Returns a state that serves only the zone `apex`, for the trial of the transfer that turned `previous` into this
+    /// state. Its cost does not depend on other zones. Steered names are omitted because they only make answers
+    /// smaller.
     ///
     /// Returns `None` for a catalog, and for a change to a large zone, which is cheaper to compile incrementally.
     pub fn transferred_zone_alone(&self, previous: &Self, apex: &DnsName) -> Option<Self> {
@@ -57,13 +58,13 @@ impl State {
         })
     }
 
-    /// A zone without the records whose place steered names take.
+    /// Returns a zone without the records that steered names replace.
     fn under_steered_names(&self, zone: &Arc<Zone>) -> Arc<Zone> {
         let mut replaced = RecordsBuilder::default();
         for name in self.config.steered_names_in(&zone.name) {
             let is_replaced = |record: &RecordRef<'_>| self.takes_the_place(name, record.rtype);
             for record in zone.records_of(&name.name).filter(is_replaced) {
-                // What was packed once fits again.
+                // This cannot fail, because the records were packed before.
                 let _ = replaced.push(record);
             }
         }

@@ -16,7 +16,7 @@ fn name(text: &str) -> DnsName {
     text.parse().unwrap()
 }
 
-/// Stages what a primary sent, and gives the command. The zone expires after 100 s.
+/// Stages a transfer from a primary and returns the command that applies it. The zone expires after 100 s.
 fn transfer(bench: &mut Bench, apex: &str, serial: u32, lines: &str) -> Command {
     let text = format!("$TTL 60\n@ SOA ns host {serial} 10 5 100 5\n@ NS invalid.\n{lines}\n");
     let zone = read::read(&name(apex), &text).unwrap();
@@ -42,7 +42,7 @@ fn fail(bench: &mut Bench, apex: &str) {
     bench.done(Command::NoteRefresh(NoteRefresh { zone: name(apex), confirmed_ms: 0, failure }));
 }
 
-/// Each member with its catalog.
+/// Lists each member zone with its catalog.
 fn members(bench: &Bench) -> Vec<String> {
     let told = |(apex, of): &(DnsName, SecondaryZone)| {
         Some(format!("{apex} {}", of.member_of.as_ref()?.catalog))

@@ -12,7 +12,8 @@ use std::sync::Arc;
 pub struct SecondaryZones {
     by_apex: SharedMap<DnsName, SecondaryZone>,
     total: Size,
-    /// A cache that is neither stored nor compared: `apply` gives the same result without it.
+    /// Cached result of the last catalog evaluation. It is neither stored nor compared, and `apply` gives the same
+    /// result without it.
     pub(super) catalogs: Catalogs,
 }
 
@@ -31,7 +32,7 @@ pub(super) enum Catalogs {
     Unsettled,
     /// The configuration declares no catalog.
     Absent,
-    /// The evaluation changed nothing. These zones are listed in a catalog or are members.
+    /// The last evaluation changed nothing. The set holds the zones that are listed in a catalog or are members.
     Settled(Arc<BTreeSet<DnsName>>),
 }
 

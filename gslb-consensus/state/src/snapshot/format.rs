@@ -1,4 +1,4 @@
-//! The state as bytes.
+//! Encodes and decodes snapshots of the state.
 //!
 //! ```text
 //! format 3:  the state before there were generations; written in generation 1
@@ -51,12 +51,12 @@ impl Added {
 }
 
 impl State {
-    /// The whole state as bytes, in the format of its generation; equal states give equal bytes.
+    /// Encodes the whole state in the format of its generation. Equal states produce equal bytes.
     pub fn encode(&self) -> Vec<u8> {
         self.encode_behind(Vec::new())
     }
 
-    /// The same behind what is there already, without a copy of its own.
+    /// Like `encode`, but appends to `bytes` to avoid a copy.
     pub fn encode_behind(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         if self.generation == Generation::FIRST
             && let Some(v3) = StateV3::of(self)
@@ -78,7 +78,7 @@ impl State {
         bytes = append(&self.dnssec, append(&self.anycast, bytes));
         bytes = append(&self.of_signed(|of| of.rollover.as_ref()), bytes);
         bytes = append(&self.site_drills, bytes);
-        // A set has the bytes of a map without values.
+        // A map with unit values has the same encoding as a set.
         bytes = append(&self.of_signed(|of| of.hides_names.then_some(&())), bytes);
         bytes = append(&self.of_signed(|of| of.zone_signing.as_ref()), bytes);
         bytes = append(&self.of_signed(|of| of.key_plan.as_ref()), bytes);
@@ -99,10 +99,10 @@ impl State {
         bytes
     }
 
-    /// Reads what [`State::encode`] wrote.
+    /// Decodes a snapshot written by [`State::encode`].
     ///
     /// # Errors
-    /// Another format or generation, or bytes that do not fit it.
+    /// Fails if the format or generation is unknown, or if the bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, UnknownFormat> {
         let Some((&format, mut body)) = bytes.split_first() else {
             return Err(UnknownFormat { what: "a snapshot is empty".to_owned() });
@@ -143,8 +143,8 @@ impl State {
         known(whole(state, body)?)
     }
 
-    /// Returns the state in generation 14 if it has nothing that only format 13 holds, so that b4a7068 can read a backup
-    /// of it. The leader raises the generation again after a restore.
+    /// Returns the state in generation 14 if it uses no field that requires format 13, so that release b4a7068 can read
+    /// a backup of it. The leader raises the generation again after a restore.
     #[must_use]
     pub fn in_previous_format_if_lossless(mut self) -> Self {
         if self.generation == Generation::FIFTEENTH
@@ -155,7 +155,7 @@ impl State {
         self
     }
 
-    /// One field of the signed zones that have it, as it stands in a map of its own.
+    /// Collects one optional field of all signed zones into a map, as the snapshot stores it.
     fn of_signed<'s, T>(
         &'s self,
         field: impl Fn(&'s SignedZone) -> Option<&'s T>,
@@ -172,7 +172,7 @@ impl State {
     }
 }
 
-/// Refuses a state that goes on in a generation which this version does not read.
+/// Refuses a state whose generation this version does not support.
 fn known(state: State) -> Result<State, UnknownFormat> {
     if state.generation.is_known() {
         return Ok(state);
@@ -193,7 +193,7 @@ fn take<T: DeserializeOwned>(body: &mut &[u8]) -> Result<T, UnknownFormat> {
     Ok(part)
 }
 
-/// The state, if nothing is left behind it.
+/// Returns the state, or an error if trailing bytes remain.
 fn whole(state: State, rest: &[u8]) -> Result<State, UnknownFormat> {
     match rest.len() {
         0 => Ok(state),

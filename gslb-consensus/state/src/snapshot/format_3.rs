@@ -1,8 +1,8 @@
-//! Format 3 of the state: it knew no generations.
+//! Snapshot format 3, which predates generations.
 //!
-//! Written too: a cluster of generation 1 may have members of a version that reads nothing newer. What
-//! it leaves out is what only generation 2 can fill. Types that are not here are as they were: who
-//! changes the bytes of one keeps the old one here.
+//! This format is still written, because a cluster of generation 1 may have members that cannot read newer formats. It
+//! omits only fields that require generation 2. Types that are not defined here are shared with the current format. If
+//! you change the encoding of such a type, keep a copy of the old definition here.
 
 use crate::config::layout_1::ConfigV1;
 use crate::{
@@ -34,7 +34,8 @@ pub(crate) struct StateV3 {
 }
 
 impl StateV3 {
-    /// What generation 1 can hold of a state; the parts are shared. None: not its configuration.
+    /// Converts a state to format 3, sharing its parts. Returns `None` if the format cannot represent the
+    /// configuration.
     pub(crate) fn of(state: &State) -> Option<Self> {
         Some(Self {
             history: state.history,

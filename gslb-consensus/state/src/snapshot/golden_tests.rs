@@ -1,8 +1,7 @@
-//! What a released version has written is read for ever: its golden files, and the bodies of its
-//! commands, are as they were when it was released.
+//! Data written by any release must stay readable forever, so its golden files and command encodings must never change.
 //!
-//! A body that must say more is a new kind, behind a new generation. When a version is released, its
-//! files come into [`RELEASED`] and its generation into [`GENERATION`].
+//! A command that needs more fields gets a new kind in a new generation. When a version is released, add its files to
+//! [`RELEASED`] and set [`GENERATION`] to its generation.
 
 use crate::command::codec::is_known_kind;
 use crate::command::{
@@ -42,7 +41,7 @@ const RELEASED: [(&[u8], &str); 4] = [
 /// The newest generation that a released version writes.
 const GENERATION: u16 = 2;
 
-/// Something of every table that a configuration of generation 1 has.
+/// A traffic file that uses every table of a generation 1 configuration.
 const DOCUMENT: &str = r#"
 [[zones]]
 name = "gslb.example"
@@ -103,7 +102,7 @@ prefix = "203.0.113.0/24"
 country = "DE"
 "#;
 
-/// One command of every kind of generation 1, by its kind.
+/// Returns sample commands of generation 1, keyed by kind.
 fn commands() -> BTreeMap<u16, Proposal> {
     let config = Arc::new(document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap());
     let record = NodeRecord { name: "n1".into(), raft: "r:1".into(), api: "a:1".into() };
@@ -209,17 +208,17 @@ fn the_golden_files_of_released_versions_are_as_they_were() {
     }
 }
 
-/// The kinds of the commands that a generation brought.
+/// Returns the command kinds that a generation introduced.
 fn kinds_of(generation: u16) -> Vec<u16> {
     let is_of_it = |kind: &u16| Generation::of_kind(*kind).number() == generation;
     (0..1_000).filter(is_of_it).filter(|kind| is_known_kind(*kind)).collect()
 }
 
-/// Kinds of generation 2 whose bytes are held by the tests beside them alone: no released node had logged
-/// one, or only a large one.
+/// Kinds of generation 2 that are covered only by the golden tests in their own modules, because no released node
+/// logged a sample of reasonable size.
 const NOT_LOGGED: [u16; 6] = [34, 40, 81, 85, 88, 100];
 
-/// The commands of generation 2 stand as a released node wrote them into its log.
+/// The golden commands of generation 2 are taken from the log of a released node.
 #[test]
 fn what_a_released_node_logged_is_read_and_written_as_the_same_bytes() {
     let golden = include_str!("golden/commands-2.txt").lines();

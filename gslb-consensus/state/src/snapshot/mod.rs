@@ -1,4 +1,4 @@
-//! The state as bytes, in each format that a released version wrote, and as a cluster goes on from a backup.
+//! Snapshots of the state in every released format, and restoring a cluster from a backup.
 
 mod format;
 mod format_3;

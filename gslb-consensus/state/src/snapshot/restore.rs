@@ -1,38 +1,38 @@
-//! The state of a cluster that begins again from a backup.
+//! Prepares the state of a cluster that is restored from a backup.
 
 use crate::{AuditEntry, Caller, NodeRecord, Proof, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Who begins a cluster again from a backup, and why: the first record of the new history.
+/// The details of a restore, which become the first audit record of the new history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RestoreAct {
     pub by: String,
-    /// The machine where it was done.
+    /// The machine on which the restore was run.
     pub from: String,
     pub reason: String,
-    /// What the backup is of, in words.
+    /// Description of the backup.
     pub backup: String,
-    /// What the data folder held, in words.
+    /// Description of the data directory's content before the restore.
     pub held: String,
-    /// When, ms since 1970, by the clock of that machine.
+    /// Time of the restore by the local clock, in ms since 1970.
     pub at_ms: u64,
 }
 
-/// Numbers of nodes that each history has for itself.
+/// Size of the block of node IDs that each history gets.
 const NUMBERS: u64 = 1_000;
 
 impl State {
-    /// The state as one node goes on from it, alone, in a higher history.
+    /// Returns the state with which a single node continues under a higher history number.
     ///
-    /// The log index goes on too, so that what the state remembers by index keeps its order. What was wanted of
-    /// nodes is forgotten, invites too. Votes are of nodes that are gone: agreed health stays as it was until this node has
-    /// probed. The audit trail goes on with a record of the act.
+    /// The log index continues, so that indexes stored in the state keep their order. Desired roles and invites are
+    /// dropped. Votes are dropped because their nodes are gone, and the committed health stays unchanged until this
+    /// node has probed. The audit trail continues with a record of the restore.
     pub fn restored(mut self, history: u32, id: u64, record: NodeRecord, act: RestoreAct) -> Self {
         self.history = history;
         self.nodes = Arc::new(BTreeMap::from([(id, record)]));
         self.desired_roles = Arc::default();
-        // An invite that was spent since the backup must not be there to be spent again.
+        // An invite may have been used since the backup, and must not be usable again.
         let joining = Arc::make_mut(&mut self.joining);
         joining.invites.clear();
         joining.granted.clear();
@@ -47,32 +47,32 @@ impl State {
         self
     }
 
-    /// The same under another authority: nobody whom the old one signed belongs to the cluster, and no node opens its
-    /// sealed key.
+    /// Adapts a restored state to a new CA. Observers certified by the old CA no longer belong to the cluster, and no
+    /// node can decrypt the old issuing key.
     pub fn under_another_authority(mut self) -> Self {
         self.observers = Arc::default();
         Arc::make_mut(&mut self.joining).issuer = None;
         self
     }
 
-    /// The same for a new cluster, which no other node has joined yet: their numbers are those of the certificates that it
-    /// began with.
+    /// Adapts a restored state to a new cluster that no other node has joined yet. Node IDs must match the certificates
+    /// that the cluster was created with.
     pub fn with_numbers_of_a_new_cluster(mut self) -> Self {
         self.last_node_id = self.nodes.keys().copied().max().unwrap_or(0);
         self
     }
 
-    /// The same with new numbers for all nodes to come, for a cluster that begins again itself.
+    /// Moves future node IDs to a new block, for a cluster that is restored in place.
     ///
-    /// Nobody knows which were given since the backup: a machine of then that starts by mistake is not to be taken
-    /// for a new node.
+    /// The IDs assigned since the backup are unknown. An old machine that starts by mistake must not be taken for a new
+    /// node.
     pub fn above_given_numbers(mut self) -> Self {
         let thousand = (self.last_node_id / NUMBERS + 1).max(self.history.into());
         self.last_node_id = thousand * NUMBERS;
         self
     }
 
-    /// The first record of a history: no log holds it, for it is how the log begins.
+    /// Adds the first audit record of the new history. It has no log entry, because the new log starts with this state.
     fn take_down_restore(&mut self, act: RestoreAct) {
         let after = format!("history {}, revision {}", self.history, self.revision());
         Arc::make_mut(&mut self.audit).add(AuditEntry {

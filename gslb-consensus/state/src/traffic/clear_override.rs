@@ -31,7 +31,7 @@ impl Change for ClearOverride {
     }
 }
 
-/// Versions of generation 1 do not know pools in a region.
+/// Pool overrides use their own command kind, because generation 1 does not support them.
 impl InLog for ClearOverride {
     fn kind(&self) -> u16 {
         if matches!(self.target, OverrideTarget::Pool(..)) { 81 } else { 4 }
@@ -49,7 +49,8 @@ impl ClearOverride {
 }
 
 impl State {
-    /// A drill or another override in a region that has no override itself, and how to end it.
+    /// Returns a hint for clearing a region that has no override itself. The hint names a drill or a narrower override
+    /// in that region and how to end it.
     pub fn hint_for_clear(&self, target: &OverrideTarget) -> Option<String> {
         let OverrideTarget::Region(region) = target else { return None };
         if let Some(drill) = self.drills.running.values().find(|drill| drill.region == *region) {
@@ -59,7 +60,7 @@ impl State {
             OverrideTarget::Pool(pool, of) if of == region => {
                 Some(format!("; one stands on pool {pool}: gslbctl clear {region} --pool {pool}"))
             }
-            // The version before said nothing of them, and all must answer the same.
+            // Members of generation 1 give no hint about endpoints, and all members must return the same reply.
             OverrideTarget::Endpoint(id) if self.generation > Generation::FIRST => {
                 let (_, endpoint) = self.config.endpoint(id)?;
                 let is_here = endpoint.region == *region;

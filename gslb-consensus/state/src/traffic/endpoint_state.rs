@@ -1,4 +1,4 @@
-//! The effective state of an endpoint, and why.
+//! The effective state of an endpoint and its cause.
 
 use crate::{Override, OverrideKind, OverrideTarget, State};
 use gslb_model::{Endpoint, Pool};
@@ -7,11 +7,11 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EndpointState {
     Up,
-    /// Probes say that it is down: given out only if everything is.
+    /// The endpoint fails its probes. It is served only if all endpoints are down.
     Sick,
-    /// An operator drains it: given out only if nothing else is left at all.
+    /// An operator has drained the endpoint. It is served only if nothing else is left.
     Drained,
-    /// An operator says that it is down: as drained.
+    /// An operator has forced the endpoint down. Like a drained endpoint, it is served only if nothing else is left.
     ForcedDown,
 }
 
@@ -52,9 +52,10 @@ impl fmt::Display for Why {
 }
 
 impl State {
-    /// Whether an endpoint is given out: by an override, else by what the probing nodes agree on.
+    /// Returns an endpoint's effective state and its source: an override if there is one, otherwise the committed
+    /// health.
     ///
-    /// A drill that has taken its region out goes before all of it but what is forced down anyway.
+    /// A drill that has fully removed the region takes precedence, unless the endpoint is forced down anyway.
     pub fn endpoint_state(&self, pool: &Pool, endpoint: &Endpoint) -> (EndpointState, Why) {
         let without = self.state_without_drill(pool, endpoint);
         if without.0 != EndpointState::ForcedDown && self.kept(&pool.id, &endpoint.region) == 0 {
@@ -63,10 +64,11 @@ impl State {
         without
     }
 
-    /// The states of the endpoints of a pool, in its order.
+    /// Returns the states of a pool's endpoints, in pool order.
     ///
-    /// Where operators have taken out all of them clients get them all the same. Then those count as drained that are up if
-    /// nothing is said of their region, and the others as forced down, so that they are given out last.
+    /// If operators have taken out all endpoints, clients still receive some of them. In that case, endpoints that
+    /// would be up without the override of their region count as drained. The others count as forced down, so that they
+    /// are served last.
     pub fn endpoint_states(&self, pool: &Pool) -> Vec<EndpointState> {
         let states = pool.endpoints.iter().map(|endpoint| self.endpoint_state(pool, endpoint).0);
         let states: Vec<EndpointState> = states.collect();
@@ -87,9 +89,9 @@ impl State {
         pool.endpoints.iter().map(last).collect()
     }
 
-    /// The override that counts for an endpoint: its own, else that of its pool in its region, else its
-    /// region's. But what takes it out goes before a narrower one that forces it up: who drains a region is
-    /// not to find that something forgotten goes on answering there.
+    /// Returns the override that applies to an endpoint: its own, else that of its pool and region, else that of its
+    /// region. A wider override that takes the endpoint out beats a narrower force-up, so that a forgotten force-up
+    /// cannot keep a drained region in service.
     pub fn override_for(&self, pool: &Pool, endpoint: &Endpoint) -> Option<(&Override, Why)> {
         if self.overrides.is_empty() {
             return None;

@@ -10,7 +10,7 @@ use crate::{Command, Generation, State};
 use std::sync::Arc;
 
 impl State {
-    /// Brings up to date what follows from a command that was just carried out on the state `before`.
+    /// Updates the derived state after `command` was applied to the state `before`.
     pub(crate) fn follow_command(&mut self, before: &Self, command: &Command) {
         if !command.moves_traffic() {
             return;
@@ -22,9 +22,10 @@ impl State {
         }
     }
 
-    /// Brings up to date what follows for the pools that a change touched.
+    /// Updates the derived state of the pools in the scope `touched`.
     pub(crate) fn follow(&mut self, touched: &Scope) {
-        // Versions before looked at every pool. That comes to the same, and is not left to hope.
+        // Older generations recompute every pool. The result should be the same, but do as they do to rule out
+        // divergence.
         let touched =
             if self.generation < Generation::THIRTEENTH { &Scope::Cluster } else { touched };
         let config = Arc::clone(&self.config);
@@ -35,7 +36,7 @@ impl State {
         }
     }
 
-    /// Whether nothing is left to bring up to date, as it must be after each command.
+    /// Returns whether the derived state is fully up to date, which must be true after every command.
     pub fn is_up_to_date(&self) -> bool {
         let mut all = self.clone();
         all.follow(&Scope::Cluster);

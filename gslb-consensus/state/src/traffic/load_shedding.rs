@@ -1,26 +1,26 @@
-//! Regions that keep a part of their answers only, for with all of them they would be asked for more
-//! than they can take. The leader works it out from what is asked for; every node follows.
+//! Load shedding, which reduces the traffic of regions whose demand would exceed their capacity. The leader computes
+//! the shares from measured demand, and every node applies them.
 
 use crate::State;
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a region keeps that sheds nothing, per mille.
+/// The share of traffic that a region keeps without load shedding, per mille.
 pub(super) const WHOLE: u16 = 1_000;
 
 impl State {
-    /// What a region keeps of its answers for its capacity, per mille.
+    /// Returns the share of its traffic that a region keeps after load shedding, per mille.
     pub fn load_kept(&self, region: &RegionId) -> u16 {
         self.load_shedding.get(region).copied().unwrap_or(WHOLE)
     }
 
-    /// The same state with other parts that its regions keep.
+    /// Returns a copy of the state with the given load shedding shares.
     pub fn with_load_shedding(&self, kept: BTreeMap<RegionId, u16>) -> Self {
         Self { load_shedding: Arc::new(kept), ..self.clone() }
     }
 
-    /// Ends load shedding of regions that declare neither a capacity nor limits any more.
+    /// Ends load shedding for regions that no longer have a capacity or limits configured.
     pub(crate) fn forget_load_shedding(&mut self) {
         if self.load_shedding.keys().any(|region| !self.can_shed_load(region)) {
             let left = self.load_shedding.iter().filter(|(region, _)| self.can_shed_load(region));

@@ -6,27 +6,27 @@
 //!  +-------[the others are down too, so it takes the traffic]------+
 //! ```
 //!
-//! Behind it is what comes later by the order of the policy: a standby that blips while the first choice
-//! serves was not left, and is there when it is needed. Where an operator or a drill has taken out the
-//! others, what steps in for them waits again once one of them is back.
+//! A region fails over only to regions that come later in the policy's order. A standby that fails briefly while the
+//! first choice is serving has not failed over, and stays available. If a waiting region steps in because an operator
+//! or a drill took out the others, it waits again once one of them returns.
 
 use crate::{EndpointState, State};
 use gslb_model::{Config, Endpoint, Failover, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// When each region of a pool was left, agreed ms since 1970.
+/// Time of the failover for each waiting region of a pool, in cluster time (ms since 1970).
 pub type AwaitingFailback = BTreeMap<(PoolId, RegionId), u64>;
 
 impl State {
-    /// Whether a region of a pool was left and waits for an operator.
+    /// Returns whether a region of a pool has failed over and waits for a manual failback.
     pub fn awaits_failback(&self, pool: &PoolId, region: &RegionId) -> bool {
         !self.awaiting_failback.is_empty()
             && self.awaiting_failback.contains_key(&(pool.clone(), region.clone()))
     }
 
-    /// Marks what was left of a pool: regions that are down and wait for an operator once they are up again,
-    /// if another one is up to take their traffic.
+    /// Updates a pool's failback state after a health change. A region that is down is marked as awaiting failback if
+    /// another region is up to take its traffic.
     pub(crate) fn leave(&mut self, pool: &Pool) {
         if manual_failovers(&self.config, &pool.id).next().is_some() {
             self.spare(pool);
@@ -34,7 +34,7 @@ impl State {
         self.leave_by_policies(pool);
     }
 
-    /// The same where no probe result has changed.
+    /// Like `update_failback`, but for changes in which no probe result changed.
     pub(super) fn leave_by_policies(&mut self, pool: &Pool) {
         let config = Arc::clone(&self.config);
         for failover in manual_failovers(&config, &pool.id) {
@@ -42,7 +42,7 @@ impl State {
         }
     }
 
-    /// Takes down what of a pool fell just now while it was kept out, and lets go of what is up again.
+    /// Records the pool's endpoints that just failed while they were taken out, and removes those that have recovered.
     fn spare(&mut self, pool: &Pool) {
         let now_ms = self.time_ms;
         for endpoint in &pool.endpoints {
@@ -65,18 +65,18 @@ impl State {
         }
     }
 
-    /// The same by the order of one policy.
+    /// Updates a pool's failback state according to the failover order of one policy.
     fn leave_by(&mut self, pool: &Pool, failover: &Failover) {
         let (here, named) = (pool.regions(), failover.regions().collect::<BTreeSet<_>>());
         let in_pool =
             |tier: &[RegionId]| here.iter().copied().filter(|r| tier.contains(r)).collect();
         let mut tiers: Vec<Vec<&RegionId>> =
             failover.tiers.iter().map(|tier| in_pool(&tier.regions)).collect();
-        // Those that it does not name come last.
+        // Regions that the policy does not list come last.
         tiers.push(here.difference(&named).copied().collect());
 
         let serving = self.first_up(pool, &tiers, |region| !self.awaits_failback(&pool.id, region));
-        // If all that is up waits, the first of it has to take the traffic.
+        // If every region that is up awaits failback, the first of them must take the traffic.
         let Some(at) = serving.or_else(|| self.first_up(pool, &tiers, |_| true)) else { return };
         let mut changes: Vec<(&RegionId, bool)> = Vec::new();
         if serving.is_none() && self.are_others_lost(pool) {
@@ -99,8 +99,8 @@ impl State {
         }
     }
 
-    /// The first tier with a region that is up and that may take the traffic; one of weight 0 does only if
-    /// nothing else can.
+    /// Returns the first tier with an eligible region that is up. A region of weight 0 is chosen only if no other
+    /// qualifies.
     fn first_up(
         &self,
         pool: &Pool,
@@ -118,16 +118,16 @@ impl State {
         first(1).or_else(|| first(0))
     }
 
-    /// Whether of the regions that do not wait one was lost, or there is none: those that an operator or a
-    /// drill keeps out will be back.
+    /// Returns whether a region that is not awaiting failback has failed, or there is no such region. Regions taken out
+    /// by an operator or a drill do not count as failed, because they will return.
     fn are_others_lost(&self, pool: &Pool) -> bool {
         let regions = pool.regions();
         let mut others = regions.iter().filter(|id| !self.awaits_failback(&pool.id, id)).peekable();
         others.peek().is_none() || others.any(|id| self.is_lost(pool, id))
     }
 
-    /// Whether its probes took a region out of a pool, and no operator and no drill did. What was started anew
-    /// while it was drained comes back by itself, also if its drain ends first.
+    /// Returns whether a region is down in a pool because of its probes rather than an operator or a drill. Endpoints
+    /// that were restarted while drained do not count, even if the drain ends before they recover.
     fn is_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
         let is_sick = |endpoint: &Endpoint| {
@@ -137,7 +137,7 @@ impl State {
         !self.region_in(pool, region).is_up() && here.any(is_sick)
     }
 
-    /// Forgets that regions of a pool were left since then: it was a false alarm.
+    /// Cancels the failovers of a pool since `since_ms`, after the brake has identified them as a false alarm.
     pub(crate) fn forget_left(&mut self, pool: &PoolId, since_ms: u64) {
         let is_false = |of: &PoolId, at_ms: u64| of == pool && at_ms >= since_ms;
         if self.awaiting_failback.iter().any(|((of, _), at_ms)| is_false(of, *at_ms)) {
@@ -146,7 +146,7 @@ impl State {
         }
     }
 
-    /// Lets go of what the configuration makes wait no more.
+    /// Removes the failback entries that the current configuration no longer requires.
     pub(crate) fn drop_left(&mut self) {
         let config = Arc::clone(&self.config);
         let waits = |pool: &PoolId, region: &RegionId| {
@@ -163,12 +163,12 @@ impl State {
     }
 }
 
-/// The regions that wait for an operator once they were left, by a policy that is used with that pool.
+/// Returns the regions that require a manual failback under any policy used with the pool.
 fn waiting_regions<'c>(config: &'c Config, pool: &PoolId) -> BTreeSet<&'c RegionId> {
     manual_failovers(config, pool).flat_map(|failover| failover.regions()).collect()
 }
 
-/// The orders after which regions wait for an operator, of policies by which names of a pool are answered.
+/// Returns the failover filters with manual failback among the policies used with the pool.
 fn manual_failovers<'c>(
     config: &'c Config,
     pool: &PoolId,
@@ -184,7 +184,7 @@ pub(super) fn pools_without_policy(config: &Config) -> BTreeSet<PoolId> {
     names.map(|name| name.pool.clone()).collect()
 }
 
-/// Returns whether every policy of a pool's names keeps clients from a region that was left.
+/// Returns whether every policy used with a pool withholds traffic from the region while it awaits failback.
 pub(super) fn is_awaited_by_all(config: &Config, pool: &PoolId, region: &RegionId) -> bool {
     config.names.index().of_pool(pool).all(|id| {
         let failover = config.policies.get(id).and_then(|policy| policy.failover());

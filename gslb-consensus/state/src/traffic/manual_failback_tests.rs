@@ -1,4 +1,4 @@
-//! Which regions wait for an operator, over every change that can make them.
+//! Tests for which regions await a manual failback after each kind of change.
 
 use crate::bench::{Bench, clear, golden, put, record, region, say, weigh};
 use crate::{Command, Generation, OverrideKind, RefusalCode, Reply, Report, Resume};
@@ -31,7 +31,7 @@ pool = "web"
 policy = "order"
 "#;
 
-/// Each command comes a second after the last.
+/// Builds a cluster in which one second passes before each command.
 fn cluster() -> Bench {
     let mut bench = Bench { now_ms: 0, tick_ms: 1_000, ..Bench::empty(Generation::NEWEST) };
     bench.done(Command::AddNode(record("n")));
@@ -46,14 +46,14 @@ fn all_up() -> Bench {
 }
 
 impl Bench {
-    /// One report of the only node.
+    /// Sends the given verdicts in one report from the only node.
     fn votes(&mut self, votes: &[(&str, bool)]) {
         let changes = votes.iter().map(|(id, up)| (id.parse().unwrap(), *up, String::new()));
         let (changes, seq) = (changes.collect(), self.state.index + 1);
         self.done(Command::ReportHealth(Report { node: 1, incarnation: 1, seq, changes }));
     }
 
-    /// The regions that wait, and since when.
+    /// Returns the regions that await failback and their failover times.
     fn left_since(&self) -> Vec<(&str, u64)> {
         let left = self.state.awaiting_failback.iter();
         left.map(|((_, region), at)| (region.as_str(), *at)).collect()
@@ -75,7 +75,7 @@ fn a_region_is_left_for_another_and_stays_so_until_it_is_resumed() {
     assert!(bench.left().is_empty());
     let fra = resume("fra", None);
     bench.refused_because(&fra, RefusalCode::NotFound, "is not waiting for failback");
-    // A region that no tier names is never left.
+    // A region that no tier lists never awaits failback.
     bench.votes(&[("f1", false), ("s1", false)]);
     let since_ms = bench.state.time_ms;
     assert_eq!(bench.left_since(), [("fra", since_ms)]);
@@ -103,7 +103,7 @@ fn a_region_that_is_resumed_starts_slowly_if_nobody_was_led_there() {
         bench.votes(&[("f1", true), ("i1", true)]);
         bench.votes(&[("f1", false)]);
         bench.votes(&[("f1", true)]);
-        // Each command comes a second later: by then it would have all again.
+        // Each report takes one second, so any slow start from the recovery is over by the end.
         (0..11).for_each(|_| bench.votes(&[("i1", true)]));
         assert_eq!(bench.kept("fra"), 1_000);
         bench.done(resume("fra", None));
@@ -116,7 +116,7 @@ fn nothing_is_left_while_there_is_nothing_to_leave_it_for() {
     let mut bench = all_up();
     bench.votes(&[("f1", false), ("i1", false), ("s1", false)]);
     assert!(bench.left().is_empty());
-    // What comes back first takes it, and the others were left for it.
+    // The first region to recover takes the traffic, and the preferred region then awaits failback.
     bench.votes(&[("i1", true)]);
     assert_eq!(bench.left(), ["fra"]);
 }
@@ -143,17 +143,17 @@ fn a_region_that_is_sound_but_drained_takes_no_traffic() {
 
 #[test]
 fn what_an_operator_says_of_a_region_goes_before_its_probes() {
-    // Its probes are wrong, and an operator knows it.
+    // An operator forces up a region whose probes are wrong.
     let mut bench = all_up();
     bench.done(say(region("fra"), OverrideKind::ForceUp, None));
     bench.votes(&[("f1", false)]);
     assert!(bench.left().is_empty());
-    // The other way about: first left, then forced up, and so it can be resumed.
+    // In the opposite order, a region that failed over and is then forced up can be resumed.
     let mut bench = all_up();
     bench.votes(&[("f1", false)]);
     bench.done(say(region("fra"), OverrideKind::ForceUp, None));
     bench.done(resume("fra", None));
-    // What is rebooted while it is drained was not left for that.
+    // A region that is rebooted while drained does not await failback.
     bench.done(say(region("iad"), OverrideKind::Drain, None));
     bench.votes(&[("i1", false)]);
     assert!(bench.left().is_empty());
@@ -177,12 +177,12 @@ fn a_region_that_has_to_take_the_traffic_back_waits_no_more() {
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true)]);
     assert_eq!(bench.left(), ["fra"]);
-    // Nothing else is up: it serves, and goes on to when the other one is back.
+    // No other region is up, so fra serves again and keeps serving after iad recovers.
     bench.votes(&[("i1", false)]);
     assert!(bench.left().is_empty());
     bench.votes(&[("i1", true)]);
     assert!(bench.left().is_empty());
-    // Just so if one besides is drained, whatever its probes say.
+    // The same applies if a third region is healthy but drained.
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true), ("s1", true)]);
     bench.done(say(region("sin"), OverrideKind::Drain, None));
@@ -199,7 +199,7 @@ fn what_steps_in_for_drained_regions_waits_again_once_they_are_back() {
     for id in ["iad", "sin"] {
         bench.done(say(region(id), OverrideKind::Drain, None));
     }
-    // Whatever else is reported meanwhile, also of one that is started anew while it is drained.
+    // Reports in the meantime change nothing, even if a drained region is restarted.
     bench.votes(&[("s1", true)]);
     bench.votes(&[("i1", false)]);
     bench.votes(&[("i1", true)]);
@@ -238,7 +238,7 @@ fn what_is_started_anew_while_it_is_drained_comes_back_by_itself() {
         bench.votes(&[("i1", true)]);
         bench.votes(&[("f1", true)]);
         assert!(bench.left().is_empty(), "{is_up_first}");
-        // The next time it is lost.
+        // A later failure without a drain causes a failover.
         bench.votes(&[("f1", false)]);
         assert_eq!(bench.left().len(), 1);
     }
@@ -259,7 +259,7 @@ fn what_died_while_the_others_were_drained_is_left_once_one_is_back() {
     assert_eq!(bench.left_since(), [("fra", since_ms)]);
 }
 
-/// Every vote, override, resume and weight that can change who takes the traffic.
+/// Returns every vote, override, resume and weight command that can change which region takes the traffic.
 fn all_changes() -> Vec<Command> {
     let vote = |id: &str, up| {
         let changes = vec![(id.parse().unwrap(), up, String::new())];
@@ -279,7 +279,8 @@ fn all_changes() -> Vec<Command> {
     votes.chain(["fra", "iad", "sin"].into_iter().flat_map(of_region)).collect()
 }
 
-/// Else it would be up to chance, as to the next report of some endpoint, what becomes of a region.
+/// The failback state must be complete after each command. Otherwise it would depend on when the next unrelated report
+/// arrives.
 #[test]
 fn what_is_left_is_known_at_once_after_every_three_changes() {
     let mut first = all_up();

@@ -1,5 +1,5 @@
-//! What operators and the cluster do with the traffic of regions: weights, overrides, manual failback, slow start
-//! and load shedding; and what of an endpoint counts by all of them.
+//! Traffic controls for regions (weights, overrides, manual failback, slow start and load shedding), and the effective
+//! endpoint state that results from them.
 
 pub(crate) mod endpoint_state;
 pub(crate) mod load_shedding;

@@ -1,4 +1,4 @@
-//! Overrides of health: always with a reason, an owner and an end.
+//! Health overrides, each with a reason, an owner and an optional expiry.
 
 use super::{ClearOverride, SetOverride};
 use crate::command::change::{Scope, or_none};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub enum OverrideTarget {
     Region(RegionId),
     Endpoint(EndpointId),
-    /// The endpoints of a region in one pool. Generation 2 writes it.
+    /// The endpoints of one region in one pool. Requires generation 2.
     Pool(PoolId, RegionId),
 }
 
@@ -23,7 +23,7 @@ pub enum OverrideTarget {
 pub enum OverrideKind {
     ForceUp,
     ForceDown,
-    /// Is given to nobody new; not a statement about its health.
+    /// The target receives no new clients. A drain implies nothing about its health.
     Drain,
 }
 
@@ -33,14 +33,14 @@ pub struct Override {
     pub reason: String,
     pub owner: String,
     pub since_ms: u64,
-    /// When it ends, agreed ms since 1970; none: when it is cleared.
+    /// Expiry in cluster time (ms since 1970). `None` if the override lasts until it is cleared.
     pub expires_ms: Option<u64>,
-    /// The change that set it: what a caller saw, who compares and sets.
+    /// Revision at which the override was set, used for compare-and-set.
     pub changed: Revision,
 }
 
 impl Override {
-    /// Whether it has no end and has stood for longer than one with an end may.
+    /// Returns whether a permanent override has been in place for longer than the maximum duration of a timed override.
     pub fn is_forgotten(&self, now_ms: u64) -> bool {
         self.expires_ms.is_none() && now_ms.saturating_sub(self.since_ms) > OVERRIDE_MS_MAX
     }
@@ -101,7 +101,7 @@ impl fmt::Display for OverrideKind {
 }
 
 impl State {
-    /// The target that an operator means by an id: a region or an endpoint, which share one namespace.
+    /// Resolves an ID to a region or an endpoint, which share one namespace.
     pub fn override_target(&self, id: &str) -> Option<OverrideTarget> {
         if let Some((region, _)) = self.config.regions.get_key_value(id) {
             return Some(OverrideTarget::Region(region.clone()));
@@ -134,7 +134,7 @@ impl State {
         ended
     }
 
-    /// An override in words, or that there is none.
+    /// Describes an override for the audit trail. Returns "none" if it does not exist.
     pub(crate) fn override_told(&self, target: &OverrideTarget) -> String {
         let told = |of: &Override| {
             let end = match of.expires_ms {
@@ -158,7 +158,7 @@ impl State {
         }
     }
 
-    /// What an override is called, and when it last changed.
+    /// Returns a description of the override and the revision of its last change.
     pub(crate) fn last_override_change(
         &self,
         target: &OverrideTarget,

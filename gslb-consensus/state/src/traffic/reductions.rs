@@ -1,19 +1,19 @@
 //! All causes that reduce the traffic of a region that is up.
 //!
-//! A weight is no reduction: it is what operators want.
+//! Weights do not count as reductions, because they express the operator's intended distribution.
 
 use crate::State;
 use crate::drill::plan::WHOLE;
 use gslb_model::{PoolId, RegionId};
 use std::fmt;
 
-/// Why a region keeps only a part of its answers in a pool.
+/// The reason why a region receives only part of its traffic in a pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     Drill(u64),
-    /// With all of them it would be asked for more than it can take.
+    /// The region's full demand would exceed its capacity.
     Capacity,
-    /// It came back, and gets them back step by step.
+    /// The region has recovered and its traffic is ramping up.
     SlowStart,
 }
 
@@ -28,7 +28,7 @@ impl fmt::Display for Cause {
 }
 
 impl State {
-    /// What reduces the answers of a region in a pool, with what each leaves it, per mille.
+    /// Returns each cause that reduces a region's traffic in a pool, with the share that it leaves, per mille.
     pub fn reductions(
         &self,
         pool: &PoolId,
@@ -41,7 +41,8 @@ impl State {
         all.into_iter().flatten().filter(|(_, kept)| *kept < WHOLE)
     }
 
-    /// What a region keeps of its answers in a pool after all of them, per mille. Only a drill takes it out.
+    /// Returns the share of its traffic that a region keeps in a pool after all reductions, per mille. Only a drill can
+    /// reduce it to 0.
     pub fn kept(&self, pool: &PoolId, region: &RegionId) -> u16 {
         let whole = u32::from(WHOLE);
         let (mut kept, mut least) = (whole, 1);
@@ -49,7 +50,7 @@ impl State {
             kept = kept * u32::from(part) / whole;
             least = least.min(part);
         }
-        // At most the whole.
+        // The product never exceeds the full share, so it fits in a `u16`.
         u16::try_from(kept).unwrap_or(WHOLE).max(least)
     }
 }

@@ -1,4 +1,4 @@
-//! A region in a pool, as everybody sees it: status, explanations, safety rules, drills and what is answered.
+//! The status of a region in a pool, shared by status reports, explanations, safety rules, drills and answers.
 
 use super::weights::Dial;
 use crate::drill::plan::WHOLE;
@@ -8,39 +8,39 @@ use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegionInPool {
-    /// Endpoints that are given out, by what probes and operators say of them.
+    /// Number of endpoints that are served, considering both probes and overrides.
     pub up: usize,
-    /// Endpoints that probes alone call up.
+    /// Number of endpoints that pass their probes, ignoring overrides.
     pub healthy: usize,
     pub declared: usize,
     pub needs: usize,
-    /// The weight that counts, as declared or as set at run time.
+    /// The effective weight, either configured or set at run time.
     pub weight: u16,
-    /// How far it is turned down by its weight.
+    /// The traffic dial set by the region's runtime weight.
     pub dial: Dial,
-    /// What drills, its capacity and its slow start leave it of its answers, per mille.
+    /// Share of its traffic that the region keeps after drills, load shedding and slow start, per mille.
     pub kept: u16,
-    /// Whether it was left for another region and waits for an operator.
+    /// Whether the region has failed over and waits for a manual failback.
     pub awaits_failback: bool,
 }
 
-/// Why no client is led to a region of a pool.
+/// The reason why no client is steered to a region of a pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhyOut {
-    /// Too little of it is up by the probes.
+    /// Too few of the region's endpoints pass their probes.
     Down,
-    /// An operator or a drill has taken it out.
+    /// An operator or a drill has taken the region out.
     TakenOut,
     AwaitsFailback,
 }
 
 impl RegionInPool {
-    /// Whether enough of it is given out.
+    /// Returns whether enough of the region's endpoints are served.
     pub fn is_up(&self) -> bool {
         self.up >= self.needs
     }
 
-    /// Whether by the probes alone enough of it is up.
+    /// Returns whether enough of the region's endpoints pass their probes, ignoring overrides.
     pub fn is_healthy(&self) -> bool {
         self.healthy >= self.needs
     }
@@ -54,7 +54,7 @@ impl RegionInPool {
         }
     }
 
-    /// Whether it takes part with all of its answers.
+    /// Returns whether the region is in service with its full traffic.
     pub fn is_whole(&self) -> bool {
         self.why_out().is_none() && self.kept >= WHOLE
     }
@@ -65,7 +65,7 @@ impl State {
         self.regions_if(pool, |endpoint| self.is_given_out(pool, endpoint))
     }
 
-    /// The regions of a pool, if `is_up` says which of its endpoints are given out.
+    /// Returns the status of each region of a pool, using `is_up` to decide which endpoints are served.
     pub fn regions_if<'p>(
         &self,
         pool: &'p Pool,
@@ -83,7 +83,7 @@ impl State {
         regions
     }
 
-    /// One region of a pool; one that has no endpoint there is not up.
+    /// Returns the status of one region of a pool. A region without endpoints in the pool is not up.
     pub fn region_in(&self, pool: &Pool, region: &RegionId) -> RegionInPool {
         let mut found = self.empty_region(pool, region);
         for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.region == *region) {
@@ -95,7 +95,7 @@ impl State {
         found
     }
 
-    /// A region before its endpoints are looked at.
+    /// Returns a region's status with all endpoint counts at zero.
     fn empty_region(&self, pool: &Pool, region: &RegionId) -> RegionInPool {
         RegionInPool {
             up: 0,

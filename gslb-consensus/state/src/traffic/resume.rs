@@ -11,7 +11,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resume {
     pub region: RegionId,
-    /// Of this pool only; none: of every pool that left it.
+    /// The pool to fail back. `None` for every pool in which the region awaits failback.
     pub pool: Option<PoolId>,
     pub reason: String,
 }

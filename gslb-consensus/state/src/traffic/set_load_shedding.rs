@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Says what every region keeps of its answers, per mille; who is not named keeps all.
+/// Sets the share of its traffic that each region keeps. Regions that are not listed keep all traffic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetLoadShedding {
-    /// From 1 to 999: none is ever taken out by this.
+    /// Kept share by region, from 1 to 999 per mille, so load shedding never removes a region entirely.
     pub kept: BTreeMap<RegionId, u16>,
-    /// The load that it follows from, in words.
+    /// Description of the load that caused the shedding.
     pub why: String,
 }
 
-/// What each region sheds, in words.
+/// Describes how much traffic each region sheds.
 fn shed(kept: &BTreeMap<RegionId, u16>) -> String {
     let shed = |(region, kept): (&RegionId, &u16)| {
         let shed = WHOLE.saturating_sub(*kept);

@@ -12,7 +12,7 @@ pub struct SetOverride {
     pub target: OverrideTarget,
     pub kind: OverrideKind,
     pub reason: String,
-    /// For how long, ms of agreed time; none: until cleared.
+    /// Duration of the override, in ms of cluster time. `None` if it lasts until cleared.
     pub for_ms: Option<u64>,
 }
 
@@ -40,7 +40,7 @@ impl Change for SetOverride {
     }
 }
 
-/// Versions of generation 1 do not know pools in a region.
+/// Pool overrides use their own command kind, because generation 1 does not support them.
 impl InLog for SetOverride {
     fn kind(&self) -> u16 {
         if matches!(self.target, OverrideTarget::Pool(..)) { 80 } else { 3 }
@@ -56,7 +56,8 @@ impl SetOverride {
         Some(before.override_command(&self.target))
     }
 
-    /// The command when so much time has passed: it ends when it would have, and may be over.
+    /// Shortens the override by `passed_ms` so that it keeps its original expiry. If it has expired, returns a command
+    /// that clears it.
     pub(crate) fn later_by(mut self, passed_ms: u64) -> Command {
         self.for_ms = self.for_ms.map(|ms| ms.saturating_sub(passed_ms));
         if self.for_ms == Some(0) {

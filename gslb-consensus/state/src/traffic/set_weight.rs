@@ -14,16 +14,16 @@ use std::sync::Arc;
 pub struct SetWeight {
     pub region: RegionId,
     pub pool: Option<PoolId>,
-    /// The weight, 0 to 1000; none: what the file declares counts again.
+    /// The weight, from 0 to 1000. `None` restores the configured weight.
     pub weight: Option<u16>,
     pub reason: String,
-    /// Whether the weight is a traffic dial; else it only shares traffic among tied regions. The kind of
-    /// the command tells it.
+    /// Whether the weight is a traffic dial. Otherwise it only splits traffic among tied regions. This flag is encoded
+    /// in the command kind.
     #[serde(skip)]
     pub dial: bool,
 }
 
-/// The kind of a weight that is a traffic dial; its body is that of the other kind.
+/// Command kind for a weight that is a traffic dial. Its body is the same as for a plain weight.
 const DIAL: u16 = 110;
 const SHARE: u16 = 2;
 
@@ -112,7 +112,7 @@ impl SetWeight {
         }
     }
 
-    /// What it is about, and the last change of that.
+    /// Returns a description of the runtime weight and the revision of its last change.
     pub(crate) fn last_change(&self, state: &State) -> (String, Option<Revision>) {
         let of_pool = self.pool.as_ref().map_or(String::new(), |pool| format!(" in pool {pool}"));
         let object = format!("runtime weight of {}{of_pool}", self.region);

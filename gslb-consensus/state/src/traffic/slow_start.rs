@@ -5,7 +5,8 @@
 //!                                                                 ^-----------------------------|
 //! ```
 //!
-//! A region that comes back while no other one of its pool is there takes all at once: somebody must.
+//! A region that recovers while no other region of its pool is up receives all traffic at once, because there is no
+//! alternative.
 
 use super::region_in_pool::RegionInPool;
 use crate::drill::PlannedStep;
@@ -16,22 +17,22 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a region gets at once when it comes back, per mille.
+/// The share of traffic that a region receives immediately after recovering, per mille.
 const FIRST: u16 = 100;
 
-/// The regions of pools with a slow start that are out, or get their answers back.
+/// The regions of slow-start pools that are out of service or ramping up.
 pub type SlowStarts = BTreeMap<(PoolId, RegionId), SlowStart>;
 
-/// How far a region of a pool is on its way back.
+/// The slow start progress of a region in a pool.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlowStart {
-    /// What it keeps of its answers, per mille; 0: it is out.
+    /// Share of its traffic that the region currently receives, per mille. 0 while it is out of service.
     pub keep: u16,
     pub ahead: Vec<PlannedStep>,
 }
 
 impl State {
-    /// What a region keeps of its answers in a pool while it starts slowly, per mille.
+    /// Returns the share of its traffic that slow start allows a region in a pool, per mille.
     pub fn started(&self, pool: &PoolId, region: &RegionId) -> u16 {
         if self.slow_starts.is_empty() {
             return WHOLE;
@@ -40,17 +41,17 @@ impl State {
         start.map(|start| start.keep).filter(|keep| *keep > 0).unwrap_or(WHOLE)
     }
 
-    /// The same state once every region that starts slowly has all its answers.
+    /// Returns a copy of the state in which all slow starts have finished.
     pub fn once_started(&self) -> Self {
         Self { slow_starts: Arc::default(), ..self.clone() }
     }
 
-    /// When the next region gets more of its answers back, agreed ms since 1970.
+    /// Returns when the next slow start step is due, in cluster time (ms since 1970).
     pub(crate) fn next_start_ms(&self) -> Option<u64> {
         self.slow_starts.values().filter_map(|start| start.ahead.first()).map(|s| s.at_ms).min()
     }
 
-    /// Takes the steps that are due by agreed time.
+    /// Executes the slow start steps that are due in cluster time.
     pub(crate) fn advance_starts(&mut self) {
         let now = self.time_ms;
         if self.next_start_ms().is_none_or(|at| at > now) {
@@ -73,7 +74,7 @@ impl State {
         }
     }
 
-    /// Forgets which regions of a pool are out: it was a false alarm, and they are as they were.
+    /// Clears the outage marks of a pool after a false alarm, so that its regions return without a slow start.
     pub(crate) fn forget_outages(&mut self, pool: &PoolId) {
         let is_out = |id: &PoolId, start: &SlowStart| id == pool && start.keep == 0;
         if self.slow_starts.iter().any(|((id, _), start)| is_out(id, start)) {
@@ -81,7 +82,7 @@ impl State {
         }
     }
 
-    /// Drops the slow starts of regions and pools that have none any more.
+    /// Drops the entries of pools that no longer use slow start and of regions that left their pool.
     pub(super) fn forget_lost_starts(&mut self) {
         let config = Arc::clone(&self.config);
         if self.slow_starts.keys().any(|(pool, region)| !has_start(&config, pool, region)) {
@@ -90,7 +91,7 @@ impl State {
         }
     }
 
-    /// Takes down which regions of a pool went out or came back.
+    /// Records which regions of a pool went out of service or recovered, and begins their slow starts.
     pub(crate) fn follow_starts(&mut self, pool: &Pool) {
         if pool.slow_start_ms == 0 {
             return;
@@ -99,12 +100,13 @@ impl State {
         let was_out = |region: &RegionId| {
             self.slow_starts.get(&key(region)).is_some_and(|start| start.keep == 0)
         };
-        // Whatever a drill takes: it has its own way back.
+        // Ignore drills, which have their own ramp.
         let is_up = |endpoint| self.state_without_drill(pool, endpoint).0 == EndpointState::Up;
         let of_region = |(region, here): (_, RegionInPool)| (region, here.is_up(), was_out(region));
         let regions: Vec<(&RegionId, bool, bool)> =
             self.regions_if(pool, is_up).into_iter().map(of_region).collect();
-        // One that was there before: without it whoever comes back is needed whole.
+        // Slow start needs a region that was already in service. Without one, a recovering region must take all traffic
+        // at once.
         let is_served = regions.iter().any(|(_, is_in, was_out)| *is_in && !was_out);
         for (region, is_in, was_out) in regions {
             if is_in != was_out {
@@ -123,7 +125,7 @@ impl State {
 }
 
 impl SlowStart {
-    /// It never begins with nothing: what is up is not kept out.
+    /// Begins a slow start with a non-zero share, so that a region that is up is never excluded.
     fn begin(now_ms: u64, lasts_ms: u64) -> Self {
         Self { keep: FIRST, ahead: ramp(now_ms, lasts_ms, FIRST, WHOLE) }
     }

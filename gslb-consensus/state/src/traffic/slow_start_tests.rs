@@ -1,4 +1,4 @@
-//! Regions that come back step by step, and what may change soon.
+//! Tests for slow start and for detecting answers that may change soon.
 
 use crate::OverrideKind;
 use crate::bench::{Bench, clear, region, say};
@@ -7,7 +7,7 @@ use crate::health::verdict_tests::{ALL, cluster, traffic};
 const SLOW: &str = "slow_start = \"10s\"\nbrake = \"off\"";
 
 impl Bench {
-    /// What each region keeps of its answers, per mille.
+    /// Returns the share of its traffic that each region keeps, per mille.
     fn all_kept(&self) -> [u16; 3] {
         ["fra", "iad", "sin"].map(|region| self.kept(region))
     }
@@ -41,7 +41,7 @@ fn a_region_that_comes_back_gets_its_answers_in_steps_of_agreed_time() {
     assert_eq!(bench.all_kept()[0], 100);
     bench.pass(1);
     assert_eq!(bench.all_kept()[0], 190);
-    // Steps that were missed are not made up for one by one.
+    // Missed steps are skipped instead of being executed one by one.
     bench.pass(4_000);
     assert_eq!(bench.all_kept()[0], 550);
     bench.vote(1, false, &["fra-1"]);
@@ -76,7 +76,7 @@ fn an_operator_gives_a_region_back_slowly_too_and_so_does_the_end_of_an_override
     bench.done(say(region("sin"), OverrideKind::ForceDown, Some(500)));
     bench.pass(500);
     assert_eq!(bench.all_kept(), [100, 1_000, 100]);
-    // Without a slow start nothing is remembered, and what was is let go.
+    // Disabling slow start drops the existing entries and records no new ones.
     bench.put(&traffic("", "brake = \"off\""));
     assert_eq!(bench.all_kept(), [1_000; 3]);
     bench.done(say(region("iad"), OverrideKind::Drain, None));
@@ -104,7 +104,7 @@ fn an_endpoint_is_disputed_while_a_probing_node_says_another_thing_than_what_is_
     assert_eq!(bench.unsettled(), None, "all say the same");
     bench.vote(1, true, &["iad-1"]);
     assert!(bench.unsettled().is_some());
-    // Who is not heard any more says nothing.
+    // The vote of a silent node no longer counts.
     bench.expire(1);
     assert_eq!((bench.unsettled(), bench.down()), (None, vec!["iad-1"]));
     bench.vote(2, true, &["iad-1"]);
@@ -120,7 +120,7 @@ fn after_a_false_alarm_that_the_brake_held_all_regions_are_as_they_were() {
     assert_eq!(bench.down().len(), 4);
     bench.vote(1, false, &["sin-1", "sin-2"]);
     assert_eq!((bench.down().len(), bench.all_kept()), (0, [1_000; 3]));
-    // The first that comes back says nothing of the others.
+    // The first recovery does not release the brake for the other regions.
     bench.vote(1, true, &["sin-1"]);
     assert_eq!((bench.down().len(), bench.all_kept()), (0, [1_000; 3]));
     bench.vote(1, true, &ALL);

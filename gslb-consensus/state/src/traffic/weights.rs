@@ -1,8 +1,8 @@
 //! Weights that an operator set at run time.
 //!
-//! A runtime weight is a **traffic dial**: under 20 of 100 declared a region gets a fifth of the answers
-//! that led to it, whatever the policy, and the rest goes to the next regions. Weights that were set before
-//! generation 13 only share traffic among tied regions, and do so until they are set again.
+//! A runtime weight is a **traffic dial**. With a runtime weight of 20 and a configured weight of 100, a region gets a
+//! fifth of the traffic that any policy steers to it, and the rest goes to the next regions. Weights set before
+//! generation 13 only split traffic among tied regions until they are set again.
 
 use crate::{Revision, State};
 use gslb_model::limits::WEIGHT_MAX;
@@ -10,32 +10,32 @@ use gslb_model::{Config, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A weight set at run time; it survives an apply until the file's value changes or it is cleared.
+/// A weight set at run time. It lasts until it is cleared or the configured weight changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuntimeWeight {
     /// The weight, 0 to 1000.
     pub weight: u16,
-    /// What the file declared when it was set.
+    /// The region's configured weight at the time when the runtime weight was set.
     pub declared: u16,
     pub actor: String,
     pub at_ms: u64,
-    /// The change that set it: what a caller saw, who compares and sets.
+    /// Revision at which the weight was set, used for compare-and-set.
     pub changed: Revision,
 }
 
-/// What a runtime weight is about: a region, or one pool of it.
+/// The target of a runtime weight: a region, optionally limited to one pool.
 pub(crate) type Weighed = (Option<PoolId>, RegionId);
 
-/// The runtime weights that are dials.
+/// The keys of the runtime weights that are traffic dials.
 pub type Dials = BTreeSet<Weighed>;
 
-/// Runtime weights of regions, for all pools and for one.
+/// The runtime weights of regions, either for all pools or for one pool.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weights {
     pub regions: BTreeMap<RegionId, RuntimeWeight>,
-    /// For one pool; goes before the region's.
+    /// Per-pool weights, which take precedence over the weight of the region.
     pub pools: BTreeMap<(PoolId, RegionId), RuntimeWeight>,
-    /// Which of both are dials. Format 4 of the state has none: see `snapshot`.
+    /// The weights in either map that are traffic dials. Snapshot format 4 does not store them; see `snapshot`.
     #[serde(skip)]
     pub dials: Dials,
 }
@@ -59,7 +59,7 @@ impl Weights {
         }
     }
 
-    /// Drops what a new configuration overrules: other declared weights, regions or pools that are gone.
+    /// Drops the runtime weights whose configured weight has changed or whose region or pool was removed.
     pub(crate) fn follow(&mut self, config: &Config) {
         let stands = |region: &RegionId, weight: &RuntimeWeight| {
             config.regions.get(region).is_some_and(|r| r.weight == weight.declared)
@@ -75,15 +75,15 @@ impl Weights {
     }
 }
 
-/// How much of the answers that lead to a region its weight lets it keep, in millionths.
+/// The fraction of its steered traffic that a region's runtime weight lets it keep, in millionths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Dial(u32);
 
 impl Dial {
     pub const WHOLE: Self = Self(1_000_000);
 
-    /// The runtime weight of the declared one; a region that is declared to get nothing keeps all of what it
-    /// gets.
+    /// Computes the dial as the ratio of the runtime weight to the configured weight. If the configured weight is 0,
+    /// any non-zero runtime weight keeps all traffic.
     pub fn of(runtime: u16, declared: u16) -> Self {
         match (runtime, declared) {
             (0, _) => Self(0),
@@ -106,13 +106,13 @@ impl State {
         of_pool.map_or_else(|| self.region_weight(region), |w| w.weight)
     }
 
-    /// The weight by which a region shares the answers of a pool. If the pool declares weights, what is set at run time
-    /// turns the region's up or down by as much as its own.
+    /// Returns the weight with which a region shares a pool's traffic. If the pool has its own weights, they are scaled
+    /// by the ratio of the region's effective weight to its configured weight.
     pub fn share(&self, pool: &Pool, region: &RegionId) -> u16 {
         let weight = self.weight(&pool.id, region);
         let Some(share) = pool.weights.get(region) else { return weight };
         let declared = self.config.regions.get(region).map_or(0, |region| region.weight);
-        // Parts of a weight count, too, once one is turned down.
+        // Scale all weights up when any runtime weight is set, so that fractions are not lost to rounding.
         let is_declared = self.weights.regions.is_empty() && self.weights.pools.is_empty();
         let largest = pool.weights.values().copied().max().unwrap_or(1).max(1);
         let unit = if is_declared { 1 } else { u64::from((WEIGHT_MAX / largest).max(1)) };
@@ -124,7 +124,7 @@ impl State {
         u16::try_from(part.max(u64::from(*share > 0))).unwrap_or(u16::MAX)
     }
 
-    /// How much a region keeps in a pool of the answers that lead to it.
+    /// Returns the fraction of its steered traffic that a region keeps in a pool.
     pub fn dial(&self, pool: &PoolId, region: &RegionId) -> Dial {
         let weights = &self.weights;
         if weights.dials.is_empty() {
@@ -136,7 +136,7 @@ impl State {
         runtime.map_or(Dial::WHOLE, |of| Dial::of(of.weight, of.declared))
     }
 
-    /// The weight that counts for a region in pools without one of their own.
+    /// Returns a region's effective weight in pools that have no runtime weight of their own.
     pub fn region_weight(&self, region: &RegionId) -> u16 {
         let declared = || self.config.regions.get(region).map_or(0, |r| r.weight);
         self.weights.regions.get(region).map_or_else(declared, |w| w.weight)
@@ -172,14 +172,14 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
         let state = state.tried(put(DOCUMENT)).unwrap();
         let steps = [
             (set(None, Some(20), true), 200_000),
-            // That of a pool goes before that of its region, whatever kind each is.
+            // A per-pool weight takes precedence over the region's weight, whether or not either is a dial.
             (set(Some("web"), Some(50), false), 1_000_000),
             (set(Some("web"), Some(50), true), 500_000),
             (set(Some("web"), None, false), 200_000),
             (put(&DOCUMENT.replace("192.0.2.1", "192.0.2.2")), 200_000),
             (set(None, Some(20), false), 1_000_000),
             (set(None, Some(0), true), 0),
-            // The file declares another one.
+            // Changing the configured weight drops the runtime weight.
             (put(&DOCUMENT.replace("weight = 100", "weight = 30")), 1_000_000),
         ];
         steps.into_iter().fold(state, |state, (command, expected)| {

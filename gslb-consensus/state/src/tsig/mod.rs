@@ -1,4 +1,4 @@
-//! Keys by which clients sign DNS updates (TSIG, RFC 8945), and what each of them may change.
+//! TSIG keys with which clients sign DNS updates (RFC 8945), and the permissions of each key.
 
 mod seal_tsig_keys;
 mod set_tsig_key;
@@ -12,10 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
-/// Before the name of a key, it is who sent an update. No user or token has a space in its name.
+/// Prefix that forms the actor name of a DNS update from its key name. It cannot collide with users or tokens, whose
+/// names contain no spaces.
 pub const KEY_ACTOR: &str = "key ";
 
-/// By the names that clients send.
+/// TSIG keys by the key name that clients send.
 pub type TsigKeys = BTreeMap<DnsName, TsigKey>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,15 +29,15 @@ pub struct TsigKey {
     pub at_ms: u64,
 }
 
-/// What a key may change.
+/// The records that a TSIG key may change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyScope {
     pub zones: BTreeSet<DnsName>,
-    /// Names within their zone, where `*` stands for any labels, also for none; without any: all names.
+    /// Name patterns relative to the zone, where `*` matches zero or more labels. Empty means all names.
     pub names: BTreeSet<String>,
-    /// Types; without any: all.
+    /// The permitted record types. Empty means all types.
     pub types: BTreeSet<u16>,
-    /// Whether it may read its zones by a transfer.
+    /// Whether the key may also transfer its zones.
     pub reads: bool,
 }
 
@@ -79,7 +80,7 @@ impl FromStr for TsigAlgorithm {
 }
 
 impl KeyScope {
-    /// Whether records of a name may be changed; without a type: all of them.
+    /// Returns whether the key may change records of this name and type. A type of `None` means all types.
     pub fn has(&self, zone: &DnsName, name: &DnsName, rtype: Option<u16>) -> bool {
         let inside: Vec<&[u8]> =
             name.labels().take(name.depth().saturating_sub(zone.depth())).collect();
@@ -94,7 +95,8 @@ impl KeyScope {
     }
 }
 
-/// Goes back to the last `*` only: it takes whatever an earlier one could.
+/// Matches labels against a pattern. Backtracking to the last `*` is enough, because it can match anything that an
+/// earlier `*` could.
 fn fits(pattern: &[&[u8]], labels: &[&[u8]]) -> bool {
     let (mut at, mut label, mut star) = (0, 0, None);
     while let Some(found) = labels.get(label) {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetTsigKey {
     pub name: DnsName,
-    /// None: it is removed.
+    /// The new key. `None` removes the key.
     pub key: Option<NewTsigKey>,
     pub reason: String,
 }
@@ -75,7 +75,7 @@ impl SetTsigKey {
     }
 }
 
-/// As an operator would say it: `TXT records of _acme-challenge.* in shop.example.`
+/// Formats a readable summary, such as `TXT records of _acme-challenge.* in shop.example.`
 impl std::fmt::Display for KeyScope {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if self.zones.is_empty() {

@@ -1,4 +1,6 @@
-//! Every change that operators can ask for: a row here, and a file with its fields and the command that it means.
+//! The table of all changes that operators can request.
+//!
+//! Each change has a row here, and a file that defines its request fields and converts them into a command.
 
 mod access;
 mod cluster;
@@ -48,10 +50,10 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 
-/// Makes the enum of all changes, their routes, and the way from a request to its command.
+/// Generates the enum of all changes, their routes, and the conversion from request to command.
 ///
-/// `at` is the route of a change; `own` marks one whose handler has a reply of its own. Fields in the path are those of the
-/// request.
+/// `at` declares the route of a change. `own` declares a route whose handler returns its own response type. Path
+/// parameters are fields of the request.
 macro_rules! changes {
     ($(#[$of:meta])* pub enum $changes:ident {
         $(#[doc = $doc:literal] #[$kind:ident($method:ident, $path:literal)] $name:ident($request:ty),)+
@@ -62,7 +64,7 @@ macro_rules! changes {
             $(#[doc = $doc] $name($request),)+
         }
 
-        /// Where each change is asked for beside `POST /v1/changes`, which takes all of them.
+        /// The dedicated route of each change. `POST /v1/changes` also accepts every change.
         pub const ROUTES: &[Route] = &[$(Route {
             change: stringify!($name),
             method: stringify!($method),
@@ -83,7 +85,7 @@ macro_rules! changes {
 }
 
 changes! {
-    /// `POST /v1/changes` makes a change, `POST /v1/plan` tells what it would do.
+    /// A change request. `POST /v1/changes` applies the change, and `POST /v1/plan` previews it.
     #[serde(rename_all = "snake_case", deny_unknown_fields)]
     pub enum ChangeRequest {
         /// Sets the weight of a region.
@@ -104,43 +106,43 @@ changes! {
         /// Pauses the health checks of a region, or resumes them.
         #[at(POST, "/v1/regions/{region}/pause-probes")]
         PauseProbes(PauseProbesRequest),
-        /// Rolls the table of measured round trips back, or has new ones come again.
+        /// Rolls back the table of measured RTTs, or resumes its updates.
         #[at(POST, "/v1/latency/rollback")]
         HoldLatency(HoldLatencyRequest),
-        /// Rolls place data out to all nodes.
+        /// Rolls out GeoIP data to all nodes.
         #[at(PUT, "/v1/place-data")]
         PlaceData(PlaceDataRequest),
-        /// Sets the records that a name has of one type, beside the traffic file.
+        /// Sets the dynamic records of one name and type.
         #[at(PUT, "/v1/records/{name}")]
         Record(RecordRequest),
-        /// Removes records that were set so.
+        /// Removes dynamic records.
         #[at(DELETE, "/v1/records/{name}")]
         RemoveRecord(RemoveRecordRequest),
-        /// Adds a key by which a program signs DNS updates, or changes it.
+        /// Adds or changes a TSIG key for DNS updates or zone transfers.
         #[at(PUT, "/v1/keys/{name}")]
         Key(KeyRequest),
-        /// Removes such a key.
+        /// Removes a TSIG key.
         #[at(DELETE, "/v1/keys/{name}")]
         RemoveKey(RemoveKeyRequest),
-        /// Allows a secondary server to transfer zones, or changes how.
+        /// Allows a secondary server to transfer zones, or changes its settings.
         #[at(PUT, "/v1/secondaries/{name}")]
         Secondary(SecondaryRequest),
         /// Removes a secondary server.
         #[at(DELETE, "/v1/secondaries/{name}")]
         RemoveSecondary(RemoveSecondaryRequest),
-        /// Transfers a secondary zone again, whatever serial its primary has.
+        /// Forces a full transfer of a secondary zone, regardless of the primary's serial.
         #[at(POST, "/v1/zones/{zone}/retransfer")]
         Retransfer(RetransferRequest),
         /// Starts a drill.
         #[own(POST, "/v1/drills")]
         Drill(DrillRequest),
-        /// Stops a drill; traffic comes back at once.
+        /// Stops a drill; by default, traffic returns immediately.
         #[at(POST, "/v1/drills/{id}/stop")]
         StopDrill(StopRequest),
-        /// Sets a weekly drill.
+        /// Schedules a weekly drill.
         #[at(PUT, "/v1/drill-schedules/{name}")]
         Schedule(ScheduleRequest),
-        /// Removes a weekly drill.
+        /// Removes a weekly drill schedule.
         #[at(DELETE, "/v1/drill-schedules/{name}")]
         RemoveSchedule(RemoveScheduleRequest),
         /// Sets a safety rule.
@@ -149,61 +151,61 @@ changes! {
         /// Removes a safety rule.
         #[at(DELETE, "/v1/rules/{name}")]
         RemoveRule(RemoveRuleRequest),
-        /// Gives a user a role, or changes it.
+        /// Assigns a role to a user, or changes the user's role.
         #[at(PUT, "/v1/users/{name}")]
         User(UserRequest),
-        /// Takes all rights from a user.
+        /// Revokes all permissions of a user.
         #[at(DELETE, "/v1/users/{name}")]
         RemoveUser(RemoveUserRequest),
         /// Creates a bearer token; only its hash is sent.
         #[at(POST, "/v1/tokens")]
         Token(NewToken),
-        /// Removes a token; it is refused from then on.
+        /// Revokes a bearer token.
         #[at(DELETE, "/v1/tokens/{name}")]
         RemoveToken(RemoveTokenRequest),
         /// Sets how long the nodes keep audit records.
         #[at(PUT, "/v1/audit/retention")]
         AuditRetention(AuditRetentionRequest),
-        /// Adds a node and gives it its number; it joins when it runs.
+        /// Adds a node and assigns its ID; the node joins once it is running.
         #[own(POST, "/v1/nodes")]
         Node(NewNode),
-        /// Removes a node for good, by number or name.
+        /// Removes a node permanently, by ID or name.
         #[own(DELETE, "/v1/nodes/{node}")]
         RemoveNode(RemoveNodeRequest),
         /// Promotes, demotes, drains or replaces a node.
         #[at(POST, "/v1/nodes/{node}/seat")]
         NodeRole(SeatRequest),
-        /// Switches on or off that a learner replaces a dead voter.
+        /// Enables or disables autopilot, which replaces a dead voter with a learner.
         #[at(POST, "/v1/autopilot")]
         Autopilot(AutopilotRequest),
         /// Invites a new node; only the hash of its token is sent.
         #[own(POST, "/v1/invites")]
         Invite(InviteRequest),
-        /// Takes an invite back.
+        /// Revokes an invite.
         #[at(DELETE, "/v1/invites/{node}")]
         RemoveInvite(RemoveInviteRequest),
-        /// Drains, withdraws or announces a site, or starts a drill of it.
+        /// Drains, withdraws or announces an anycast site, or starts a site drill.
         #[at(POST, "/v1/anycast/{site}")]
         SiteRoute(SiteRouteRequest),
-        /// Sets how many sites stay announced.
+        /// Sets the minimum number of announced anycast sites.
         #[at(PUT, "/v1/anycast")]
         MinSites(MinSitesRequest),
-        /// Has the nodes sign a zone with a new key.
+        /// Starts signing a zone with a new or imported key.
         #[at(POST, "/v1/dnssec/{zone}")]
         SignZone(SignZoneRequest),
-        /// Starts, continues or abandons the replacement of a zone's key.
+        /// Starts, continues or abandons a KSK rollover.
         #[at(POST, "/v1/dnssec/{zone}/rollover")]
         Rollover(RolloverRequest),
-        /// Hides the names of a signed zone (NSEC3), or no longer (NSEC).
+        /// Switches a signed zone between NSEC3, which hides its names, and NSEC.
         #[at(PUT, "/v1/dnssec/{zone}/names")]
         HideNames(HideNamesRequest),
-        /// Has the records signed by a new key of their own, or by the key of the zone again.
+        /// Signs a zone's records with a new ZSK, or with the KSK again.
         #[at(PUT, "/v1/dnssec/{zone}/zone-key")]
         ZoneSigning(ZoneSigningRequest),
-        /// Has the nodes answer without signatures again once caches have forgotten its DS record.
+        /// Stops signing a zone once its DS record has expired from caches.
         #[at(DELETE, "/v1/dnssec/{zone}")]
         DisableZone(DisableZoneRequest),
-        /// The same with `force`, for earlier versions.
+        /// Stops signing a zone immediately; older clients send this instead of `force`.
         #[own(POST, "/v1/changes")]
         UnsignZone(UnsignZoneRequest),
     }
@@ -227,16 +229,16 @@ impl ChangeRequest {
 
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
-    /// Its name in [`ChangeRequest`].
+    /// The name of the variant in [`ChangeRequest`].
     pub change: &'static str,
     pub method: &'static str,
-    /// `{field}` stands for a field of the request.
+    /// The URL path. `{field}` is a placeholder for a field of the request.
     pub path: &'static str,
     pub has_own_reply: bool,
 }
 
 impl Route {
-    /// The name of the change in JSON.
+    /// Returns the name of the change in JSON, which is the variant name in snake case.
     pub fn json_name(&self) -> String {
         let mut name = String::new();
         for letter in self.change.chars() {
@@ -249,31 +251,32 @@ impl Route {
     }
 }
 
-/// What a request may need of the node that is asked.
+/// The node's state and services that are needed to convert a request into a command.
 #[derive(Clone, Copy)]
 pub struct Asked<'a> {
     pub state: &'a State,
-    /// The DS records at the parents, as far as the node looks there.
+    /// The DS records observed in each zone's parent, for the zones whose parent this node monitors.
     pub parents: &'a BTreeMap<DnsName, ParentLine>,
     pub keys: &'a dyn Keys,
 }
 
-/// Makes keys of zones and encrypts secrets, which takes random bytes and the secrets of the cluster.
+/// Generates DNSSEC keys and encrypts secrets. Both need random bytes and the cluster key, which this crate cannot
+/// access.
 pub trait Keys {
-    /// The secret of a key for DNS updates, encrypted with the cluster key.
+    /// Encrypts the secret of a TSIG key with the cluster key.
     fn seal_tsig(&self, secret: &[u8]) -> Result<Vec<u8>>;
 
-    /// The next key of a signed zone; by default of the algorithm that it has.
+    /// Generates the next key of a signed zone. `algorithm` defaults to the zone's current algorithm.
     fn next(&self, zone: &DnsName, algorithm: Option<SigningAlgorithm>) -> Result<RecordKey>;
 
-    /// The first key of a zone: a new one, or that of another signer.
+    /// Generates the first key of a zone, or imports it from another signer.
     fn first(&self, algorithm: SigningAlgorithm, import: Option<&ImportedKey>)
     -> Result<RecordKey>;
 }
 
 type Result<T, E = RequestError> = std::result::Result<T, E>;
 
-/// Why a request means no command, with the HTTP status that says so.
+/// An error that prevents a request from becoming a command, with the HTTP status to return.
 #[derive(Clone, Debug)]
 pub struct RequestError {
     pub status: u16,
@@ -285,7 +288,7 @@ impl RequestError {
         Self { status, body: ErrorBody::new(code, message) }
     }
 
-    /// It cannot be read, or says nothing that can be done.
+    /// Creates a 400 Bad Request error for a malformed or meaningless request.
     pub fn bad(message: impl Into<String>) -> Self {
         Self::new(400, ErrorCode::BadRequest, message)
     }
@@ -295,27 +298,27 @@ impl RequestError {
     }
 }
 
-/// Milliseconds of a duration that a field holds.
+/// Parses the duration in a request field and returns it in ms.
 pub fn duration(field: &str, text: &str) -> Result<u64> {
     parse_ms(text).map_err(|error| RequestError::bad(format!("`{field}`: {error}")))
 }
 
-/// A value that a field holds.
+/// Parses the value of a request field. The error message names the field.
 fn parsed<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<T> {
     text.parse().map_err(|error| RequestError::bad(format!("`{field}`: {error}")))
 }
 
-/// The same of a field that may be missing.
+/// Parses the value of an optional request field.
 fn optional<T: FromStr<Err: Display>>(field: &str, text: Option<&String>) -> Result<Option<T>> {
     text.map(|text| parsed(field, text)).transpose()
 }
 
-/// The same of a duration.
+/// Parses the duration in an optional request field and returns it in ms.
 fn optional_duration(field: &str, text: Option<&String>) -> Result<Option<u64>> {
     text.map(|text| duration(field, text)).transpose()
 }
 
-/// Where its object last changed, as the caller saw it.
+/// Parses the `expect` field: the revision at which the caller expects the object to have last changed, or `none`.
 fn last_change(expect: Option<&String>) -> Result<Option<LastChange>> {
     let Some(text) = expect else { return Ok(None) };
     if text == "none" {
@@ -330,7 +333,7 @@ fn zone_name(text: &str) -> Result<DnsName> {
     name.map_err(|error| RequestError::bad(format!("`zone`: {text}: {error}")))
 }
 
-/// The SHA-256 of a token's whole text.
+/// Parses the hexadecimal SHA-256 of a token.
 fn sha256(text: &str) -> Result<[u8; 32]> {
     gslb_model::digest::unhex_hash(text).ok_or_else(|| {
         RequestError::bad("`sha256` must be 64 hexadecimal digits: the SHA-256 of the whole token")

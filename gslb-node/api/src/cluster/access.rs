@@ -4,13 +4,14 @@ use crate::{ReadLabel, revision};
 use gslb_state::{Grant, Revision, Role};
 use serde::{Deserialize, Serialize};
 
-/// A role, and what it is limited to.
+/// A role, and the zones and regions that it is limited to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrantShape {
-    /// `viewer`, `operator` or `admin`; `reporter` may only report round trips.
+    /// The role: `viewer`, `operator`, `admin` or `reporter`. A reporter may only submit RTT reports.
     pub role: String,
-    /// The zones that an operator may change; with no regions either: all.
+    /// The zones that an operator may change. If `zones` and `regions` are both empty, the operator may change all of
+    /// them.
     #[serde(default)]
     pub zones: Vec<String>,
     /// The regions that an operator may change.
@@ -52,71 +53,71 @@ impl TryFrom<GrantShape> for Grant {
     }
 }
 
-/// The answer to `GET /v1/whoami`.
+/// The response to `GET /v1/whoami`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WhoReply {
     /// The caller's name.
     pub name: String,
-    /// How it proved that.
+    /// The method by which the caller authenticated.
     pub proof: String,
-    /// The address that the node sees.
+    /// The caller's address as seen by the node.
     pub from: String,
-    /// What it may do.
+    /// The caller's permissions.
     pub grant: GrantShape,
 }
 
-/// The answer to `GET /v1/users`.
+/// The response to `GET /v1/users`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsersReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Every user that the state knows; admins by certificate alone are not listed.
+    /// All users in the replicated state. Admins whose role comes only from their certificate are not listed.
     pub users: Vec<UserLine>,
 }
 
-/// One user.
+/// A user of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserLine {
-    /// Its name, as in its certificate.
+    /// The user's name, as it appears in the user's certificate.
     pub name: String,
-    /// What it may do; none: it was removed, and nothing.
+    /// The user's permissions; null if the user was removed and has no permissions.
     pub grant: Option<GrantShape>,
-    /// Where it last changed: what `expect` takes.
+    /// The log index of the last change to the user. Pass this value as `expect`.
     pub changed: u64,
-    /// Who changed it.
+    /// The user who made the last change.
     pub by: String,
-    /// When.
+    /// The time of the last change, in ms since 1970.
     pub at_ms: u64,
 }
 
-/// The answer to `GET /v1/tokens`.
+/// The response to `GET /v1/tokens`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokensReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Agreed time: that of the last change.
+    /// The time of the last committed change, in ms since 1970.
     pub time_ms: u64,
-    /// Every token.
+    /// All bearer tokens.
     pub tokens: Vec<TokenLine>,
 }
 
-/// One token, without its hash.
+/// A bearer token, without its hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenLine {
-    /// Its name.
+    /// The name of the token.
     pub name: String,
-    /// What its holder may do.
+    /// The permissions of the token.
     pub grant: GrantShape,
-    /// Who made it.
+    /// The user who created the token.
     pub by: String,
-    /// When.
+    /// The creation time, in ms since 1970.
     pub at_ms: u64,
-    /// When it ends; none: when it is removed.
+    /// The expiry time, in ms since 1970; null if the token is valid until it is removed.
     pub expires_ms: Option<u64>,
 }

@@ -1,118 +1,121 @@
-//! Which sites announce the anycast addresses.
+//! The status of anycast sites and their routes.
 
 use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use gslb_state::anycast::Route;
 use serde::{Deserialize, Serialize};
 
-/// Where a node asks another one whether it stays announced; `ipv4` or `ipv6` follows.
+/// The path at which one node queries whether another will keep announcing its routes. `ipv4` or `ipv6` is appended.
 pub const STAYS_PATH: &str = "/v1/anycast/stays/";
 
-/// The answer to `GET /v1/anycast`.
+/// The response to `GET /v1/anycast`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnycastReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// By the clock of the asked node.
+    /// The current time on the queried node, in ms since 1970.
     pub now_ms: u64,
-    /// How many sites are to stay announced, as it was set; none: half of them, rounded up.
+    /// The configured minimum number of announced sites; null for the default, which is half of the sites, rounded up.
     pub min_sites: Option<u16>,
-    /// How many that is now.
+    /// The minimum number of announced sites that is currently in effect.
     pub least: u64,
-    /// Every site with a node that announces.
+    /// All sites that have a node configured for anycast.
     pub sites: Vec<SiteLine>,
 }
 
-/// A site.
+/// An anycast site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteLine {
-    /// Its name.
+    /// The name of the site.
     pub site: String,
-    /// What the cluster agreed on last; `nodes` says what is announced now. `announced`; `kept`: it would be withdrawn, but too few sites would be left; `draining`, then `drained`;
-    /// `withdrawn`; `gone`: none of its nodes answers and reaches a router.
+    /// The site's last committed route state; `nodes` shows the current announcements. One of `announced`, `kept` (not
+    /// withdrawn because too few sites would remain), `draining`, `drained`, `withdrawn` or `gone` (none of the site's
+    /// nodes both answers queries and reaches a router).
     pub route: RouteState,
-    /// Since when.
+    /// The time at which the site entered this state, in ms since 1970.
     pub since_ms: u64,
-    /// Why, unless it is announced.
+    /// The reason for the state. Empty if the site is announced.
     pub why: String,
-    /// When an operator's drain or withdrawal ends by itself.
+    /// The time at which an operator's drain or withdrawal expires, in ms since 1970; null if there is no expiry.
     pub ends_ms: Option<u64>,
-    /// Its nodes.
+    /// The nodes of the site.
     pub nodes: Vec<SiteNode>,
 }
 
-/// A node of a site.
+/// A node of an anycast site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteNode {
-    /// Its name.
+    /// The name of the node.
     pub node: String,
-    /// What it says of its routes; none: it does not answer.
+    /// The node's report on its routes; null if the node is unreachable.
     pub report: Option<AnycastReport>,
-    /// Since when it does not answer, so that nobody knows what it announces; none also if it never did.
+    /// The time since which the node has been unreachable and its routes unknown, in ms since 1970. Absent if the node
+    /// is reachable or has never been reached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unknown_since_ms: Option<u64>,
 }
 
-/// What a node says of the routes that it announces.
+/// A node's report on the anycast routes that it announces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnycastReport {
-    /// Its site.
+    /// The name of the node's site.
     pub site: String,
-    /// Whether clients can be sent to it; none: it runs a version that does not tell.
+    /// Whether the node can serve clients. Absent in the reports of older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<SiteCondition>,
-    /// `announced`, `draining` or `withdrawn`; if IPv4 and IPv6 differ, what is announced more.
+    /// The route state: `announced`, `draining` or `withdrawn`. If IPv4 and IPv6 differ, this is the state that comes
+    /// first in this list.
     pub route: RouteState,
-    /// The same of each family that it has prefixes of; none: it runs a version that does not tell.
+    /// The route state of each address family that has prefixes. Absent in the reports of older releases.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub families: Vec<FamilyLine>,
-    /// Since when.
+    /// The time at which the node entered this route state, in ms since 1970.
     pub since_ms: u64,
-    /// Why it does not answer at the addresses, if it does not.
+    /// The reason why the node fails to answer at the anycast addresses; null if it answers.
     pub failing: Option<String>,
-    /// What it announces.
+    /// The prefixes that the node announces.
     pub prefixes: Vec<String>,
-    /// To whom.
+    /// The routers to which the node announces its prefixes.
     pub routers: Vec<RouterLine>,
 }
 
-/// The routes of IPv4 or IPv6.
+/// The state of a node's IPv4 or IPv6 routes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FamilyLine {
-    /// `ipv4` or `ipv6`.
+    /// The address family: `ipv4` or `ipv6`.
     pub family: AddressFamily,
-    /// `announced`, `draining` or `withdrawn`.
+    /// The route state: `announced`, `draining` or `withdrawn`.
     pub route: RouteState,
-    /// Whether answers fail there.
+    /// Whether the node fails to answer queries over this address family.
     pub fails: bool,
 }
 
-/// Whether clients can be sent to a node.
+/// Whether an anycast node can serve clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SiteCondition {
     Well,
     Failing,
-    /// It stops, has not answered yet or has no session with a router.
+    /// The node is stopping, has not answered a query yet, or has no BGP session.
     Gone,
 }
 
-/// A router that a node tells of its routes.
+/// A BGP router to which a node announces its routes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RouterLine {
-    /// Its address.
+    /// The address of the router.
     pub address: String,
-    /// Its AS number.
+    /// The AS number of the router.
     #[serde(rename = "as")]
     pub asn: u32,
-    /// Whether there is a session.
+    /// Whether the BGP session is established.
     pub is_up: bool,
-    /// Since when there is one, or none.
+    /// The time at which the session last went up or down, in ms since 1970.
     pub since_ms: u64,
-    /// What stands in the way.
+    /// The problem with the session; null if there is none.
     pub problem: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Who changed what.
+//! The audit trail, which records every accepted change.
 
 use crate::{Consistency, ReadLabel, Verdict, revision};
 use gslb_state::Revision;
@@ -8,72 +8,75 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditParams {
-    /// Only changes of the time since, as `2h`: back from now.
+    /// Returns only changes within this period before now, such as `2h`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
-    /// At most so many of the newest; at most 10000.
+    /// The maximum number of records to return, at most 10000. The newest records are returned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<usize>,
-    /// Which state to read.
+    /// The consistency level of the read.
     #[serde(default)]
     pub consistency: Consistency,
 }
 
-/// Who changed what, newest last.
+/// The response to `GET /v1/audit`: audit records, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// The asked node's clock, but never before agreed time.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change.
     pub now_ms: u64,
     /// The accepted changes.
     pub entries: Vec<AuditLine>,
 }
 
-/// One accepted change.
+/// The audit record of an accepted change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditLine {
-    /// Its number in the chain; 0: from before there was one.
+    /// The record's position in the hash chain; 0 if the record predates the chain.
     pub number: u64,
-    /// Where it applied.
+    /// The revision of the change.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// When.
+    /// The time of the change, in ms since 1970.
     pub at_ms: u64,
-    /// Who asked.
+    /// The caller that requested the change.
     pub actor: String,
-    /// The role by which it was allowed; empty: the cluster's own act.
+    /// The role that permitted the change. Empty if the cluster made the change itself.
     pub role: String,
-    /// How the caller proved who it is: `certificate` with the first digits of its SHA-256, `token`, `node`.
+    /// The caller's authentication method: `certificate` followed by the first digits of its SHA-256, `token` or
+    /// `node`.
     pub proof: String,
-    /// The address that asked; empty for nodes.
+    /// The caller's address. Empty if the caller was a node.
     pub from: String,
-    /// What.
+    /// A description of the change.
     pub change: String,
-    /// Why.
+    /// The reason given for the change.
     pub reason: String,
-    /// What was changed, as it was before; cut if it is long.
+    /// The changed object before the change. Long values are truncated.
     pub before: String,
-    /// The same, as it was afterwards.
+    /// The changed object after the change. Long values are truncated.
     pub after: String,
-    /// SHA-256 over this record and all before it.
+    /// The SHA-256 over this record and all earlier records.
     pub hash: String,
 }
 
-/// The answer to `GET /v1/audit/verify`.
+/// The response to `GET /v1/audit/verify`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditVerdict {
-    /// The node whose files were checked.
+    /// The node whose audit files were checked.
     pub node: String,
-    /// The agreed state that they were compared with.
+    /// The revision of the replicated state that the files were compared with.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub verdict: Verdict,
-    /// Which records the files lack, and why they are not here yet; none: nothing that is known of.
+    /// A description of the records that are missing from the files, and why they have not been fetched yet. Absent if
+    /// no records are known to be missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing: Option<String>,
 }
@@ -86,18 +89,18 @@ pub struct AuditRetentionReply {
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Records beyond this number of the newest ones expire.
+    /// The maximum number of records to keep; null if there is no such limit.
     pub max_records: Option<u64>,
-    /// Records older than this expire.
+    /// The maximum age of a record, in ms; null if there is no such limit.
     pub max_age_ms: Option<u64>,
 }
 
-/// The parameters of `GET /v1/audit/records`, which nodes ask each other.
+/// The parameters of `GET /v1/audit/records`, with which nodes fetch audit records from each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordsParams {
     pub first: u64,
     pub last: u64,
-    /// The hash of the last, in hexadecimal.
+    /// The hash of the last requested record, in hexadecimal.
     pub hash: String,
 }

@@ -1,122 +1,124 @@
-//! Invites, and the reply to a node that joins.
+//! Invites, and the requests and responses with which a node joins the cluster.
 
 use crate::{ReadLabel, revision};
 use gslb_state::KnownNode;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `POST /v1/invites`.
+/// The response to `POST /v1/invites`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invited {
-    /// Where it was agreed on.
+    /// The revision at which the invite was committed.
     #[serde(with = "revision")]
     pub revision: Revision,
     /// The cluster's name.
     pub cluster: String,
-    /// The cluster's unique id.
+    /// The cluster's unique ID.
     pub cluster_uuid: String,
-    /// When the invite ends, agreed ms since 1970.
+    /// The expiry time of the invite, in ms since 1970.
     pub expires_ms: u64,
-    /// Where the nodes' APIs are reached.
+    /// The API addresses of the members.
     pub members: Vec<String>,
 }
 
-/// The answer to `GET /v1/invites`.
+/// The response to `GET /v1/invites`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InvitesReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Its time.
+    /// The time of the last committed change, in ms since 1970.
     pub time_ms: u64,
-    /// When the key ends by which the nodes sign certificates, s since 1970; none: there is none.
+    /// The expiry time of the issuing key, with which the nodes sign certificates, in seconds since 1970; null if there
+    /// is no such key.
     pub issuer_ends_s: Option<u64>,
-    /// Every invite, by the name of its node.
+    /// All invites, sorted by node name.
     pub invites: Vec<InviteLine>,
 }
 
-/// One invite; never its hash.
+/// An invite, without the hash of its token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InviteLine {
-    /// The name of the node.
+    /// The name of the invited node.
     pub name: String,
-    /// Where the other nodes will reach it.
+    /// The Raft address at which the other nodes will reach the invited node.
     pub raft: String,
-    /// Where operators will reach its API.
+    /// The API address of the invited node.
     pub api: String,
-    /// Who made it.
+    /// The user who created the invite.
     pub by: String,
-    /// When it ends, agreed ms since 1970.
+    /// The expiry time of the invite, in ms since 1970.
     pub expires_ms: u64,
-    /// The number of the node that joined by it.
+    /// The ID of the node that joined with this invite; null if the invite is unused.
     pub spent_by: Option<u64>,
 }
 
-/// `PUT /v1/issuer`.
+/// The body of `PUT /v1/issuer`, which installs the key with which the nodes sign node certificates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssuerRequest {
-    /// The key, sealed under the cluster key, in hexadecimal.
+    /// The issuing key, encrypted with the cluster key, in hexadecimal.
     pub sealed: String,
-    /// When its own certificate ends, s since 1970.
+    /// The expiry time of the issuing key's certificate, in seconds since 1970.
     pub ends_s: u64,
-    /// The cluster key that it is sealed under, if that is a new one: sealed under the last one, in hexadecimal.
+    /// A new cluster key, encrypted with the previous one, in hexadecimal. Set this field if `sealed` is encrypted with
+    /// the new key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_cluster_key: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
 
-/// `POST /join`: from a node that has nothing but its token.
+/// The body of `POST /join`, sent by a new node whose only credential is its invite token.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JoinRequest {
-    /// The whole text of the token.
+    /// The full text of the invite token.
     pub token: String,
-    /// The request for a certificate, as PEM.
+    /// The certificate signing request, in PEM format.
     pub request: String,
 }
 
-/// The answer to `POST /join`; it holds the cluster key, and is shown to nobody else.
+/// The response to `POST /join`. It contains the cluster key, so it must be kept secret.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct JoinReply {
     /// The cluster's name.
     pub cluster: String,
-    /// The cluster's unique id.
+    /// The cluster's unique ID.
     pub cluster_uuid: String,
-    /// The node's number.
+    /// The ID of the new node.
     pub node_id: u64,
-    /// The node's name.
+    /// The name of the new node.
     pub name: String,
-    /// Where the other nodes will reach it.
+    /// The Raft address at which the other nodes will reach the new node.
     pub raft: String,
-    /// Where operators will reach its API.
+    /// The API address of the new node.
     pub api: String,
-    /// The authorities, as PEM.
+    /// The CA certificates of the cluster, in PEM format.
     pub authorities: String,
-    /// Its certificate with what leads to an authority, as PEM.
+    /// The new node's certificate chain, in PEM format.
     pub certificate: String,
-    /// The key under which the cluster's secrets are sealed, in hexadecimal.
+    /// The key that encrypts the cluster's secrets, in hexadecimal.
     pub cluster_key: String,
-    /// The members, this node among them; empty if the node that answers does not tell.
+    /// The members of the cluster, including the new node. Empty if the responding node runs an older release.
     #[serde(default)]
     pub members: Vec<KnownNode>,
 }
 
-/// `POST /v1/certificate`, from node to node: a new certificate for the one that asks.
+/// The body of `POST /v1/certificate`, with which a node requests a new certificate from another node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CertificateRequest {
-    /// The request for a certificate, as PEM.
+    /// The certificate signing request, in PEM format.
     pub request: String,
 }
 
-/// The answer to `POST /v1/certificate`.
+/// The response to `POST /v1/certificate`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateReply {
-    /// The certificate with what leads to an authority, as PEM.
+    /// The new certificate chain, in PEM format.
     pub certificate: String,
 }

@@ -9,100 +9,102 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-/// The answer to `GET /v1/node`.
+/// The response to `GET /v1/node`: a node's report on its own state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeReport {
-    /// Its number.
+    /// The ID of the node.
     pub id: u64,
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// Its software.
+    /// The software version of the node.
     pub version: String,
-    /// `leader`, `candidate`, `follower`, `learner`, `observer` or `stopped`.
+    /// The node's role: `leader`, `candidate`, `follower`, `learner`, `observer` or `stopped`.
     pub role: NodeRole,
-    /// Whom it takes for the leader.
+    /// The ID of the leader according to this node; null if the leader is unknown.
     pub leader: Option<u64>,
-    /// Raft's term.
+    /// The current Raft term.
     pub term: u64,
-    /// How long ago it last heard of a quorum; none: never.
+    /// The time since the node last had contact with a quorum, in ms; null if it has had none.
     pub quorum_age_ms: Option<u64>,
-    /// Why it stopped applying, if it did.
+    /// The reason why the node stopped applying log entries; null if it has not stopped.
     pub halted: Option<String>,
-    /// Whether its data folder is not the one that joined the cluster under its number.
+    /// True if the node's data directory is not the one that joined the cluster with this node ID.
     #[serde(default)]
     pub is_stranger: bool,
-    /// A node that is no member any more and spoke to this one lately.
+    /// The ID of a former member that recently contacted this node; null if there is none.
     pub stray: Option<u64>,
-    /// The nodes that lacked log entries which they had confirmed to this one, within the last day.
+    /// The IDs of the nodes that, within the last day, lost log entries that they had acknowledged to this node.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lost_entries: BTreeSet<u64>,
-    /// The room of its data folder.
+    /// The disk space of the node's data directory.
     #[serde(default)]
     pub space: Space,
-    /// How long it takes until its log is on disk.
+    /// The latency of syncing the Raft log to disk.
     #[serde(default)]
     pub disk: DiskPace,
-    /// Its ways to the other nodes, by their numbers.
+    /// The state of the node's connection to each other node, by node ID.
     #[serde(default)]
     pub ways: BTreeMap<u64, Way>,
-    /// The endpoints that it leaves out by its own probes alone, while it is cut off.
+    /// The endpoints that the node omits from answers based only on its own probes, while it is cut off from the
+    /// cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subtracted: Vec<String>,
-    /// Why the last backup that was due failed, if it did.
+    /// The error of the last scheduled backup; null if that backup did not fail.
     pub backup_failed: Option<String>,
-    /// Which records of the audit trail it lacks, and why it has not got them yet.
+    /// A description of the audit records that the node lacks, and why it has not fetched them yet; null if none are
+    /// missing.
     pub audit_missing: Option<String>,
-    /// Why it cannot open the secrets that are sealed in the agreed state, if it cannot.
+    /// The reason why the node cannot decrypt the secrets in the replicated state; null if it can.
     pub sealed: Option<String>,
-    /// Its certificate.
+    /// The status of the node's certificates.
     #[serde(default)]
     pub certificate: CertificateReport,
-    /// On the leader: the nodes whose clocks are more than 2 s from the voters' median, and by how
-    /// many seconds they are ahead.
+    /// On the leader: the nodes whose clocks differ by more than 2 s from the median of the voters. Each value is the
+    /// number of seconds by which that node's clock is ahead.
     #[serde(default)]
     pub clocks_apart_s: BTreeMap<u64, i64>,
-    /// The newest generation of stored formats that its version reads.
+    /// The newest format generation that the node's version can read.
     #[serde(default)]
     pub reads_generation: Generation,
-    /// The agreed state that it has.
+    /// The revision of the node's replicated state.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// The revision that it answers DNS by.
+    /// The revision from which the node answers DNS queries.
     #[serde(with = "revision")]
     pub served: Revision,
-    /// Present while it builds a large change, or has given up building one.
+    /// Present while the node is building a large change, or after it has given up building one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending: Option<PendingChange>,
-    /// Which place data it uses.
+    /// The GeoIP data that the node uses.
     pub places: PlaceEdition,
-    /// The builds that it has not finished. Absent in the reports of older releases.
+    /// The builds that the node has not finished. Absent in the reports of older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub building: Option<PendingBuilds>,
-    /// How long it has run.
+    /// The time since the node started, in ms.
     pub uptime_ms: u64,
-    /// Steered answers by region.
+    /// The number of steered answers, by region.
     pub answers: BTreeMap<String, Answers>,
-    /// The networks whose answers its rate limit has cut in the last minute, the most first.
+    /// The networks whose responses were rate-limited in the last minute, most affected first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cut_networks: Vec<CutNetworkLine>,
-    /// Where it answers DNS.
+    /// The addresses on which the node listens for DNS queries.
     pub dns: Vec<SocketAddr>,
-    /// An observer: how often it says all this, ms; none: its version does so every 5 s.
+    /// Observers only: the interval between reports, in ms. Absent for older releases, which report every 5 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every_ms: Option<u64>,
-    /// An observer: the feed that it follows.
+    /// Observers only: the status of the feed from which the node receives the state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub feed: Option<FeedLine>,
-    /// The anycast routes that it announces, if it does.
+    /// The node's anycast routes. Absent if anycast is not configured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub anycast: Option<AnycastReport>,
-    /// The signatures that it answers with, if zones are signed.
+    /// The status of the DNSSEC signatures that the node serves. Absent if no zone is signed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signing: Option<SigningReport>,
-    /// How many signed zones it answers with SERVFAIL, because it cannot decrypt their keys.
+    /// The number of signed zones for which the node returns SERVFAIL because it cannot decrypt their keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zones_without_key: Option<usize>,
-    /// Its budget for large changes. Older versions report none.
+    /// The node's budget for large changes. Absent in the reports of older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub budget: Option<Budget>,
     /// On the leader: the reasons why latency tables and scheduled key rollovers were refused.
@@ -113,183 +115,186 @@ pub struct NodeReport {
 /// The resources that a node allows for building a large change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Budget {
-    /// The memory of the whole node at the peak of the build.
+    /// The peak memory of the whole node during the build, in bytes.
     pub memory_bytes: u64,
-    /// The CPU time of the build.
+    /// The CPU time of the build, in ms.
     pub cpu_ms: u64,
 }
 
-/// The unfinished builds that the activation of a latency table or of GeoIP data waits for.
+/// The unfinished builds that delay the activation of a latency table or of GeoIP data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingBuilds {
-    /// How long the node has been building a latency table, ms. Absent if it has none to build.
+    /// How long the node has been building a latency table, in ms. Absent if it has none to build.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency_ms: Option<u64>,
-    /// How long the node has been fetching, loading and building GeoIP data, ms. Absent if it has none to build.
+    /// How long the node has been fetching, loading and building GeoIP data, in ms. Absent if it has none to build.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub geoip_ms: Option<u64>,
 }
 
-/// A node's way to another one, as it sees it.
+/// The state of a node's connection to a peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Way {
-    /// Whether the other one answered within the last 5 s.
+    /// Whether the peer responded within the last 5 s.
     pub heard: bool,
-    /// How the last question failed, if it did.
+    /// How the last request to the peer failed; null if it did not fail.
     pub missed: Option<Miss>,
-    /// What the error said, if that tells more.
+    /// The error message of the last request, if it adds detail to `missed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// The shortest round trip of the last few, ms; none: no answer yet.
+    /// The lowest RTT of the last few requests, in ms; null if the peer has not responded yet.
     pub rtt_ms: Option<u64>,
 }
 
-/// How a question to another node failed.
+/// The way in which a request to a peer failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Miss {
-    /// Its machine is there, and nothing listens.
+    /// The host is reachable, but refused the connection.
     Refused,
-    /// Nothing came back.
+    /// The peer did not respond.
     Silence,
-    /// It says that the one that asks was removed from the cluster.
+    /// The peer reported that the requesting node was removed from the cluster.
     Removed,
-    /// One of the two did not take the other for what it should be: certificates, clocks.
+    /// One node failed to authenticate the other, for example because of certificates or clock skew.
     Distrust,
 }
 
-/// A network that gets less than all of its answers, because it asks for more than the rate limit lets pass.
+/// A network that exceeds the response rate limit, so that some of its responses are truncated or dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CutNetworkLine {
-    /// The network, as `192.0.2.0/24`.
+    /// The network prefix, such as `192.0.2.0/24`.
     pub network: String,
-    /// How many of its answers say to use TCP or are dropped, percent.
+    /// The percentage of the network's responses that are truncated or dropped.
     pub percent: u8,
 }
 
-/// Steered answers of one region.
+/// The number of steered answers that pointed to one region.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answers {
-    /// Since the node's start.
+    /// The number of answers since the node started.
     pub total: u64,
-    /// Within the last minute.
+    /// The number of answers in the last minute.
     pub last_minute: u64,
-    /// Within the last 5 s.
+    /// The number of answers in the last 5 s; null in the reports of older releases.
     pub last_5_s: Option<u64>,
 }
 
 impl Answers {
-    /// A second, lately; a node of an older version tells only those of a minute.
+    /// Returns the answers per second over the last 5 s, or over the last minute if the node runs an older release.
     pub fn per_second(&self) -> f64 {
         self.last_5_s.map_or(self.last_minute as f64 / 60.0, |of| of as f64 / 5.0)
     }
 }
 
-/// Which place data is in use; equal on all nodes, or `status` says so.
+/// The GeoIP data that a node uses. `status` warns if it differs between nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlaceEdition {
-    /// What it is, for people.
+    /// A human-readable description of the data.
     pub label: String,
-    /// Equal ids mean equal data.
+    /// An identifier of the data. Nodes with the same identifier have the same data.
     pub id: String,
-    /// When the oldest of the data was built, in seconds since 1970; 0: not known.
+    /// The build time of the oldest GeoIP database, in seconds since 1970; 0 if unknown.
     pub built_s: u64,
-    /// Whether it knows little more than countries.
+    /// Whether the data locates addresses little more precisely than by country.
     pub coarse: bool,
-    /// Why what the files hold now was refused, while older data, or none, is used.
+    /// The reason why the current GeoIP files were rejected. While this field is present, the node uses older data or
+    /// no data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// The rollout that it has loaded and that is to come next, by its `id`.
+    /// The `id` of the pending rollout, once the node has loaded it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
-    /// Whether the node steers by other data than the GeoIP files of the active rollout.
+    /// True if the node steers by data other than the GeoIP files of the active rollout.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_rollout: bool,
 }
 
-/// What an operator wants of a node.
+/// The role settings that an operator has requested for a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeatLine {
-    /// It stands by as a learner.
+    /// Whether the node is a standby learner.
     pub standby: bool,
-    /// It does not lead, and says that queries should go elsewhere.
+    /// Whether the node is drained. A drained node does not become leader, and signals that queries should go to other
+    /// nodes.
     pub drained: bool,
-    /// The number of the node that takes its place.
+    /// The ID of the node that replaces this node; null if there is none.
     pub replaced_by: Option<u64>,
 }
 
-/// The answer to `POST /v1/nodes`.
+/// The response to `POST /v1/nodes`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeAdded {
-    /// Its number; never given to another node.
+    /// The ID of the new node. IDs are never reused.
     pub id: u64,
-    /// Where it was agreed on.
+    /// The revision at which the node was added.
     #[serde(with = "revision")]
     pub revision: Revision,
 }
 
-/// The answer to `GET /v1/nodes`.
+/// The response to `GET /v1/nodes`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodesReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Every node.
+    /// All nodes of the cluster.
     pub nodes: Vec<NodeLine>,
 }
 
-/// One node as the cluster knows it.
+/// A node's entry in the cluster's list of nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeLine {
-    /// Its number.
+    /// The ID of the node.
     pub id: u64,
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// Where the other nodes reach it.
+    /// The Raft address at which the other nodes reach this node.
     pub raft: String,
-    /// Where operators reach its API.
+    /// The API address of the node.
     pub api: String,
-    /// `voter`, `learner`, `added` while it has not joined, or `observer`; an observer that is asked
-    /// takes all others for `member`.
+    /// The kind of membership: `voter`, `learner`, `added` (not joined yet) or `observer`. An observer lists voters and
+    /// learners as `member`.
     pub member: MemberKind,
-    /// Whether the node that was asked takes it for the leader.
+    /// Whether this node is the leader, according to the queried node.
     pub leads: bool,
-    /// What an operator wants of it.
+    /// The role settings that an operator has requested for the node.
     #[serde(default)]
     pub seat: SeatLine,
-    /// When its certificate ends, as it last told the node that was asked, s since 1970.
+    /// The expiry time of the node's certificate as last reported to the queried node, in seconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_ends_s: Option<i64>,
 }
 
-/// What a node says of the signatures that it answers with.
+/// A node's report on the DNSSEC signatures that it serves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SigningReport {
-    /// Stands for the signed zones and their keys: nodes that say the same have the same ones.
+    /// A fingerprint of the signed zones and their keys. Nodes with the same fingerprint have the same zones and keys.
     pub keys: String,
-    /// In how many seconds the first of them end.
+    /// The number of seconds until the first signature expires.
     pub ends_in_s: u64,
-    /// For how long it has answered with these keys, s, unless `changed` has the zone.
+    /// How long the node has served the current keys, in seconds. Applies to the zones that are not listed in
+    /// `changed`.
     #[serde(default)]
     pub for_s: u64,
-    /// The zones whose keys were changed last, newest first.
+    /// The zones whose keys changed most recently, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed: Vec<ServedZone>,
 }
 
-/// For how long a node has answered with the keys that a zone has now.
+/// How long a node has served the current keys of a zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServedZone {
-    /// The zone.
+    /// The name of the zone.
     pub zone: String,
-    /// For how long, s.
+    /// The time since the node started serving the zone's current keys, in seconds.
     pub for_s: u64,
 }
 
 impl SigningReport {
-    /// For how long the node has answered with the keys that a zone has now, s.
+    /// Returns how long the node has served the current keys of `zone`, in seconds.
     pub fn served_for_s(&self, zone: &DnsName) -> u64 {
         let zone = zone.to_string();
         let changed = self.changed.iter().find(|of| of.zone == zone);
@@ -298,7 +303,7 @@ impl SigningReport {
 }
 
 string_enum! {
-    /// The part that a node has in the cluster. See [`NodeLine::member`].
+    /// The kind of a node's membership in the cluster. See [`NodeLine::member`].
     pub enum MemberKind {
         Voter = "voter",
         Learner = "learner",

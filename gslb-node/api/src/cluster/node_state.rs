@@ -1,4 +1,4 @@
-//! Parts of a node's report: a revision that is not yet served in full, the certificate and the feed.
+//! Parts of a node's report: pending large changes, certificates and the observer feed.
 
 use crate::{NodeReport, revision};
 use gslb_state::Revision;
@@ -8,10 +8,11 @@ use std::collections::BTreeSet;
 /// The progress of a node that has not activated a large change yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingChange {
-    /// The revision up to which it serves health, drains and weights.
+    /// The revision up to which the node serves health states, drains and weights.
     #[serde(with = "revision")]
     pub traffic_served: Revision,
-    /// The parts whose latest version has killed the node twice. It serves their last versions that worked.
+    /// The parts of the state whose latest version has crashed the node twice. The node serves their last working
+    /// versions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub failed: BTreeSet<ServingPart>,
 }
@@ -32,47 +33,49 @@ pub enum ServingPart {
     Records,
 }
 
-/// Until when a node's certificates are valid, and what became of their files; zeros: not known.
+/// The expiry times and reload errors of a node's certificates. A time of 0 means unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateReport {
-    /// When its own ends, s since 1970.
+    /// The expiry time of the node's certificate, in seconds since 1970.
     pub ends_s: i64,
-    /// When the last of the authorities that it trusts ends, s since 1970.
+    /// The latest expiry time among the trusted CA certificates, in seconds since 1970.
     pub authority_ends_s: i64,
-    /// Why what the files hold now was refused, while what was before is used.
+    /// The reason why the current certificate files were rejected and the previous ones remain in use; null if they
+    /// were accepted.
     pub refused: Option<String>,
-    /// That for DNS over TLS; none: the node has none.
+    /// The certificate for DNS over TLS; null if the node has none.
     #[serde(default)]
     pub dns: Option<DnsCertificateReport>,
 }
 
-/// The same of the certificate for DNS over TLS.
+/// The expiry time and reload error of the certificate for DNS over TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsCertificateReport {
-    /// When it ends, s since 1970.
+    /// The expiry time of the certificate, in seconds since 1970.
     pub ends_s: i64,
-    /// Why what the files hold now was refused, while what was before is used.
+    /// The reason why the current certificate files were rejected and the previous ones remain in use; null if they
+    /// were accepted.
     pub refused: Option<String>,
 }
 
-/// What an observer says of the feed that it follows.
+/// An observer's report on the feed from which it receives the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedLine {
-    /// Where the node is that it follows; none: nobody is followed.
+    /// The address of the upstream node; null if the observer is not connected.
     pub upstream: Option<String>,
-    /// The names of the nodes that the feed came through last, a member first.
+    /// The names of the nodes through which the feed last passed, starting with a member.
     pub path: Vec<String>,
-    /// Why the last node that was tried is not followed.
+    /// The error of the last attempt to follow an upstream node; null if there is none.
     pub failed: Option<String>,
-    /// How often it asked for the whole state anew, for what came did not fit.
+    /// The number of times that the observer requested the full state again because an update did not match its state.
     pub resyncs: u64,
-    /// How long ago that was last; none: never, or its version does not tell.
+    /// The time since the last resync, in ms; null if there was none or the observer runs an older release.
     pub resynced_ms_ago: Option<u64>,
-    /// The id of the place data that the node decides by which feeds it.
+    /// The identifier of the GeoIP data that the upstream node uses.
     pub places: Option<String>,
 }
 
-/// One line of the answer to `GET /v1/observers`, which the members ask each other.
+/// An entry in the response to `GET /v1/observers`, with which members exchange the reports of observers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObserverLine {
     pub heard_ms_ago: u64,

@@ -1,4 +1,4 @@
-//! The whole cluster at a glance.
+//! The status overview of the whole cluster.
 
 use crate::{
     BalancerLoad, ClientsNow, DownEndpoint, DrillReport, HealthState, MeasuredLatency, NodeLine,
@@ -7,152 +7,157 @@ use crate::{
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/status`.
+/// The response to `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StatusReply {
-    /// In one sentence: that all is well, or what clients feel.
+    /// A one-sentence summary, which states either that all is well or how clients are affected.
     #[serde(default)]
     pub summary: String,
-    /// What clients get now; none: no name is steered.
+    /// The health of the answers that clients currently get. Absent if there are no steered names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsNow>,
     /// The cluster's name.
     pub cluster: String,
-    /// The node that was asked.
+    /// The ID of the queried node.
     pub asked: u64,
-    /// The agreed state that it has.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Agreed time: that of the last change.
+    /// The time of the last committed change, in ms since 1970.
     pub time_ms: u64,
-    /// The asked node's clock, but never before agreed time: ages are told by it.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change. Use it to compute ages.
     pub now_ms: u64,
-    /// Who leads.
+    /// The ID of the leader; null if the leader is unknown.
     pub leader: Option<u64>,
-    /// Where the configuration last changed: what `apply --expect` takes.
+    /// The revision of the last configuration change. Pass this value to `apply --expect`.
     #[serde(with = "revision")]
     pub config: Revision,
-    /// The generation of stored formats that is written; what a later one brings is refused.
+    /// The format generation that the cluster writes. Features of later generations are refused.
     #[serde(default)]
     pub generation: Generation,
-    /// Every node.
+    /// The status of every node.
     pub nodes: Vec<NodeStatus>,
-    /// Every region.
+    /// The status of every region.
     pub regions: Vec<RegionStatus>,
-    /// Every endpoint that the probes call down, whatever an operator or the brake makes of it.
+    /// All endpoints that fail their health checks, regardless of overrides and the mass-failure brake.
     #[serde(default)]
     pub down: Vec<DownEndpoint>,
-    /// Every override.
+    /// All active overrides.
     pub overrides: Vec<OverrideLine>,
-    /// Every drill that runs.
+    /// All running drills.
     #[serde(default)]
     pub drills: Vec<DrillReport>,
-    /// What load balancers measured, if any report.
+    /// A summary of the RTTs that load balancers measured. Absent if no load balancer reports RTTs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency: Option<MeasuredLatency>,
-    /// Names that no other region can take over from one that is taken out.
+    /// The names that no other region can take over from a region that is taken out of service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
-    /// What an operator should look at, what clients feel first; empty when all is well.
+    /// The problems that need an operator's attention, starting with problems that affect clients. Empty if all is
+    /// well.
     pub warnings: Vec<String>,
-    /// What each of them is about, for programs: in the same order, and of words that stay.
+    /// A stable, machine-readable code for each entry of `warnings`, in the same order.
     #[serde(default)]
     pub codes: Vec<WarningCode>,
 }
 
-/// One node, as far as it was heard.
+/// A node, with the last report that the queried node received from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStatus {
     #[serde(flatten)]
     pub node: NodeLine,
-    /// Whether it was heard within the last 5 s.
+    /// Whether the node has reported within the last 5 s.
     pub heard: bool,
-    /// How long ago it was last heard; none: not since the asked node started.
+    /// The time since the node last reported, in ms; null if it has not reported since the queried node started.
     pub heard_ms_ago: Option<u64>,
-    /// What it said then.
+    /// The node's last report; null if none has been received.
     pub report: Option<NodeReport>,
 }
 
-/// One region.
+/// The status of a region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RegionStatus {
-    /// Its id.
+    /// The ID of the region.
     pub id: String,
-    /// How it is.
+    /// The health state of the region.
     pub state: HealthState,
-    /// The weight that counts in pools without one of their own.
+    /// The region's effective weight in pools that have no pool-specific weight.
     pub weight: u16,
-    /// What the file declares.
+    /// The weight declared in the traffic file.
     pub declared: u16,
-    /// The weight set at run time, if one is.
+    /// The weight set at run time; null if none is set.
     pub runtime: Option<RuntimeWeightLine>,
-    /// What an operator says over its health.
+    /// The operator's override of the region's health; null if there is none.
     pub overridden: Option<OverrideLine>,
-    /// By pool.
+    /// The status of the region in each pool.
     pub pools: Vec<RegionPool>,
-    /// Steered answers within the last minute, of all nodes heard.
+    /// The number of steered answers that pointed to the region in the last minute, summed over all reachable nodes.
     pub answers_last_minute: u64,
-    /// The same a second, over the last 5 s.
+    /// The region's steered answers per second, averaged over the last 5 s.
     #[serde(default)]
     pub answers_per_second: f64,
-    /// Its part of all steered answers of the last 5 s, percent; none: there were none.
+    /// The region's percentage of all steered answers in the last 5 s; null if there were no answers.
     pub share_percent: Option<f64>,
-    /// Clients a second that it can take, as declared.
+    /// The declared capacity of the region, in clients per second; null if none is declared.
     pub capacity: Option<u32>,
-    /// What the answers of the last 5 s are of that, percent.
+    /// The region's load over the last 5 s, as a percentage of its capacity.
     pub used_percent: Option<f64>,
-    /// What it keeps of its answers for its capacity, per mille; none: all.
+    /// The share of its answers that the region keeps while it sheds load above its capacity, per mille; null if it
+    /// keeps all.
     pub kept_per_mille: Option<u16>,
-    /// What its load balancers report; none: no monitor asks them, or one of them does not answer.
+    /// The load that the region's load balancers report. Absent if no monitor queries them, or if one of them does not
+    /// respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub balancers: Option<BalancerLoad>,
-    /// What that is of its `limits`, percent, by the one that is exceeded first.
+    /// The reported load as a percentage of the region's `limits`. If there are several limits, this is the highest
+    /// percentage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit_percent: Option<u32>,
 }
 
-/// A region within one pool.
+/// The status of a region within one pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegionPool {
-    /// The pool.
+    /// The ID of the pool.
     pub pool: String,
-    /// The weight that counts in it.
+    /// The region's effective weight in this pool.
     pub weight: u16,
-    /// The weight set at run time for this pool only, if one is.
+    /// The weight set at run time for this pool only; null if none is set.
     pub runtime: Option<RuntimeWeightLine>,
-    /// Endpoints that are given out.
+    /// The number of endpoints that are included in answers.
     pub up: usize,
-    /// Endpoints that the probes call up, whatever an operator or a drill says.
+    /// The number of endpoints that pass their health checks, regardless of overrides and drills.
     #[serde(default)]
     pub sound: usize,
-    /// Endpoints that fail their health checks and are given out all the same.
+    /// The number of endpoints that fail their health checks but are still included in answers.
     #[serde(default)]
     pub failing: usize,
-    /// Endpoints without a health check result yet.
+    /// The number of endpoints that have no health check result yet.
     #[serde(default)]
     pub unknown: usize,
-    /// Endpoints.
+    /// The total number of endpoints.
     pub of: usize,
-    /// How many must be up.
+    /// The minimum number of endpoints that must be up for the region to be up.
     pub min_healthy: u16,
-    /// Whether as many are.
+    /// Whether at least `min_healthy` endpoints are up.
     pub is_up: bool,
-    /// What it keeps of its answers while it starts slowly, per mille.
+    /// The share of its answers that the region receives during slow start, per mille; null outside slow start.
     pub started_per_mille: Option<u16>,
 }
 
 /// A weight set at run time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuntimeWeightLine {
-    /// The weight.
+    /// The value of the weight.
     pub weight: u16,
-    /// Who set it.
+    /// The user who set the weight.
     pub actor: String,
-    /// When.
+    /// The time at which the weight was set, in ms since 1970.
     pub at_ms: u64,
-    /// Where it was set: what `set-weight --expect` takes.
+    /// The revision at which the weight was set. Pass this value to `set-weight --expect`.
     #[serde(with = "revision")]
     pub changed: Revision,
 }

@@ -1,4 +1,4 @@
-//! Sending and reading the declared configuration.
+//! Types for uploading and reading the declared configuration.
 
 use crate::{PlanReply, Removal, StayingNames, revision};
 use gslb_state::Revision;
@@ -9,108 +9,115 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConfigParams {
-    /// Refused unless the configuration last changed at this log index or revision.
+    /// If set, the request is refused unless the configuration last changed at this log index or revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
-    /// Read, check and compare, but change nothing.
+    /// Validate the file and compare it with the current configuration, but change nothing.
     #[serde(default)]
     pub dry_run: bool,
-    /// The same, and tell what would move. Not sent unless asked: an older node knows no such word.
+    /// Like `dry_run`, but also forecast how traffic would move. Omit this parameter unless it is true, because older
+    /// nodes reject it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plan: bool,
-    /// Why, for the audit trail. Not sent unless said, as the next.
+    /// The reason for the change, recorded in the audit trail. Omit this parameter if it is empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// Whatever safety rules and capacities say; for admins, and with a reason.
+    /// Admins only: apply the change even if it violates a safety rule or exceeds a region's capacity. Requires a
+    /// reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
-    /// The configuration from which the file was exported: the answer tells what others changed since and it takes back.
+    /// The revision of the configuration from which the file was exported. The response then lists the later changes by
+    /// other users that the file reverts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exported: Option<String>,
-    /// Whether somebody was told what is removed, and wants it.
+    /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
-    /// The document is the agreed configuration, with another zone in it: it says nothing of the rest.
+    /// Indicates that the document is the current configuration with only one zone added or replaced, so it does not
+    /// confirm the other objects.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub one_zone: bool,
-    /// The document has only these parts, with commas between them, beside regions, monitors, policies and places:
-    /// those that differ by `GET /v1/config/sums`.
+    /// A comma-separated list of the parts that the document contains, in addition to regions, monitors, policies and
+    /// places. Use `GET /v1/config/sums` to find the parts that differ.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub parts: String,
-    /// With `parts`: the configuration of which the others are kept, as the sums told it.
+    /// Required with `parts`: the `config` revision returned by `GET /v1/config/sums`. Parts that are not sent are kept
+    /// from this revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parts_of: Option<String>,
 }
 
-/// The answer to `GET /v1/config/sums`: by what a caller finds out which parts of a large document differ.
+/// The response to `GET /v1/config/sums`. Callers use the hashes to find the parts of a large document that differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigSums {
-    /// Where the configuration last changed.
+    /// The revision of the last configuration change.
     pub config: String,
-    /// SHA-256 of the canonical text of each part.
+    /// The SHA-256 of the canonical text of each part.
     pub sums: BTreeMap<String, String>,
 }
 
-/// The answer to `PUT /v1/config`.
+/// The response to `PUT /v1/config`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ConfigApplied {
-    /// Whether nothing was sent to the cluster.
+    /// True if this was a dry run, so nothing was changed.
     pub dry_run: bool,
-    /// Nodes that serve this revision or a later one follow it; of a dry run: what it was compared with.
+    /// The revision from which the configuration is in effect. For a dry run, the revision that the file was compared
+    /// with.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// Every object that differs from before.
+    /// All objects that differ from the previous configuration.
     pub changes: Vec<ObjectChange>,
-    /// What the caller should know, such as runtime weights that stand over the file's.
+    /// Human-readable notes, for example about runtime weights that override the weights in the file.
     pub notes: Vec<String>,
-    /// Names that no other region can take over, so that they stay.
+    /// The names that no other region can take over from a region that is taken out of service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
-    /// What would move, if that was asked.
+    /// The forecast of how traffic would move. Present only if `plan` was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<PlanReply>,
-    /// What would be answered no more, of a dry run.
+    /// Dry runs only: the names that would no longer be answered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removal: Option<Removal>,
-    /// Why it would be refused, of a dry run; a change freeze is only noted.
+    /// Dry runs only: the reason why the change would be refused. A change freeze is reported only in `notes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// What others have changed since the file was exported, and it takes back.
+    /// The changes that other users made after the file was exported, and that the file reverts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub takes_back: Vec<TakenBack>,
-    /// Where the configuration last changed that it was compared with: what `expect` takes.
+    /// The revision of the configuration that the file was compared with. Pass this value as `expect`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compared: Option<String>,
 }
 
-/// A change of somebody else that a file does not know, and takes back.
+/// A change by another user that an outdated traffic file reverts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakenBack {
-    /// The path of the object, as `pools[web]`.
+    /// The path of the object, such as `pools[web]`.
     pub path: String,
-    /// Who changed it last.
+    /// The user who last changed the object.
     pub actor: String,
-    /// Where.
+    /// The revision of the reverted change.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// When.
+    /// The time of the reverted change, in ms since 1970.
     pub at_ms: u64,
-    /// Why.
+    /// The reason given for the reverted change.
     pub reason: String,
 }
 
-/// One object that differs.
+/// An object that differs between two configurations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectChange {
-    /// Added, changed or removed.
+    /// Whether the object was added, changed or removed.
     pub change: ChangeKind,
-    /// Its path, as `pools[web]`.
+    /// The path of the object, such as `pools[web]`.
     pub path: String,
-    /// What differs, by line of the canonical form, each with `-` or `+` before it; long ones are cut.
+    /// The differing lines of the object's canonical form, each prefixed with `-` or `+`. Long differences are
+    /// truncated.
     pub lines: Vec<String>,
 }
 
-/// What became of an object.
+/// The way in which a configuration object changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {

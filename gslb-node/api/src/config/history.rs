@@ -1,90 +1,91 @@
-//! The recently applied configurations, and undoing them.
+//! The history of recent changes, which can be undone.
 
 use crate::{ObjectChange, ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/history`.
+/// The response to `GET /v1/history`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// The asked node's clock, but never before agreed time.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change.
     pub now_ms: u64,
-    /// The oldest revision whose configuration is known: that before the last of `applied`.
+    /// The oldest revision whose configuration is known. It precedes the last entry of `applied`.
     #[serde(with = "revision")]
     pub since: Revision,
-    /// The applied configurations that are kept, the newest first.
+    /// The retained configuration changes, newest first.
     pub applied: Vec<AppliedLine>,
-    /// The other changes that can be undone, the newest first.
+    /// The other changes that can be undone, newest first.
     #[serde(default)]
     pub changes: Vec<ChangeLine>,
 }
 
-/// A change of a weight, an override, a rule, a schedule or a user.
+/// A change to a weight, override, rule, schedule or user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeLine {
-    /// Where it applied.
+    /// The revision of the change.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// When.
+    /// The time of the change, in ms since 1970.
     pub at_ms: u64,
-    /// Who made it.
+    /// The user who made the change.
     pub actor: String,
-    /// What it was.
+    /// A description of the change.
     pub change: String,
-    /// Why; empty if nobody said.
+    /// The reason given for the change. Absent if none was given.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
 
-/// One applied configuration.
+/// A configuration change in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppliedLine {
-    /// Where it applied.
+    /// The revision of the change.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// When.
+    /// The time of the change, in ms since 1970.
     pub at_ms: u64,
-    /// Who applied it.
+    /// The user who applied the configuration.
     pub actor: String,
-    /// Why.
+    /// The reason given for the change.
     pub reason: String,
-    /// What it was: `apply`, or `undo` and `apply --from-revision` with the revision that was named.
+    /// The command that made the change: `apply`, or `undo` or `apply --from-revision` followed by a revision.
     pub command: String,
-    /// Objects that it added.
+    /// The number of added objects.
     pub added: u32,
-    /// Objects that it changed.
+    /// The number of changed objects.
     pub changed: u32,
-    /// Objects that it removed.
+    /// The number of removed objects.
     pub removed: u32,
-    /// Where it was taken back, if it was.
+    /// The revision at which the change was undone. Absent if it has not been undone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undone: Option<String>,
 }
 
-/// The parameters of `GET /v1/history/diff`: two revisions, as `1.42` or `42`.
+/// The parameters of `GET /v1/history/diff`: two revisions, such as `1.42` or `42`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HistoryDiffParams {
-    /// From the configuration of this one.
+    /// The revision whose configuration is the base of the comparison.
     pub from: String,
-    /// To that of this one.
+    /// The revision whose configuration is compared with the base.
     pub to: String,
 }
 
-/// The answer to `GET /v1/history/diff`.
+/// The response to `GET /v1/history/diff`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryDiff {
-    /// The first revision.
+    /// The base revision of the comparison.
     #[serde(with = "revision")]
     pub from: Revision,
-    /// The second.
+    /// The revision that was compared with the base.
     #[serde(with = "revision")]
     pub to: Revision,
-    /// Every object that differs.
+    /// All objects that differ between the two configurations.
     pub changes: Vec<ObjectChange>,
 }

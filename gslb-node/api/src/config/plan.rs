@@ -6,75 +6,75 @@ use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The settings that a change is about, in words.
+/// A human-readable description of the settings that a change affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// As they are.
+    /// The current settings.
     pub now: String,
-    /// As they would be.
+    /// The settings after the change.
     pub after: String,
 }
 
-/// What a change would do; nothing was changed.
+/// The preview of a change. The change has not been applied.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PlanReply {
-    /// The change in words.
+    /// A human-readable description of the change.
     pub change: String,
-    /// The agreed state that the change was tried on.
+    /// The revision of the replicated state on which the change was simulated.
     #[serde(with = "crate::revision")]
     pub revision: Revision,
-    /// By the queries that the nodes have seen; counts answers, not clients.
+    /// The traffic forecast, based on the queries that the nodes have observed. It counts answers, not clients.
     pub forecast: Forecast,
-    /// Of a change that moves no answers: what it sets. Then there is no forecast.
+    /// The settings before and after a change that moves no traffic. If this field is present, there is no forecast.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<Settings>,
-    /// Answers a second that regions can take, of those that declare it.
+    /// The capacity of each region that declares one, in answers per second.
     #[serde(default)]
     pub capacities: BTreeMap<RegionId, f64>,
-    /// Members whose queries are counted, by name.
+    /// The names of the members whose queries are included in the forecast.
     pub nodes: Vec<String>,
-    /// Members that did not answer: their queries are missing.
+    /// The members that did not respond. Their queries are missing from the forecast.
     pub missing: Vec<String>,
-    /// How many observers' queries are counted.
+    /// The number of observers whose queries are included in the forecast.
     #[serde(default)]
     pub observers: usize,
-    /// What else is to be known of it, such as whose override ends by it.
+    /// Human-readable notes, for example that the change would end another user's override.
     #[serde(default)]
     pub notes: Vec<String>,
-    /// Names that no other region can take over, so that they stay.
+    /// The names that no other region can take over from a region that is taken out of service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
-    /// That the change would be refused for what regions can take, and by what.
+    /// The reason why the change would be refused for exceeding a region's capacity. Absent if the capacities suffice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// How many observers have not told theirs for ten minutes, but within the last hour.
+    /// The number of observers that reported their queries within the last hour, but not within the last ten minutes.
     #[serde(default)]
     pub missing_observers: usize,
 }
 
-/// What a change would do to what is asked for.
+/// A forecast of how a change would redistribute queries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Forecast {
-    /// How many seconds of queries it rests on.
+    /// The period of observed queries that the forecast is based on, in seconds.
     pub covers_s: u64,
-    /// How many sampled queries it rests on.
+    /// The number of sampled queries that the forecast is based on.
     #[serde(rename = "sightings")]
     pub samples: u64,
-    /// How many queries these stand for.
+    /// The total number of queries that the samples represent.
     pub seen: u64,
-    /// Steered queries a second in all.
+    /// The total number of steered queries per second.
     pub queries: f64,
-    /// By region; one that nothing leads to is not there.
+    /// The load of each region. Regions that receive no queries are omitted.
     pub regions: BTreeMap<RegionId, RegionLoad>,
-    /// Queries a second that would lead elsewhere, by the country that they come from; `--`: not known.
+    /// The queries per second that would move to another region, by client country. `--` is an unknown country.
     pub moved: BTreeMap<String, f64>,
 }
 
-/// What is asked of a region, queries a second.
+/// The load of a region before and after a change, in queries per second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RegionLoad {
-    /// By the state of now.
+    /// The current queries per second.
     pub now: f64,
-    /// By the state after the change.
+    /// The queries per second after the change.
     pub after: f64,
 }

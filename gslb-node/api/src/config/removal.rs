@@ -1,39 +1,40 @@
-//! What a new configuration takes from clients.
+//! The names that a new configuration would stop answering.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// More than so many percent of the names, and more than [`MANY`], are a whole site.
+/// A removal is significant if it exceeds both this percentage of all names and [`SIGNIFICANT_NAMES`].
 const SHARE: usize = 30;
-/// So many names may go at once, whatever share of all they are.
+/// Number of unqueried names that can always be removed at once, regardless of their share of all names.
 const MANY: usize = 10;
 
-/// Names that would be answered no more.
+/// The names that would no longer be answered after a configuration change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Removal {
-    /// How many, static ones among them.
+    /// The number of removed names, including static names.
     pub names: usize,
-    /// How many are answered now.
+    /// The total number of names that are currently answered.
     pub of: usize,
-    /// What they are asked for, queries a second by those of the last ten minutes.
+    /// The queries per second for the removed names, averaged over the last ten minutes.
     pub queries: f64,
-    /// The zones that would be served no more, the most queried first.
+    /// The zones that would no longer be served, most queried first.
     pub zones: Vec<RemovedName>,
-    /// The most queried of the names.
+    /// The removed names that receive the most queries.
     pub queried: Vec<RemovedName>,
 }
 
-/// A zone or name that would be answered no more.
+/// A zone or name that would no longer be answered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RemovedName {
-    /// Its name.
+    /// The domain name.
     pub name: String,
-    /// Queries a second.
+    /// The queries per second that the zone or name receives.
     pub queries: f64,
 }
 
 impl Removal {
-    /// Whether clients would notice, or so much goes that it may be another file than was meant.
+    /// Returns whether clients would notice the removal, or whether it is so large that the wrong file may have been
+    /// applied.
     pub fn is_grave(&self) -> bool {
         self.queries > 0.0 || (self.names > MANY && self.names * 100 > self.of * SHARE)
     }
@@ -60,10 +61,10 @@ impl fmt::Display for Removal {
     }
 }
 
-/// Zones and names that are shown, of each.
+/// Maximum number of zones, and of names, listed in the message.
 const SHOWN: usize = 5;
 
-/// A rate with as many digits as it needs.
+/// Formats a query rate with a precision that suits its size.
 fn rate(queries: f64) -> String {
     match queries {
         10.0.. => format!("{queries:.0}"),

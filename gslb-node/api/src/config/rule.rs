@@ -4,33 +4,33 @@ use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/rules`.
+/// The response to `GET /v1/rules`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RulesReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Every rule, by name.
+    /// All safety rules, sorted by name.
     pub rules: Vec<RuleLine>,
 }
 
-/// One safety rule.
+/// A safety rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuleLine {
-    /// Its name.
+    /// The name of the rule.
     pub name: String,
-    /// What it says.
+    /// The rule expression.
     pub rule: String,
-    /// The same with moments in UTC, as `gslbctl` shows it.
+    /// The rule expression with times in UTC, as `gslbctl` shows it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
-    /// Who made it.
+    /// The user who set the rule.
     pub owner: String,
-    /// Why.
+    /// The reason given for the rule.
     pub reason: String,
-    /// Where it was made.
+    /// The revision at which the rule was set.
     #[serde(with = "revision")]
     pub changed: Revision,
 }

@@ -6,132 +6,135 @@ use gslb_state::drill::End;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The answer to `POST /v1/drills`.
+/// The response to `POST /v1/drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillStarted {
-    /// Its number.
+    /// The ID of the drill.
     pub id: u64,
-    /// Nodes that serve this revision or a later one follow it.
+    /// The revision at which the drill started. The drill is in effect on nodes that serve this revision or a later
+    /// one.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// What was done, in words.
+    /// A human-readable description of the change.
     pub change: String,
-    /// The share of each region in the answers of all names while the region is out, per mille. Empty if it was not ready in
-    /// time.
+    /// Each region's projected share of all answers while the drilled region is out of service, per mille. Empty if the
+    /// projection was not ready in time.
     pub projected: BTreeMap<String, u16>,
-    /// Whether that rests on what was asked lately; else every place counts alike.
+    /// True if the projection is based on recent queries. If false, all locations have the same weight.
     pub measured: bool,
-    /// Names that no other region can take over, so that they stay.
+    /// The names that no other region can take over from a region that is taken out of service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
 }
 
-/// The answer to `GET /v1/drills`.
+/// The response to `GET /v1/drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillsReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// The asked node's clock, but never before agreed time.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change.
     pub now_ms: u64,
-    /// The drills that run.
+    /// The running drills.
     pub running: Vec<DrillReport>,
-    /// The last that ended, oldest first.
+    /// The most recently ended drills, oldest first.
     pub ended: Vec<DrillReport>,
 }
 
-/// One drill, running or ended.
+/// The report of a running or ended drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillReport {
-    /// Its number.
+    /// The ID of the drill.
     pub id: u64,
-    /// The region; empty: the drill is about an anycast site.
+    /// The region that the drill takes out of service. Empty for a drill of an anycast site.
     pub region: String,
-    /// The anycast site.
+    /// The anycast site that the drill takes out of service. Absent for a drill of a region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<String>,
-    /// Of this pool only.
+    /// The pool that the drill is limited to; null if it applies to all pools.
     pub pool: Option<String>,
-    /// Who started it.
+    /// The user who started the drill.
     pub owner: String,
-    /// Why.
+    /// The reason given for the drill.
     pub reason: String,
-    /// The schedule that it was for.
+    /// The name of the schedule that started the drill; null if it was started manually.
     pub schedule: Option<String>,
-    /// `ramping down`, `holding`, `returning` or `ended`.
+    /// The phase of the drill: `ramping down`, `holding`, `returning` or `ended`.
     pub phase: String,
-    /// What the region keeps of its answers, per mille.
+    /// The share of its answers that the region currently keeps, per mille.
     pub kept_per_mille: u16,
-    /// How long it was to last.
+    /// The planned duration of the drill, in ms.
     pub for_ms: u64,
-    /// How long each ramp was to take.
+    /// The planned duration of each ramp, in ms.
     pub ramp_ms: u64,
-    /// When to give up.
+    /// The condition that aborts the drill; null if there is none.
     pub abort_if: Option<String>,
-    /// When it started.
+    /// The start time of the drill, in ms since 1970.
     pub started_ms: u64,
-    /// Where it started.
+    /// The revision at which the drill started.
     #[serde(with = "revision")]
     pub started: Revision,
-    /// When its next step is due.
+    /// The time of the drill's next step, in ms since 1970; null if the drill has ended.
     pub next_ms: Option<u64>,
-    /// When it is over by its plan.
+    /// The planned end time of the drill, in ms since 1970; null if the drill has ended.
     pub ends_ms: Option<u64>,
-    /// The steps that were taken.
+    /// The steps that the drill has taken.
     pub steps: Vec<DrillStep>,
-    /// What was refused while it ran on its account or by a safety rule, the first of them.
+    /// The first changes that were refused during the drill, because of the drill or a safety rule.
     pub refused: Vec<DrillRefusal>,
-    /// How many more were.
+    /// The number of further refused changes that are not listed in `refused`.
     pub refused_more: u32,
-    /// How it ended.
+    /// The outcome of the drill; null if it is still running.
     pub ended: Option<DrillEnd>,
-    /// The record of the audit trail that holds this report's hash; 0: it still runs.
+    /// The number of the audit record that contains the hash of this report; 0 if the drill is still running.
     pub record: u64,
-    /// What that record must say.
+    /// The text that the audit record must contain for this report to be authentic; null if the drill is still running.
     pub seal: Option<String>,
 }
 
-/// A step that was taken.
+/// A completed step of a drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillStep {
-    /// What the region keeps of its answers, per mille.
+    /// The share of its answers that the region keeps after this step, per mille.
     pub kept_per_mille: u16,
-    /// When it was taken, by agreed time.
+    /// The time of the step, in ms since 1970.
     pub at_ms: u64,
-    /// Where it was committed.
+    /// The revision at which the step was committed.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// How long after that each node served it, ms; a node that is not here was not heard then.
+    /// The delay until each node served the step, in ms, by node name. Nodes that were unreachable are omitted.
     pub served_ms: BTreeMap<String, u32>,
-    /// The share of each region in the answers of all names from then on, per mille.
+    /// Each region's share of all answers after this step, per mille.
     pub shares: BTreeMap<String, u16>,
 }
 
 /// A change that was refused while a drill ran.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillRefusal {
-    /// When.
+    /// The time of the refusal, in ms since 1970.
     pub at_ms: u64,
-    /// Who asked.
+    /// The user who requested the change.
     pub actor: String,
-    /// What for.
+    /// A description of the requested change.
     pub change: String,
-    /// Why it was refused.
+    /// The reason why the change was refused.
     pub why: String,
 }
 
-/// How a drill ended.
+/// The outcome of a drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillEnd {
-    /// In which way.
+    /// The way in which the drill ended.
     pub how: End,
-    /// Why.
+    /// The reason why the drill ended.
     pub why: String,
-    /// When.
+    /// The end time of the drill, in ms since 1970.
     pub at_ms: u64,
-    /// Where: who serves this or a later revision answers as without the drill.
+    /// The revision at which the drill ended. The drill no longer affects nodes that serve this revision or a later
+    /// one.
     #[serde(with = "revision")]
     pub revision: Revision,
 }

@@ -1,128 +1,132 @@
-//! Endpoints by probing node.
+//! The health of endpoints, with the verdict of each probing node.
 
 use crate::{FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, revision};
 use gslb_state::{Revision, Why};
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/health`.
+/// The response to `GET /v1/health`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Agreed time: that of the last change.
+    /// The time of the last committed change, in ms since 1970.
     pub time_ms: u64,
-    /// The asked node's clock, but never before agreed time: ages are told by it.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change. Use it to compute ages.
     pub now_ms: u64,
-    /// The nodes that probe.
+    /// The nodes that run probes.
     pub vantages: Vec<VantageLine>,
-    /// Every endpoint.
+    /// The health of every endpoint.
     pub endpoints: Vec<EndpointHealth>,
-    /// Every override.
+    /// All active overrides.
     pub overrides: Vec<OverrideLine>,
-    /// What the probes of each node measured, if that was asked for.
+    /// The probe measurements of each node. Empty unless the `probes` parameter was set.
     #[serde(default)]
     pub probes: Vec<ProbeLine>,
-    /// Pools whose verdicts are frozen.
+    /// The pools whose verdicts are frozen by the mass-failure brake.
     #[serde(default)]
     pub frozen: Vec<FrozenPool>,
 }
 
-/// A node that probes.
+/// A node that runs probes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VantageLine {
-    /// Its number.
+    /// The ID of the node.
     pub node: u64,
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// Whether its votes count.
+    /// Whether the node's votes currently count.
     pub live: bool,
 }
 
-/// One endpoint and what every probing node says of it.
+/// The health of an endpoint, with the vote of each probing node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndpointHealth {
-    /// Its id.
+    /// The ID of the endpoint.
     pub id: String,
-    /// Its pool.
+    /// The ID of the endpoint's pool.
     pub pool: String,
-    /// Its region.
+    /// The ID of the endpoint's region.
     pub region: String,
-    /// Its address or alias host.
+    /// The endpoint's IP address or alias host name.
     pub target: String,
-    /// How it is.
+    /// The health state of the endpoint.
     pub state: HealthState,
-    /// Why it is in that state.
+    /// The input that determines the state, such as probes or an override.
     pub why: EndpointCause,
-    /// What the probing nodes agree on, whatever an override says; none: nobody has voted.
+    /// The combined verdict of the probing nodes, regardless of overrides; null if no node has voted.
     pub agreed_up: Option<bool>,
-    /// Since when an operator says that state, or else they do.
+    /// The time at which the override was set or, without an override, the combined verdict last changed, in ms since
+    /// 1970.
     pub since_ms: Option<u64>,
-    /// What the probing nodes saw that call it down, the most of them first; empty: none does.
+    /// The errors reported by the nodes that consider the endpoint down, most common first. Empty if no node considers
+    /// it down.
     #[serde(default)]
     pub reason: String,
-    /// What each probing node says.
+    /// The vote of each probing node.
     pub votes: Vec<VoteLine>,
 }
 
-/// An endpoint that the probes call down.
+/// An endpoint that fails its health checks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DownEndpoint {
-    /// Its id.
+    /// The ID of the endpoint.
     pub id: String,
-    /// Its pool.
+    /// The ID of the endpoint's pool.
     pub pool: String,
-    /// Its region.
+    /// The ID of the endpoint's region.
     pub region: String,
-    /// Its address or alias host.
+    /// The endpoint's IP address or alias host name.
     pub target: String,
-    /// `failing` if clients are sent there all the same, else `down`, `drained` or `forced down`.
+    /// The health state: `failing` if clients are still sent to the endpoint, otherwise `down`, `drained` or `forced
+    /// down`.
     pub state: HealthState,
-    /// Since when it fails; none: not known.
+    /// The time since which the endpoint has been failing, in ms since 1970; null if unknown.
     pub since_ms: Option<u64>,
-    /// What the probing nodes saw, the most of them first.
+    /// The errors reported by the probing nodes, most common first.
     pub reason: String,
     /// Whether the probes of the queried node succeed again. Older releases omit this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub recovering: bool,
 }
 
-/// What one probing node says.
+/// One probing node's verdict on an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoteLine {
-    /// The node.
+    /// The ID of the probing node.
     pub node: u64,
-    /// Its verdict.
+    /// Whether the node considers the endpoint up.
     pub up: bool,
-    /// Since when.
+    /// The time at which the node's verdict last changed, in ms since 1970.
     pub since_ms: u64,
-    /// What its last probe said.
+    /// The result of the node's last probe.
     pub reason: String,
 }
 
-/// One override.
+/// A drain or forced health state set by an operator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverrideLine {
-    /// `region`, `pool` (of a region one pool only) or `endpoint`.
+    /// The scope of the override: `region`, `pool` (one pool within a region) or `endpoint`.
     pub scope: OverrideScope,
-    /// Its id; of a pool's the region.
+    /// The ID of the region or endpoint. For the scope `pool`, this is the region.
     pub target: String,
-    /// The pool, if it is about one only.
+    /// The pool that the override is limited to. Present only for the scope `pool`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// What is said.
+    /// The kind of override.
     pub kind: OverrideWord,
-    /// Why.
+    /// The reason given for the override.
     pub reason: String,
-    /// Who said it.
+    /// The user who set the override.
     pub owner: String,
-    /// Since when.
+    /// The time at which the override was set, in ms since 1970.
     pub since_ms: u64,
-    /// When it ends; none: when it is cleared.
+    /// The expiry time, in ms since 1970; null if the override lasts until it is cleared.
     pub expires_ms: Option<u64>,
-    /// Where it was set: what `--expect` takes.
+    /// The revision at which the override was set. Pass this value to `--expect`.
     #[serde(with = "revision")]
     pub changed: Revision,
 }

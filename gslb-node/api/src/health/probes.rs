@@ -8,20 +8,20 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HealthParams {
-    /// Which state to read.
+    /// The consistency level of the read.
     #[serde(default)]
     pub consistency: Consistency,
-    /// Whether every node is asked for what its probes measured.
+    /// Whether to collect the probe measurements from every node.
     #[serde(default)]
     pub probes: bool,
-    /// Only endpoints of these regions, with commas between; empty: of all.
+    /// Returns only endpoints in these regions, separated by commas. If empty, all regions are included.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub region: String,
-    /// Only endpoints of these pools.
+    /// Returns only endpoints in these pools, separated by commas.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub pool: String,
-    /// Only endpoints in these states: `up`, `down` (by their probes, whatever else is said), `drained`,
-    /// `forced-down`.
+    /// Returns only endpoints in these states, separated by commas: `up`, `down`, `drained` or `forced-down`. `down`
+    /// matches every endpoint that fails its probes, regardless of overrides.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub state: String,
 }
@@ -32,110 +32,112 @@ impl HealthParams {
     }
 }
 
-/// What the probes of one endpoint by one monitor measured on one node.
+/// One node's probe measurements for one endpoint and monitor.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeLine {
-    /// The node.
+    /// The ID of the probing node.
     pub node: u64,
-    /// The endpoint.
+    /// The ID of the endpoint.
     pub endpoint: String,
-    /// The monitor.
+    /// The ID of the monitor.
     pub monitor: String,
-    /// Where its verdict stands: `up`, `falling`, `down`, `rising`, `held` or `unknown`.
+    /// The phase of the node's verdict: `up`, `falling`, `down`, `rising`, `held` or `unknown`.
     pub phase: ProbePhase,
-    /// How often it went down without a stable period in between.
+    /// The number of times that the endpoint went down without a stable period in between.
     pub flaps: u32,
-    /// Probes made since it is probed.
+    /// The number of probes sent since probing began.
     pub probes: u64,
-    /// Response time of successes, µs: a moving average.
+    /// The moving average of the response time of successful probes, in µs.
     pub rtt_us_ewma: u32,
-    /// Its median over the last 64 results.
+    /// The median response time over the last 64 results, in µs.
     pub rtt_us_p50: u32,
-    /// Its 99th percentile over the same.
+    /// The 99th percentile of the response time over the last 64 results, in µs.
     pub rtt_us_p99: u32,
-    /// Failures among these, in thousandths.
+    /// The share of failures among the last 64 results, per mille.
     pub errors_permille: u16,
-    /// What the last probe said.
+    /// The result of the last probe.
     pub reason: String,
-    /// What is to be said although it passed, as of a certificate that ends soon.
+    /// A warning from a successful probe, for example about a certificate that expires soon; null if there is none.
     pub warning: Option<String>,
-    /// Which part of the servers behind it a load balancer has up, percent, if it says so.
+    /// The percentage of a load balancer's backend servers that are up. Absent if the endpoint does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub servers_up: Option<u8>,
-    /// What a load balancer reports of its work.
+    /// The load reported by a load balancer. Absent if the endpoint does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load: Option<BalancerLoad>,
 }
 
-/// What a load balancer reports of its work, as far as it does; of a region: all of its load balancers together.
+/// The load that a load balancer reports. Metrics that it does not report are null. For a region, the values cover all
+/// of its load balancers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BalancerLoad {
-    /// Servers that it has up.
+    /// The number of backend servers that are up.
     #[serde(default)]
     pub servers_up: Option<u64>,
-    /// Servers that it has in all.
+    /// The total number of backend servers.
     #[serde(default)]
     pub servers: Option<u64>,
-    /// Open connections of clients.
+    /// The number of open client connections.
     pub connections: Option<u64>,
-    /// Requests that wait for a server.
+    /// The number of requests that are waiting for a backend server.
     pub queue: Option<u64>,
-    /// Requests a second, over the last half minute or so.
+    /// The requests per second, averaged over about the last 30 s.
     pub requests_per_second: Option<u64>,
-    /// How many of these ended with a server error, in thousandths; none: there were too few.
+    /// The share of recent requests that ended with a server error, per mille; null if there were too few requests.
     pub errors_permille: Option<u16>,
-    /// How long servers took to answer, ms.
+    /// The response time of the backend servers, in ms.
     pub response_ms: Option<u64>,
 }
 
-/// A pool whose verdicts are frozen.
+/// A pool whose verdicts are frozen by the mass-failure brake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FrozenPool {
-    /// The pool.
+    /// The ID of the pool.
     pub pool: String,
-    /// Since when.
+    /// The time at which the brake engaged, in ms since 1970.
     pub since_ms: u64,
-    /// Endpoints that the probing nodes call down and that are given out all the same.
+    /// The endpoints that fail their probes but are still included in answers.
     pub held: Vec<String>,
 }
 
-/// The answer to `GET /v1/turns`.
+/// The response to `GET /v1/turns`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TurnsReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// The asked node's clock, but never before agreed time: ages are told by it.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change. Use it to compute ages.
     pub now_ms: u64,
     /// The health transitions, newest first.
     pub turns: Vec<TurnLine>,
 }
 
-/// One transition of agreed health.
+/// A change in the combined health verdict on an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TurnLine {
-    /// Log index of the command that caused it.
+    /// The log index of the command that caused the transition.
     pub index: u64,
-    /// When.
+    /// The time of the transition, in ms since 1970.
     pub at_ms: u64,
-    /// The endpoint.
+    /// The ID of the endpoint.
     pub endpoint: String,
-    /// The new state.
+    /// Whether the endpoint is up after the transition.
     pub up: bool,
-    /// Probing nodes that said up.
+    /// The number of probing nodes that voted up.
     pub ups: u16,
-    /// Probing nodes that said down.
+    /// The number of probing nodes that voted down.
     pub downs: u16,
-    /// The reason of the newest deciding vote.
+    /// The reason given by the most recent deciding vote.
     pub reason: String,
 }
 
-/// The answer to `POST /v1/pulses/{endpoint}`.
+/// The response to `POST /v1/pulses/{endpoint}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PulseReply {
-    /// The nodes that recorded it.
+    /// The IDs of the nodes that recorded the heartbeat.
     pub heard_by: Vec<u64>,
 }
 

@@ -1,54 +1,55 @@
-//! Drills that are due each week.
+//! Weekly drill schedules.
 
 use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/drill-schedules`.
+/// The response to `GET /v1/drill-schedules`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SchedulesReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// The asked node's clock, but never before agreed time.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change.
     pub now_ms: u64,
-    /// Every schedule, by name.
+    /// All schedules, sorted by name.
     pub schedules: Vec<ScheduleLine>,
 }
 
-/// One weekly drill.
+/// The schedule of a weekly drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleLine {
-    /// Its name.
+    /// The name of the schedule.
     pub name: String,
-    /// When it is due.
+    /// The weekday and time at which the drill starts.
     pub at: String,
-    /// How far that is from UTC.
+    /// The UTC offset of the schedule's times.
     pub offset: String,
-    /// Where the whole drill must lie.
+    /// Weekly time windows. If there are any, the whole drill must fit into one of them.
     pub windows: Vec<String>,
-    /// The region.
+    /// The region that the drill takes out of service.
     pub region: String,
-    /// Of this pool only.
+    /// The pool that the drill is limited to; null if it applies to all pools.
     pub pool: Option<String>,
-    /// How long it lasts with both ramps.
+    /// The duration of the drill including both ramps, in ms.
     pub for_ms: u64,
-    /// How long each ramp takes.
+    /// The duration of each ramp, in ms.
     pub ramp_ms: u64,
-    /// When to give up.
+    /// The condition that aborts the drill; null if there is none.
     pub abort_if: Option<String>,
-    /// Who made it.
+    /// The user who created the schedule.
     pub owner: String,
-    /// Why.
+    /// The reason given for the schedule.
     pub reason: String,
-    /// When the next one is due.
+    /// The time at which the next drill is due, in ms since 1970.
     pub next_ms: u64,
-    /// When the last one was due, if one was.
+    /// The time at which the last drill was due, in ms since 1970; null if none has been due yet.
     pub last_ms: Option<u64>,
-    /// Under which number the last one was started.
+    /// The ID of the last scheduled drill; null if it was not started.
     pub last_drill: Option<u64>,
-    /// Why the last one was not started.
+    /// The reason why the last scheduled drill was skipped; null if it was not skipped.
     pub skipped: Option<String>,
 }

@@ -1,41 +1,41 @@
-//! How a region or an endpoint is, in one word.
+//! The overall health state of a region or endpoint.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// How a region or an endpoint is.
+/// The health state of a region or endpoint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HealthState {
-    /// It passes its health checks, or has none, and clients get it. A region: in every pool.
+    /// The target passes its health checks, or has none, and receives clients. A region must be up in every pool.
     Up,
-    /// A region that is up in some pools only, or gives out single endpoints that fail.
+    /// The region is up in only some pools, or some of its endpoints in answers are failing.
     Partial,
-    /// It fails its health checks, and clients are sent there all the same.
+    /// The target fails its health checks but still receives clients.
     Failing,
-    /// It fails its health checks, and clients go elsewhere.
+    /// The target fails its health checks, and clients are routed elsewhere.
     Down,
-    /// An operator drains it.
+    /// An operator has drained the target.
     Drained,
-    /// An operator says that it is down.
+    /// An operator has forced the target down.
     #[serde(rename = "forced down")]
     ForcedDown,
-    /// A drill has taken the region out.
+    /// A drill has taken the region out of service.
     Drill,
-    /// A region without endpoints.
+    /// The region has no endpoints.
     Unused,
-    /// There is no health check result yet: clients get it.
+    /// The target has no health check result yet, and receives clients.
     #[default]
     #[serde(other)]
     Unknown,
 }
 
 impl HealthState {
-    /// All that can be asked for.
+    /// The states by which a list of endpoints can be filtered.
     pub const OF_ENDPOINTS: [Self; 6] =
         [Self::Up, Self::Failing, Self::Down, Self::Unknown, Self::Drained, Self::ForcedDown];
 
-    /// As it is written in answers.
+    /// Returns the string that represents this state in JSON.
     pub fn word(self) -> &'static str {
         match self {
             Self::Up => "up",
@@ -50,7 +50,7 @@ impl HealthState {
         }
     }
 
-    /// What is wrong most comes first in lists.
+    /// Returns a sort key that puts the most severe states first.
     pub fn rank(self) -> u8 {
         match self {
             Self::Failing => 0,

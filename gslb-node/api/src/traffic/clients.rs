@@ -1,45 +1,47 @@
-//! What clients get now, as `status`, `top`, the console and the metrics show it.
+//! The health of the answers that clients currently get, as shown by `status`, `top`, the console and the metrics.
 
 use gslb_model::percent::Rounding;
 use serde::{Deserialize, Serialize};
 
-/// How good it is, from the best to the worst.
+/// The overall quality of the answers that clients get, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClientsState {
-    /// All get their usual region, and what they get passes its health checks or has none.
+    /// All clients get their usual region, with endpoints that pass their health checks or have none.
     Well,
-    /// Some get another region than usual.
+    /// Some clients get a region other than their usual one.
     Moved,
-    /// Some get endpoints that fail their health checks, a fallback or no address.
+    /// Some clients get failing endpoints, a fallback or no address.
     Failing,
-    /// The asked node cannot know it: it was removed, or has lost the nodes that it follows.
+    /// The queried node cannot determine the state, because it was removed or has lost its upstream nodes.
     Unknown,
 }
 
-/// What the answers for steered names lead to, in percent of the queries.
+/// A breakdown of the answers for steered names, in percent of the queries.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClientsNow {
-    /// The worst that some clients get.
+    /// The state of the worst-affected clients.
     pub state: ClientsState,
-    /// Endpoints that pass their health checks.
+    /// The percentage of queries answered with endpoints that pass their health checks.
     pub healthy: f64,
-    /// Endpoints that fail them.
+    /// The percentage of queries answered with endpoints that fail their health checks.
     pub failing: f64,
-    /// Endpoints without a health check, or without a result yet.
+    /// The percentage of queries answered with endpoints that have no health check or no result yet.
     pub unchecked: f64,
-    /// The `fallback` of the policy, while no region is up.
+    /// The percentage of queries answered with the policy's `fallback`, because no region is up.
     pub fallback: f64,
-    /// No address (NODATA or SERVFAIL).
+    /// The percentage of queries answered without an address (NODATA or SERVFAIL).
     pub unanswered: f64,
-    /// Of all that, what leads to another region than it would if all was up and nothing was set by hand.
+    /// The percentage of queries routed to a different region than if everything were up and no manual changes were
+    /// active.
     pub away: f64,
-    /// Whether it rests on the queries of the last minutes; else every name and country counts alike.
+    /// True if the percentages are based on the queries of the last few minutes. If false, all names and countries have
+    /// the same weight.
     pub measured: bool,
 }
 
 impl ClientsNow {
-    /// What clients get that get no healthy endpoint: `38 % get endpoints that fail, 2 % no address`.
+    /// Describes the clients that get no healthy endpoint, such as `38 % get endpoints that fail, 2 % get no address`.
     pub fn besides_healthy(&self) -> String {
         let parts = [
             (self.failing, "get endpoints that fail"),
@@ -52,12 +54,12 @@ impl ClientsNow {
         told.collect::<Vec<_>>().join(", ")
     }
 
-    /// How many get healthy endpoints, as a figure.
+    /// Formats the percentage of clients that get healthy endpoints.
     pub fn figure(&self) -> String {
         if self.unchecked >= 100.0 { "not checked".to_owned() } else { percent(self.healthy) }
     }
 
-    /// All of it in one sentence.
+    /// Summarizes all percentages in one sentence.
     pub fn in_words(&self) -> String {
         let healthy = match self.unchecked >= 100.0 {
             true => String::new(),
@@ -72,7 +74,7 @@ impl ClientsNow {
     }
 }
 
-/// With a digit behind the point where it says something.
+/// Formats a percentage, with one decimal place for fractional values below 10 or above 99.
 pub fn percent(part: f64) -> String {
     Rounding::TenthsNearLimits.format(part)
 }

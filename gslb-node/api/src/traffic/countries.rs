@@ -1,53 +1,54 @@
-//! Where clients go: queries by country and region.
+//! Query rates by client country and destination region.
 
 use crate::{ReadLabel, revision};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/traffic`.
+/// The response to `GET /v1/traffic`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TrafficReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// How many seconds of queries it rests on.
+    /// The period of observed queries that the rates are based on, in seconds.
     pub covers_s: u64,
-    /// Steered queries a second in all.
+    /// The total number of steered queries per second.
     pub queries: f64,
-    /// The steered name that is asked for the most; none: nobody asks.
+    /// The most queried steered name. Absent if there are no queries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub busiest_name: Option<String>,
-    /// Whether every node told its queries; otherwise some are missing.
+    /// True if every node reported its queries. If false, some queries are missing.
     pub complete: bool,
-    /// Where the regions are.
+    /// The coordinates of the regions.
     pub regions: Vec<RegionPosition>,
-    /// From which country to which region, the most queries first.
+    /// The query rate for each pair of client country and region, highest first.
     pub flows: Vec<TrafficFlow>,
 }
 
-/// Where a region is.
+/// The coordinates of a region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RegionPosition {
-    /// The region.
+    /// The ID of the region.
     pub region: RegionId,
-    /// Degrees north; none: not declared.
+    /// The latitude in degrees north; null if not declared.
     pub lat: Option<f64>,
-    /// Degrees east.
+    /// The longitude in degrees east; null if not declared.
     pub lon: Option<f64>,
 }
 
-/// The queries from one country that lead to one region.
+/// The queries from one country that are routed to one region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TrafficFlow {
-    /// The country of the clients, as `DE`; `--`: not known.
+    /// The country code of the clients, such as `DE`, or `--` if unknown.
     pub country: String,
-    /// The region that they are sent to.
+    /// The region to which the clients are routed.
     pub region: RegionId,
-    /// Queries a second.
+    /// The number of queries per second.
     pub queries: f64,
-    /// Those of them that would go to another region if everything was up and nothing drained.
+    /// The queries per second in this flow that would go to another region if everything were up and nothing were
+    /// drained.
     pub away: f64,
 }

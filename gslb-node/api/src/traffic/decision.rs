@@ -1,4 +1,4 @@
-//! A decision, step by step: what each filter left, and what counts of each region and endpoint.
+//! The trace of a steering decision: the result of each filter, and the state of each region and endpoint.
 
 use geo::Place;
 use gslb_model::DnsName;
@@ -6,114 +6,118 @@ use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// Why a client is answered as it is.
+/// The step-by-step trace of the steering decision for one client.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Explanation {
-    /// The name that was asked for.
+    /// The queried name.
     pub name: DnsName,
-    /// The declared name that answers it: itself, or a wildcard.
+    /// The declared steered name that matches the query: the name itself or a wildcard.
     pub steered: DnsName,
-    /// The zone that it lies in.
+    /// The zone that contains the name.
     pub zone: Option<DnsName>,
-    /// The pool.
+    /// The ID of the name's pool.
     pub pool: String,
-    /// The policy, if one is declared.
+    /// The ID of the name's policy; null if none is declared.
     pub policy: Option<String>,
-    /// TTL, seconds.
+    /// The TTL of the answer, in seconds.
     pub ttl: u32,
-    /// Why it is shorter than usual, if it is.
+    /// The reason why the TTL is shorter than usual; null if it is not.
     pub ttl_why: Option<String>,
-    /// Most endpoints in one answer; 0: the node is too old to tell.
+    /// The maximum number of endpoints in one answer; 0 if the node runs an older release that does not report it.
     #[serde(default)]
     pub max_answers: u8,
-    /// The client.
+    /// The client's address.
     pub client: IpAddr,
-    /// What the place data says of the client.
+    /// The client's location according to the GeoIP data.
     pub place: Place,
-    /// The prefix of the place data that says so.
+    /// The prefix in the GeoIP data that provides the client's location.
     pub place_prefix: String,
-    /// The client's class in the name's map; 0 where places play no part.
+    /// The client's class in the name's location map; 0 if the answer does not depend on location.
     pub class: u16,
-    /// The scope of an answer to a query that carries the client's /24 or /56.
+    /// The ECS scope prefix length of the answer to a query that carries the client's /24 or /56.
     pub scope: u8,
-    /// The agreed state that this rests on.
+    /// The revision of the replicated state that the decision is based on.
     pub revision: Revision,
-    /// One step a filter, then the weights.
+    /// One step for each filter of the policy, followed by a step for the weights.
     pub steps: Vec<ExplainedStep>,
-    /// `up`, `all-sick` (nothing is up) or `all-out` (operators took everything out).
+    /// The basis of the decision: `up`, `all-sick` (nothing is up) or `all-out` (operators have taken everything out of
+    /// service).
     pub basis: DecisionBasis,
-    /// What was resorted to, if no region is up: `all`, `last_good`, `fallback`, `nodata` or `servfail`.
+    /// The action taken because no region is up: `all`, `last_good`, `fallback`, `nodata` or `servfail`; null if a
+    /// region is up.
     pub all_down: Option<AllDownAction>,
-    /// The regions of the pool, and what counts of each.
+    /// The regions of the pool, with the state that the decision used for each.
     pub regions: Vec<ExplainedRegion>,
-    /// What is given instead of the pool.
+    /// The fallback that is returned instead of the pool; null if no fallback is in use.
     pub fallback: Option<ExplainedFallback>,
 }
 
-/// What is given instead of a pool that is down.
+/// The fallback that is returned instead of a pool that is down.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ExplainedFallback {
-    /// The pool that is given, if it is one.
+    /// The ID of the fallback pool; null if the fallback is a list of addresses.
     pub pool: Option<String>,
-    /// Its regions.
+    /// The regions of the fallback pool.
     pub regions: Vec<ExplainedRegion>,
-    /// The addresses that are given, if it is no pool.
+    /// The fallback addresses. Empty if the fallback is a pool.
     pub addresses: Vec<String>,
 }
 
-/// What one filter left.
+/// The result of one filter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ExplainedStep {
-    /// The filter's word.
+    /// The name of the filter.
     pub filter: StepFilter,
-    /// Its tiers after this step, best first.
+    /// The tiers of regions after this step, best first.
     pub tiers: Vec<Vec<String>>,
-    /// Why, a line for each region that was set apart.
+    /// One line for each region that the filter set apart, with the reason.
     pub notes: Vec<String>,
 }
 
-/// What counts of a region in the decision.
+/// The state of a region in a steering decision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ExplainedRegion {
-    /// Its id.
+    /// The ID of the region.
     pub id: String,
-    /// The weight that counts.
+    /// The region's effective weight.
     pub weight: u16,
-    /// Whether enough of its endpoints are up.
+    /// Whether enough of the region's endpoints are up.
     pub up: bool,
-    /// Its share of the answers to this client, 0 to 1.
+    /// The region's share of the answers to this client, from 0 to 1.
     pub share: f64,
-    /// Whether it was left, and waits for an operator where the policy says so.
+    /// Whether traffic has failed over from the region. If the policy requires manual failback, the region waits for an
+    /// operator.
     #[serde(default)]
     pub left: bool,
-    /// The drill that is about it.
+    /// The ID of the drill that affects the region; null if there is none.
     pub drill: Option<u64>,
-    /// What it keeps of its answers, per mille.
+    /// The share of its answers that the region keeps, per mille.
     #[serde(default = "whole")]
     pub kept_per_mille: u16,
-    /// Why it is out or keeps only part of its traffic, for all clients; none: it keeps all.
+    /// The reason why the region is out of service or keeps only part of its traffic, for all clients; null if it keeps
+    /// all.
     pub against: Option<String>,
-    /// Its endpoints.
+    /// The endpoints of the region.
     pub endpoints: Vec<ExplainedEndpoint>,
 }
 
-/// What a region keeps that an older node says nothing of.
+/// Returns the default of `kept_per_mille` for older nodes, which do not report the field.
 fn whole() -> u16 {
     1_000
 }
 
-/// What counts of an endpoint in the decision.
+/// The state of an endpoint in a steering decision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ExplainedEndpoint {
-    /// Its id.
+    /// The ID of the endpoint.
     pub id: String,
-    /// What is answered.
+    /// The address or alias that answers contain for this endpoint.
     pub target: String,
-    /// Its weight within the region.
+    /// The endpoint's weight within its region.
     pub weight: u16,
-    /// Its state and why.
+    /// The endpoint's health state and its cause.
     pub state: String,
-    /// Whether it can be in the answer to this client.
+    /// Whether the endpoint can appear in the answer to this client.
     pub given: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Why a client gets the answer that it gets.
+//! The explanation of the answer that a given client gets.
 
 use crate::{Explanation, PlaceEdition, StepFilter, revision};
 use gslb_state::Revision;
@@ -8,77 +8,79 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ExplainParams {
-    /// The name that is asked for.
+    /// The name to query.
     pub name: String,
-    /// The client's address; of a prefix, its first address counts. Or its country, such as `DE`.
+    /// The client's address, prefix or country, such as `DE`. For a prefix, the first address is used.
     pub client: String,
-    /// The client's resolver, which sends no client subnet; none: it sends that of the client.
+    /// The address of a resolver that sends no client subnet (ECS). If omitted, the query is assumed to carry the
+    /// client's subnet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolver: Option<String>,
-    /// The type that is asked for; `A` or `AAAA` by the client's family if none.
+    /// The record type to query. Defaults to `A` or `AAAA`, according to the client's address family.
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub rtype: Option<String>,
-    /// A region that is taken to be down; none: as it is.
+    /// A region to treat as down. If omitted, the current health is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without: Option<String>,
 }
 
-/// The answer to `GET /v1/explain`.
+/// The response to `GET /v1/explain`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ExplainReply {
-    /// The name that was asked for.
+    /// The queried name.
     pub name: String,
-    /// The type that was asked for.
+    /// The queried record type.
     #[serde(rename = "type")]
     pub rtype: String,
-    /// The client.
+    /// The client for which the answer is explained.
     pub client: String,
-    /// Its resolver, if one was named.
+    /// The client's resolver; null if the request named none.
     pub resolver: Option<String>,
-    /// Whose address decided.
+    /// The address that determined the answer.
     #[serde(default)]
     pub decided_by: DecidedBy,
-    /// What the client would get if its resolver sent its subnet, in one sentence; none: the same, or it does.
+    /// One sentence on the answer that the client would get if its resolver sent ECS; null if the answer would be the
+    /// same or the resolver already sends ECS.
     pub with_subnet: Option<String>,
-    /// What a query from the client's own address would get, in one sentence, if its subnet holds several places and
-    /// most of it is answered otherwise.
+    /// One sentence on the answer to a query from the client's own address. Present only if the client's subnet spans
+    /// several locations and most of it gets a different answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_own_address: Option<String>,
-    /// The node that tells.
+    /// The name of the node that produced the explanation.
     pub node: String,
-    /// The agreed state that this was told from.
+    /// The revision of the replicated state that the explanation is based on.
     #[serde(with = "revision")]
     pub revision: Revision,
-    /// The zone that answers; none: the nodes refuse the name.
+    /// The zone that contains the name; null if the nodes refuse queries for the name.
     pub zone: Option<String>,
-    /// What decides the answer.
+    /// The source of the answer.
     pub kind: AnswerKind,
-    /// In one sentence.
+    /// A one-sentence summary of the explanation.
     pub summary: String,
-    /// The place data that was used.
+    /// The GeoIP data that was used.
     pub places: PlaceEdition,
-    /// For each filter in turn, why each region stands where it does.
+    /// For each filter in order, the reason for each region's rank.
     pub reasons: Vec<StepReasons>,
-    /// The decision of a steered name, step by step.
+    /// The step-by-step decision; null unless the name is steered.
     pub decision: Option<Explanation>,
-    /// The records of a static name, as in a zone file.
+    /// The records of a static name, in zone file syntax.
     pub records: Vec<String>,
-    /// The anycast sites that queries from the same country reach, if some came lately.
+    /// The anycast sites that recently received queries from the client's country.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<SiteShare>,
 }
 
-/// A part of the queries that an anycast site gets.
+/// An anycast site's share of the queries.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SiteShare {
-    /// The site.
+    /// The name of the site.
     pub site: String,
-    /// Its part, from 0 to 1.
+    /// The site's share of the queries, from 0 to 1.
     pub share: f64,
 }
 
 impl ExplainReply {
-    /// Which anycast sites answer such clients, in one sentence; none: that is not known.
+    /// Returns a sentence that lists the anycast sites for the client's country, or `None` if they are unknown.
     pub fn answering_sites(&self) -> Option<String> {
         let name = |of: &SiteShare| format!("{} ({:.0} %)", of.site, of.share * 100.0);
         let sites: Vec<String> = self.sites.iter().map(name).collect();
@@ -88,47 +90,47 @@ impl ExplainReply {
     }
 }
 
-/// Whose address decides an answer.
+/// The address that determines an answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DecidedBy {
-    /// The client's, as its resolver sends it.
+    /// The client's subnet, which the resolver sends with ECS.
     #[default]
     Client,
-    /// The resolver's, which sends no client subnet.
+    /// The resolver's address, because the resolver sends no ECS.
     Resolver,
-    /// Nobody's: whoever asks is answered alike.
+    /// No address, because all clients get the same answer.
     Nobody,
 }
 
-/// What decides an answer.
+/// The source of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AnswerKind {
-    /// A policy, for each client.
+    /// A policy chooses the answer for each client.
     Steered,
-    /// The records of a zone, the same for everybody.
+    /// The answer consists of zone records and is the same for all clients.
     Static,
-    /// Nothing: the name lies in no zone of the nodes and is refused.
+    /// The name is outside all served zones, so the query is refused.
     Outside,
 }
 
-/// Why each region stands where it does after one filter.
+/// The reasons for the ranks of the regions after one filter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepReasons {
-    /// The filter's word.
+    /// The name of the filter.
     pub filter: StepFilter,
-    /// A line for each region.
+    /// One entry for each region.
     pub regions: Vec<RegionReason>,
 }
 
-/// Why one region stands where it does.
+/// The reason for one region's rank after a filter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegionReason {
-    /// Its id.
+    /// The ID of the region.
     pub region: String,
-    /// Whether it is in the best tier that this filter left.
+    /// Whether the region is in the best tier after this filter.
     pub kept: bool,
-    /// Why.
+    /// The reason for the region's rank.
     pub why: String,
 }

@@ -1,4 +1,4 @@
-//! Place data that is rolled out to all nodes.
+//! GeoIP rollouts, lookups and comparisons.
 
 use crate::{Forecast, PlaceEdition, ReadLabel, revision};
 use geo::{Place, Prefix};
@@ -7,62 +7,62 @@ use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// Where place files are sent, a `PUT` each, with the name behind it.
+/// The path to which GeoIP files are uploaded, with one `PUT` per file. The file name is appended.
 pub const PLACE_FILES_PATH: &str = "/v1/place-data/files/";
 
-/// A place file that a node has.
+/// A GeoIP file stored on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlaceFileLine {
-    /// Its name, for people.
+    /// The display name of the file.
     pub name: String,
-    /// The SHA-256 of its content, 64 hexadecimal digits.
+    /// The SHA-256 of the file's content, as 64 hexadecimal digits.
     pub sha256: String,
-    /// How long it is.
+    /// The size of the file, in bytes.
     pub bytes: u64,
 }
 
-/// The answer to `GET /v1/place-data`.
+/// The response to `GET /v1/place-data`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlaceDataReply {
-    /// The agreed state that it has.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// What all nodes answer by.
+    /// The GeoIP rollout that all nodes use.
     pub active: RolloutLine,
-    /// What they are loading, to answer by it once all have it.
+    /// The rollout that the nodes are loading, which becomes active once all have loaded it; null if none is pending.
     pub next: Option<RolloutLine>,
-    /// The files that a rollback brings back, where an empty list stands for those of each node; none: there is nothing to
-    /// go back to.
+    /// The files that a rollback would restore; null if there is no previous rollout. An empty list means that each
+    /// node would use its own configured files.
     pub before: Option<Vec<PlaceFileLine>>,
-    /// What the nodes that answer have.
+    /// The GeoIP data of each node that has reported.
     pub nodes: Vec<NodePlaces>,
     /// The names of the nodes that did not reply. Their entries in `nodes`, if any, may be outdated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreachable: Vec<String>,
 }
 
-/// Place data that somebody rolled out.
+/// A rollout of GeoIP data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RolloutLine {
-    /// Its files, the one that counts most first; none: each node uses the files of its own configuration.
+    /// The files of the rollout, highest priority first. If empty, each node uses the files from its own configuration.
     pub files: Vec<PlaceFileLine>,
-    /// Who.
+    /// The user who started the rollout.
     pub by: String,
-    /// Why.
+    /// The reason given for the rollout.
     pub reason: String,
-    /// Since when it counts, or was asked for.
+    /// The time at which the rollout became active or, if it is pending, was requested, in ms since 1970.
     pub at_ms: u64,
-    /// Which rollout it is, for the nodes' own `next`.
+    /// The ID of the rollout, which nodes report in their `next` field.
     pub id: u64,
 }
 
-/// The place data of a node.
+/// The GeoIP data that one node uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodePlaces {
-    /// Its name.
+    /// The name of the node.
     pub node: String,
     #[serde(flatten)]
     pub places: PlaceEdition,
@@ -72,22 +72,22 @@ pub struct NodePlaces {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LookupParams {
-    /// The address of a client.
+    /// The client address to look up.
     pub address: IpAddr,
 }
 
-/// The answer to `GET /v1/place-data/lookup`.
+/// The response to `GET /v1/place-data/lookup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LookupReply {
-    /// What was asked for.
+    /// The address that was looked up.
     pub address: IpAddr,
-    /// Where it is.
+    /// The location of the address.
     pub place: Place,
-    /// The widest prefix around it that has this place.
+    /// The widest prefix around the address that has the same location.
     pub prefix: Prefix,
-    /// The narrowest prefix of `[[places]]` in the traffic file that holds it.
+    /// The narrowest prefix in the traffic file's `[[places]]` that contains the address; null if there is none.
     pub declared: Option<Prefix>,
-    /// The place data, for people.
+    /// A human-readable description of the GeoIP data.
     pub data: String,
 }
 
@@ -95,45 +95,45 @@ pub struct LookupReply {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlaceDiffParams {
-    /// The bytes of each file in the body, with commas between them: the one that counts most first.
+    /// The size in bytes of each file in the body, separated by commas, highest priority first.
     pub lengths: String,
 }
 
-/// The answer to `POST /v1/place-data/diff`.
+/// The response to `POST /v1/place-data/diff`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PlaceDiff {
-    /// The place data in use, for people.
+    /// A human-readable description of the active GeoIP data.
     pub data: String,
-    /// By the queries that were sampled; countries are those of the data in use.
+    /// The traffic forecast, based on sampled queries. Countries are determined with the active GeoIP data.
     pub forecast: Forecast,
-    /// Queries a second from region to region.
+    /// The queries per second that would move, for each pair of regions.
     pub moves: Vec<RegionMove>,
-    /// IPv4 addresses that have a country in either data.
+    /// The number of IPv4 addresses that have a country in the active data or in the new data.
     pub addresses: u64,
-    /// Those whose country differs, the most first.
+    /// The IPv4 addresses whose country would change, grouped by pair of countries, largest group first.
     pub countries: Vec<CountryMove>,
 }
 
-/// Queries that would be led to another region.
+/// The queries that would move from one region to another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RegionMove {
-    /// Where they are led now.
+    /// The region that currently receives the queries.
     pub from: RegionId,
-    /// Where they would be.
+    /// The region that would receive the queries.
     pub to: RegionId,
-    /// Queries a second.
+    /// The number of queries per second.
     pub queries: f64,
 }
 
-/// Addresses that would be in another country.
+/// The addresses that the new GeoIP data would assign to a different country.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CountryMove {
-    /// Where they are now, as `DE`; `--`: not known.
+    /// The current country code, such as `DE`, or `--` if unknown.
     pub from: String,
-    /// Where they would be.
+    /// The country code in the new data.
     pub to: String,
-    /// How many IPv4 addresses.
+    /// The number of affected IPv4 addresses.
     pub addresses: u64,
-    /// The widest prefix among them.
+    /// The widest prefix among the affected addresses.
     pub example: Prefix,
 }

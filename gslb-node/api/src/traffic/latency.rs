@@ -1,4 +1,4 @@
-//! Round trips that load balancers measured.
+//! RTTs measured by load balancers.
 
 use crate::{ReadLabel, revision};
 use geo::Prefix;
@@ -6,100 +6,100 @@ use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// Where load balancers report; the role `reporter` may do nothing else.
+/// The path to which load balancers send RTT reports. It is the only path that the role `reporter` may use.
 pub const REPORTS_PATH: &str = "/v1/latency/reports";
 
-/// The body of `POST /v1/latency/reports`: what one load balancer measured. What it sends again of a network replaces what
-/// it sent before.
+/// The body of `POST /v1/latency/reports`: the RTTs that one load balancer measured. A new measurement of a network
+/// replaces that load balancer's previous one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LatencyReport {
     /// The region of the load balancer.
     pub region: RegionId,
-    /// Its name, where a region has several.
+    /// The name of the load balancer, for regions that have several.
     #[serde(default)]
     pub reporter: String,
-    /// At most 1,000 at a time.
+    /// The measured client networks, at most 1,000 per request.
     pub networks: Vec<MeasuredNetwork>,
 }
 
-/// The connections of a client network.
+/// The RTT measurement for one client network.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MeasuredNetwork {
-    /// A /24 of IPv4 or a /48 of IPv6 addresses.
+    /// The client network: an IPv4 /24 or an IPv6 /48.
     pub clients: Prefix,
-    /// The median of their round trips, ms.
+    /// The median RTT of the network's connections, in ms.
     pub ms: f64,
-    /// How many connections there were, of about the last day.
+    /// The number of connections measured over about the last day.
     pub connections: u32,
 }
 
-/// The answer to a report.
+/// The response to `POST /v1/latency/reports`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LatencyTaken {
-    /// Networks that count.
+    /// The number of networks whose measurements were accepted.
     pub taken: u32,
-    /// Networks with a round trip that is shorter than light takes for the distance: the connections may be those of a
-    /// proxy.
+    /// The number of networks whose RTT is lower than the speed of light allows for the distance. Their connections may
+    /// come from a proxy.
     pub impossible: u32,
 }
 
-/// The answer to `GET /v1/latency`.
+/// The response to `GET /v1/latency`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LatencyReply {
-    /// The agreed state that it has.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// What the nodes answer by.
+    /// A summary of the latency table that the nodes use for steering.
     pub measured: MeasuredLatency,
-    /// When its table was last replaced; none: never.
+    /// The time at which the table was last replaced, in ms since 1970; null if it has never been set.
     pub at_ms: Option<u64>,
-    /// Why the table before it counts and no new one is taken, if an operator wants it so.
+    /// The rollback that restored the previous table and suspended updates; null if the table is not rolled back.
     pub rolled_back: Option<RolledBack>,
 }
 
-/// Who rolled the table back.
+/// A rollback of the latency table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RolledBack {
-    /// Who.
+    /// The user who rolled the table back.
     pub by: String,
-    /// Why.
+    /// The reason given for the rollback.
     pub reason: String,
 }
 
-/// What the measurements of load balancers come to.
+/// A summary of the RTTs that load balancers measured.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MeasuredLatency {
     /// The regions whose load balancers reported within the last hour or two.
     pub reporting: Vec<String>,
-    /// Regions that report round trips shorter than light takes, so that nothing of it counts: their load balancers may
-    /// measure the way to a proxy.
+    /// The regions whose reports are ignored because their RTTs are lower than the speed of light allows. Their load
+    /// balancers may be measuring the RTT to a proxy.
     #[serde(default)]
     pub doubted: Vec<String>,
-    /// Client networks that were measured.
+    /// The number of measured client networks.
     pub networks: u32,
-    /// For what part of the measured connections another region than the nearest is faster, percent.
+    /// The percentage of measured connections for which the fastest region is not the nearest one.
     pub detour_percent: f64,
-    /// How much faster on average, ms.
+    /// The average RTT that these connections save by using the fastest region, in ms.
     pub gain_ms: f64,
-    /// The same by country, the largest gain first.
+    /// The RTT savings by country, largest first.
     pub detours: Vec<DetourLine>,
 }
 
-/// Clients for whom another region than the nearest is faster.
+/// A group of clients whose fastest region is not the nearest one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DetourLine {
-    /// Their country; none: not known.
+    /// The clients' country; null if unknown.
     pub country: Option<String>,
-    /// The region that they are nearest to.
+    /// The region that is nearest to the clients.
     pub nearest: String,
-    /// The region that is faster.
+    /// The region with the lowest RTT for the clients.
     pub fastest: String,
-    /// By how much on average, ms.
+    /// The average RTT saved by using the fastest region, in ms.
     pub gain_ms: f64,
-    /// Their part of all measured connections, percent.
+    /// The group's percentage of all measured connections.
     pub percent: f64,
 }

@@ -1,4 +1,4 @@
-//! What regions answered over the last days.
+//! The load history of regions over the last few days.
 
 use crate::BalancerLoad;
 use serde::{Deserialize, Serialize};
@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LoadParams {
-    /// How far back, hours: 192 at most.
+    /// The length of the history in hours, at most 192.
     #[serde(default = "day")]
     pub hours: u32,
-    /// The length of a step, minutes.
+    /// The length of each step, in minutes.
     #[serde(default = "minute")]
     pub step_minutes: u32,
-    /// A region whose pools are told one by one, too.
+    /// A region whose load is also broken down by pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
 }
@@ -32,42 +32,44 @@ impl Default for LoadParams {
     }
 }
 
-/// The answer to `GET /v1/load`: as far as the asked node ran and heard the others.
+/// The response to `GET /v1/load`. It covers only the time in which the queried node was running, and the nodes that it
+/// could reach.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LoadReply {
-    /// When the first step began, s since 1970.
+    /// The start of the first step, in seconds since 1970.
     pub from_s: u64,
-    /// The length of a step, s; it may be longer than asked for, so that there are at most 1,440.
+    /// The length of each step, in seconds. It may be longer than requested, so that there are at most 1,440 steps.
     pub step_s: u64,
-    /// Every region.
+    /// The load history of every region.
     pub regions: Vec<RegionHistory>,
-    /// The pools of the region that was asked for: the 32 that are asked for most in each minute.
+    /// The load history of the requested region's pools. Only the 32 most queried pools of each minute are recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pools: Vec<PoolHistory>,
 }
 
-/// What a region answered for one pool.
+/// The load history of one pool within a region.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PoolHistory {
-    /// The pool.
+    /// The ID of the pool.
     pub pool: String,
-    /// Answers a second in each step, the oldest first; none: nothing is known of it.
+    /// The answers per second in each step, oldest first. An entry is null if there is no data for its step.
     pub answers: Vec<Option<f64>>,
 }
 
-/// What a region answered.
+/// The load history of a region.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RegionHistory {
-    /// The region.
+    /// The ID of the region.
     pub region: String,
-    /// How many answers a second bring it as much as it can take; none: no capacity is declared.
+    /// The number of answers per second at which the region reaches its capacity; null if no capacity is declared.
     pub answers_max: Option<f64>,
-    /// Answers a second in each step, the oldest first; none: nothing is known of it.
+    /// The answers per second in each step, oldest first. An entry is null if there is no data for its step.
     pub answers: Vec<Option<f64>>,
-    /// How fast its endpoints answered the probes of the asked node in each step, the median, ms.
+    /// The median response time of the region's endpoints to the queried node's probes in each step, in ms.
     #[serde(default)]
     pub rtt_ms: Vec<Option<f64>>,
-    /// What its load balancers reported at the end of each step; empty: nothing in all that time.
+    /// The load that the region's load balancers reported at the end of each step. Absent if they reported nothing in
+    /// the whole period.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub balancers: Vec<Option<BalancerLoad>>,
 }

@@ -1,81 +1,81 @@
-//! Who asked for a name, by the query log of one node.
+//! The resolvers and client subnets that queried a name, according to one node's query log.
 
 use serde::{Deserialize, Serialize};
 
-/// Most resolvers, and most subnets, that a node lists.
+/// Maximum number of resolvers, and of subnets, that a node lists.
 pub const ASKERS_MAX: usize = 1_000;
 
 /// The parameters of `GET /v1/queries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QueriesParams {
-    /// The name that was asked for.
+    /// The queried name to search for.
     pub name: String,
-    /// Whether the names below it count, too.
+    /// Whether to include queries for subdomains of the name.
     #[serde(default)]
     pub below: bool,
-    /// The time to look at, as `2h`: back from now. Without it, one hour.
+    /// The period before now to search, such as `2h`. Defaults to one hour.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
 }
 
-/// The answer to `GET /v1/queries`.
+/// The response to `GET /v1/queries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueriesReply {
-    /// The node that was asked: each knows its own queries only.
+    /// The name of the queried node. Each node logs only the queries that it received.
     pub node: String,
-    /// What its query log has; none: the log is off.
+    /// The matching queries in the node's query log; null if the log is disabled.
     pub logged: Option<LoggedQueries>,
 }
 
-/// The queries for a name in one log. Each logged query counts for as many as it was sampled from.
+/// The queries for a name in one query log. Counts are scaled up by the sampling rate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoggedQueries {
-    /// How many there were.
+    /// The number of matching queries.
     pub queries: u64,
-    /// The addresses that they came from.
+    /// The source addresses of the queries.
     pub resolvers: Askers,
-    /// The client subnets that they named (RFC 7871).
+    /// The client subnets that the queries carried (ECS, RFC 7871).
     pub subnets: Askers,
-    /// One query in so many was logged; the largest number, if that changed.
+    /// The sampling rate: one in this many queries was logged. If the rate changed, this is the largest value.
     pub sample: u32,
-    /// Queries for any name that should be in the log for this time, and are not.
+    /// The number of queries, for any name, that were dropped instead of logged during the period.
     pub dropped: u64,
-    /// The first part of the time, if queries of it may be missing.
+    /// The initial part of the period, for which queries may be missing; null if the log covers the whole period.
     pub gap: Option<LogGap>,
 }
 
-/// Who asked most.
+/// The resolvers or client subnets that sent the most queries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Askers {
-    /// Those with the most queries first; at most 1000.
+    /// The top sources, most queries first, at most 1000.
     pub listed: Vec<Asker>,
-    /// The queries of all others.
+    /// The number of queries from all sources that are not listed.
     pub others: u64,
 }
 
 /// A resolver or a client subnet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Asker {
-    /// Its address or prefix.
+    /// The address of the resolver, or the prefix of the client subnet.
     pub address: String,
-    /// How often it asked.
+    /// The number of queries from this source.
     pub queries: u64,
-    /// When it asked last, by the clock of the node.
+    /// The time of the source's last query by the node's clock, in ms since 1970.
     pub last_ms: u64,
 }
 
-/// A time of which a log may not have all queries.
+/// A period for which a query log may be incomplete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogGap {
-    /// When it ends.
+    /// The end of the gap, in ms since 1970.
     pub until_ms: u64,
-    /// The reason.
+    /// The cause of the gap.
     pub why: String,
 }
 
 impl Askers {
-    /// Lists `limit` of these, and adds the queries of the rest to `others`.
+    /// Lists the `limit` sources with the most queries, and adds the queries of the rest to `others`.
     pub fn most(mut all: Vec<Asker>, others: u64, limit: usize) -> Self {
         all.sort_unstable_by(|a, b| (b.queries, &a.address).cmp(&(a.queries, &b.address)));
         let rest: u64 = all.drain(limit.min(all.len())..).map(|asker| asker.queries).sum();

@@ -1,27 +1,27 @@
-//! Names that no other region can take over from one that was taken out.
+//! Names that no other region can take over from a region that is taken out of service.
 
 use gslb_model::{PoolId, RegionId};
 use gslb_state::safety::{StillGet, StuckNames};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Most names of a pool that are listed.
+/// Maximum number of names listed for each pool.
 const LISTED: usize = 100;
-/// Most names and pools that a sentence has.
+/// Maximum number of names, and of pools, mentioned in one sentence.
 const TOLD: usize = 3;
 
-/// Names of a pool whose clients no other region can take over from one that was taken out.
+/// The names in a pool that no other region can take over from a region that is taken out of service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StayingNames {
-    /// The region that was taken out.
+    /// The region that is out of service.
     pub region: RegionId,
-    /// The pool.
+    /// The ID of the pool.
     pub pool: PoolId,
-    /// What their clients get.
+    /// The answer that clients get for these names.
     pub get: StillGet,
-    /// The first hundred names.
+    /// The first 100 affected names.
     pub names: Vec<String>,
-    /// How many more there are.
+    /// The number of further affected names that are not listed.
     pub more: usize,
 }
 
@@ -36,12 +36,12 @@ impl StayingNames {
         }
     }
 
-    /// Whether the region that was taken out still answers for them.
+    /// Returns whether answers for these names still point to the region that is out of service.
     pub fn are_answered(&self) -> bool {
         !matches!(self.get, StillGet::Nodata | StillGet::Servfail)
     }
 
-    /// A sentence for each region and for what clients get, worst first.
+    /// Returns one sentence for each combination of region and resulting answer, worst first.
     pub fn in_words(all: &[Self]) -> Vec<String> {
         let mut groups: BTreeMap<_, Vec<&Self>> = BTreeMap::new();
         for of in all {
@@ -66,14 +66,14 @@ impl StayingNames {
     }
 
     fn pool_in_words(&self) -> String {
-        // As people type them: without the dot of the root.
+        // Show names without the trailing dot, as users type them.
         let names = self.names.iter().map(|name| name.strip_suffix('.').unwrap_or(name).to_owned());
         let names = listed(names, self.names.len() + self.more, "names");
         format!("pool {} ({names})", self.pool)
     }
 }
 
-/// The first of so many things, and how many more there are.
+/// Joins the first few items with commas, and appends the number of remaining items out of `total`.
 fn listed(things: impl Iterator<Item = String>, all: usize, what: &str) -> String {
     let first = things.take(TOLD).collect::<Vec<_>>().join(", ");
     match all.saturating_sub(TOLD) {

@@ -4,28 +4,29 @@ use crate::{ReadLabel, RuntimeWeightLine, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/weights`.
+/// The response to `GET /v1/weights`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WeightsReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// The asked node's clock, but never before agreed time: ages are told by it.
+    /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
+    /// change. Use it to compute ages.
     pub now_ms: u64,
-    /// Every weight that is set at run time; regions without one have what the file declares.
+    /// All weights set at run time. Regions that are not listed use the weight in the traffic file.
     pub weights: Vec<WeightLine>,
 }
 
 /// The weight of a region, set at run time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WeightLine {
-    /// The region.
+    /// The ID of the region.
     pub region: String,
-    /// For this pool only.
+    /// The pool that the weight is limited to; null if it applies to all pools.
     pub pool: Option<String>,
-    /// What the file declared when it was set.
+    /// The weight that the traffic file declared when the runtime weight was set.
     pub declared: u16,
     #[serde(flatten)]
     pub runtime: RuntimeWeightLine,

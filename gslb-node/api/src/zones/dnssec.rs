@@ -1,133 +1,138 @@
-//! Signed zones.
+//! The DNSSEC status of zones.
 
 use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// Signatures that end within this time, s, were not made anew in time.
+/// Remaining signature validity, in seconds, below which re-signing is overdue.
 pub const SIGNATURES_LOW_S: u64 = 7 * 86_400;
 
-/// Longer than caches keep DS records of any top-level domain, s.
+/// A DS TTL, in seconds, that is longer than any top-level domain uses.
 pub const DS_TTL_S: u32 = 2 * 86_400;
 
-/// The answer to `GET /v1/dnssec`.
+/// The response to `GET /v1/dnssec`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnssecReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// By the clock of the asked node.
+    /// The current time on the queried node, in ms since 1970.
     pub now_ms: u64,
-    /// Every zone.
+    /// The DNSSEC status of every zone.
     pub zones: Vec<SignedZoneLine>,
 }
 
-/// A zone, as far as signatures go.
+/// The DNSSEC status of a zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedZoneLine {
-    /// Its name.
+    /// The name of the zone.
     pub zone: String,
-    /// Whether it is in the traffic file; one that is not keeps its key.
+    /// Whether the zone is in the traffic file. A zone that is removed from the file keeps its key.
     pub is_served: bool,
-    /// Its key; none: it is not signed.
+    /// The zone's KSK; null if the zone is not signed.
     pub key: Option<ZoneKeyLine>,
-    /// What the asked node saw at the parent; none: it does not look there.
+    /// The DS records that the queried node observed in the parent zone. Absent if the node does not monitor the
+    /// parent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<ParentLine>,
 }
 
-/// The DS records at the parent of a zone.
+/// The DS records observed in the parent of a zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParentLine {
-    /// The tags of the keys that they name.
+    /// The key tags of the DS records.
     pub keys: Vec<u16>,
-    /// The longest TTL that they had, s.
+    /// The longest observed TTL of the DS records, in seconds.
     pub ttl_s: u32,
-    /// When they were seen last, ms since 1970.
+    /// The time of the last successful lookup in the parent zone, in ms since 1970.
     pub seen_ms: u64,
-    /// Why they were not seen since.
+    /// The error of the latest lookup. Absent if that lookup succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
 }
 
-/// The key of a signed zone.
+/// The KSK of a signed zone. It also signs the records, unless the zone has a separate ZSK.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneKeyLine {
-    /// The tag by which signatures and DS records name it.
+    /// The key tag, by which signatures and DS records identify the key.
     pub tag: u16,
-    /// `ecdsap256sha256` or `ed25519`.
+    /// The algorithm of the key: `ecdsap256sha256` or `ed25519`.
     pub algorithm: String,
-    /// Since when the zone is signed.
+    /// The time since which the zone has been signed, in ms since 1970.
     pub since_ms: u64,
-    /// When the parent can have the DS record, at the earliest: until then caches hold answers without signatures.
+    /// The earliest time at which the parent may publish the DS record, in ms since 1970. Until then, caches may hold
+    /// unsigned answers.
     pub ds_from_ms: u64,
-    /// Whether the parent can have it now.
+    /// Whether the parent may publish the DS record now.
     pub ds_allowed: bool,
-    /// The DS record as a line of a zone file.
+    /// The DS record, in zone file syntax.
     pub ds: String,
-    /// The DNSKEY record as a line of a zone file: a trust anchor, too.
+    /// The DNSKEY record, in zone file syntax. It can also be used as a trust anchor.
     pub dnskey: String,
-    /// Whether the names of the zone are hidden by hashes (NSEC3).
+    /// Whether the zone uses NSEC3, which hides its names behind hashes.
     #[serde(default)]
     pub names_hidden: bool,
-    /// The keys that sign the records in its place.
+    /// The ZSKs that sign the records instead of the KSK. Absent if the zone has a single key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone_key: Option<ZoneSigningLine>,
-    /// The other key, while one replaces the other.
+    /// The second KSK. Present only during a rollover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollover: Option<RolloverLine>,
-    /// Set while the zone is being disabled.
+    /// Present while DNSSEC is being disabled for the zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disabling: Option<DisablingLine>,
-    /// How often the cluster replaces the key by itself, ms; none: only when it is told to.
+    /// The interval between automatic KSK rollovers, in ms. Absent if rollovers are only started manually.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every_ms: Option<u64>,
-    /// When it begins to replace it next.
+    /// The start time of the next automatic KSK rollover, in ms since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_rollover_ms: Option<u64>,
 }
 
-/// The keys that sign the records of a zone, but not its keys; by their tags.
+/// The key tags and rollover schedule of a zone's ZSKs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneSigningLine {
-    /// The one that signs; none: the key of the zone does.
+    /// The tag of the active ZSK; null if the KSK signs the records.
     pub tag: Option<u16>,
-    /// The next one, which signs once caches know it.
+    /// The tag of the next ZSK, which starts signing once caches have it; null if there is none.
     pub next: Option<u16>,
-    /// The one before, which caches may still need.
+    /// The tag of the previous ZSK, which caches may still need; null if there is none.
     pub previous: Option<u16>,
-    /// When the next step is due at the earliest; none: there is only the one that signs.
+    /// The earliest time of the next rollover step, in ms since 1970. Absent if no ZSK rollover is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_ms: Option<u64>,
-    /// How often the cluster makes a new one, ms; none: only when it is told to.
+    /// The interval between automatic ZSK rollovers, in ms; null if rollovers are only started manually.
     pub every_ms: Option<u64>,
-    /// When it makes the next one.
+    /// The start time of the next automatic ZSK rollover, in ms since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_ms: Option<u64>,
 }
 
-/// The key that is published beside the one that signs.
+/// The second KSK, which exists next to the active KSK during a rollover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RolloverLine {
-    /// Its tag.
+    /// The key tag of the second KSK.
     pub tag: u16,
-    /// `next`: it will sign once caches know it; `previous`: the parent still has its DS record; `retired`: caches may
-    /// still need it. One of another algorithm signs all besides, before (`signing`) and after (`leaving`) it is published.
+    /// The stage of the second KSK: `next` (it starts signing once caches have it), `previous` (the parent still has
+    /// its DS record) or `retired` (caches may still need it). In an algorithm rollover, the key also signs all records
+    /// before it is published (`signing`) and after it is withdrawn (`leaving`).
     pub stage: RolloverStage,
-    /// Since when.
+    /// The start time of the stage, in ms since 1970.
     pub since_ms: u64,
-    /// Until when, at the earliest; none: until the parent has the DS record of the key that signs.
+    /// The earliest end of the stage, in ms since 1970; null if the stage lasts until the parent publishes the DS
+    /// record of the active key.
     pub until_ms: Option<u64>,
 }
 
-/// How far a zone is on its way to answers without signatures.
+/// The progress of disabling DNSSEC for a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DisablingLine {
-    /// Since when its parent is asked to remove the DS record (CDS).
+    /// The time since which a CDS record has requested that the parent remove the DS record, in ms since 1970.
     pub since_ms: u64,
-    /// Until when it is signed: then caches have forgotten that record and the keys; none: the parent may still have it.
+    /// The time at which signing stops, once the DS record and keys have expired from caches, in ms since 1970; null if
+    /// the parent may still have the DS record.
     pub until_ms: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! The zones that the nodes have.
+//! The list of zones that the nodes serve.
 
 use crate::{ReadLabel, revision};
 use gslb_state::Revision;
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-/// The answer to `GET /v1/zones`.
+/// The response to `GET /v1/zones`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZonesReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
@@ -17,31 +17,31 @@ pub struct ZonesReply {
     pub zones: Vec<ZoneLine>,
 }
 
-/// One zone.
+/// The status of a zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneLine {
     pub zone: String,
-    /// The one that is answered; none: the zone is not.
+    /// The SOA serial that the nodes serve; null if the zone is not served.
     pub serial: Option<u32>,
     pub is_signed: bool,
-    /// The hosts of its NS records, with the addresses that it has for them.
+    /// The hosts in the zone's NS records, each with the addresses that the zone contains for it.
     pub name_servers: BTreeMap<String, Vec<IpAddr>>,
-    /// None: its records are in the traffic file.
+    /// The source of a secondary zone; null if the zone's records are in the traffic file.
     pub primary: Option<PrimaryLine>,
 }
 
-/// Where a secondary zone comes from.
+/// The primary servers and transfer status of a secondary zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrimaryLine {
     pub addresses: Vec<SocketAddr>,
     pub is_catalog: bool,
-    /// The catalog zone that lists it.
+    /// The catalog zone that lists this zone; null if there is none.
     pub listed_by: Option<String>,
-    /// The primary's serial at the last transfer; none: there was none, or the zone has expired.
+    /// The primary's serial at the last transfer; null if the zone has never been transferred or has expired.
     pub serial: Option<u32>,
     pub transferred_ms: Option<u64>,
-    /// Why the last refresh failed.
+    /// The error of the last refresh; null if that refresh did not fail.
     pub failure: Option<String>,
-    /// When it expires if refreshes go on failing.
+    /// The time at which the zone expires if refreshes keep failing, in ms since 1970.
     pub expires_ms: Option<u64>,
 }

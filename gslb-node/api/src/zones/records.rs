@@ -4,65 +4,65 @@ use crate::{ReadLabel, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /v1/records`.
+/// The response to `GET /v1/records`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordsReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Every record that was set beside the traffic file.
+    /// All dynamic records, which are stored separately from the traffic file.
     pub records: Vec<RecordLine>,
 }
 
-/// One record.
+/// A dynamic record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordLine {
-    /// The zone that it is in.
+    /// The zone that contains the record.
     pub zone: String,
-    /// Its name.
+    /// The owner name of the record.
     pub name: String,
-    /// Its TTL, seconds.
+    /// The TTL in seconds.
     pub ttl: u32,
-    /// Its type, as `TXT`.
+    /// The record type, such as `TXT`.
     #[serde(rename = "type")]
     pub rtype: String,
-    /// Its data, as in a zone file.
+    /// The record data, in zone file syntax.
     pub data: String,
-    /// Why it is not served; none: it is.
+    /// The reason why the record is not served; null if it is served.
     pub hidden: Option<String>,
 }
 
-/// The answer to `GET /v1/keys`.
+/// The response to `GET /v1/keys`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeysReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
-    /// Every key, without its secret.
+    /// All TSIG keys, without their secrets.
     pub keys: Vec<KeyLine>,
 }
 
-/// One key.
+/// A TSIG key, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyLine {
-    /// Its name.
+    /// The name of the key.
     pub name: String,
-    /// Its algorithm.
+    /// The HMAC algorithm of the key.
     pub algorithm: String,
-    /// The zones that it may change.
+    /// The zones that the key may update.
     pub zones: Vec<String>,
-    /// The names there; none: all.
+    /// The names that the key may update. If empty, all names are allowed.
     pub names: Vec<String>,
-    /// The types; none: all.
+    /// The record types that the key may update. If empty, all types are allowed.
     pub types: Vec<String>,
-    /// Whether it may read them by a transfer (AXFR).
+    /// Whether the key may transfer its zones (AXFR).
     pub transfer: bool,
-    /// Who added it.
+    /// The user who added the key.
     pub by: String,
-    /// When.
+    /// The time at which the key was added, in ms since 1970.
     pub at_ms: u64,
 }

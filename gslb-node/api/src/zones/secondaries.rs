@@ -1,4 +1,4 @@
-//! Secondary servers that take zones from the nodes.
+//! Secondary servers that transfer zones from the nodes.
 
 use crate::{ReadLabel, revision};
 use gslb_state::Revision;
@@ -6,22 +6,22 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// The answer to `GET /v1/secondaries`.
+/// The response to `GET /v1/secondaries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondariesReply {
-    /// The agreed state that this was read from.
+    /// The revision of the replicated state that was read.
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
     pub secondaries: Vec<SecondaryLine>,
-    /// The last transfer of each zone to each address, as far as nodes that run remember it.
+    /// The last transfer of each zone to each address. Only transfers that running nodes have recorded are listed.
     pub transfers: Vec<TransferLine>,
-    /// The serial that each zone has now.
+    /// The current serial of each zone.
     pub serials: BTreeMap<String, u32>,
 }
 
-/// One secondary, with the fields that it was added with.
+/// A secondary server, with the settings that it was added with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondaryLine {
     pub name: String,
@@ -34,7 +34,7 @@ pub struct SecondaryLine {
     pub tls_only: bool,
 }
 
-/// A transfer that a node sent.
+/// A zone transfer that a node sent to a secondary server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferLine {
     pub secondary: String,

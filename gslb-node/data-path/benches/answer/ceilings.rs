@@ -1,19 +1,19 @@
-//! The committed counts that must not be exceeded.
+//! Upper limits on the instruction counts of the benchmarks, checked in as `ceilings.txt`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-/// Instructions by the name of a bench.
+/// Maximum instructions per round, by benchmark name.
 pub(crate) struct Ceilings(BTreeMap<String, u64>);
 
-/// What a count may be: another compiler release or C library moves a few instructions.
+/// Returns the highest count that passes. The slack covers small differences between compiler releases and C libraries.
 pub(crate) fn with_slack(ceiling: u64) -> u64 {
     ceiling + ceiling / 20 + 8
 }
 
 impl Ceilings {
-    /// Reads `ceilings.txt`: a count and a name a line.
+    /// Reads `ceilings.txt`, in which each line has an instruction count and a benchmark name.
     pub(crate) fn read() -> Self {
         let text = std::fs::read_to_string(path()).expect("ceilings.txt is there");
         let lines = text.lines().filter(|line| !line.starts_with('#'));
@@ -24,7 +24,7 @@ impl Ceilings {
         Self(parsed.collect())
     }
 
-    /// The ceiling of one bench.
+    /// Returns the instruction limit of the benchmark `name`.
     pub(crate) fn of(&self, name: &str) -> Option<u64> {
         self.0.get(name).copied()
     }

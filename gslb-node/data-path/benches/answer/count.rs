@@ -1,19 +1,20 @@
-//! Counts instructions by running this program again under callgrind.
+//! Counts instructions by running this benchmark binary again under callgrind.
 
 use crate::stages::{self, Bench};
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-/// In full: `--dump-after` takes no wildcards.
+/// Full path of the measured function, because callgrind's `--dump-after` does not accept wildcards.
 const COLLECTED: &str = "answer::count::collected";
 
-/// Whether there is nothing to count with.
+/// Returns whether valgrind is missing, in which case instructions cannot be counted.
 pub(crate) fn missing() -> bool {
     !Path::new("/usr/bin/valgrind").exists()
 }
 
-/// User-space instructions of one round of each bench, in their order, copying the query into the buffer included.
-/// One run counts all: setting them up under callgrind takes seconds.
+/// Returns the user-space instructions per round of each benchmark, including the copy of the query into the buffer.
+///
+/// A single callgrind run counts all benchmarks, because their setup takes seconds under callgrind.
 pub(crate) fn instructions(rounds: u32) -> Vec<(String, u64)> {
     let this = std::env::current_exe().expect("a program knows its path");
     let folder = tempfile::tempdir().expect("a folder can be made");
@@ -24,7 +25,7 @@ pub(crate) fn instructions(rounds: u32) -> Vec<(String, u64)> {
         .arg(format!("--callgrind-out-file={}", out.display()))
         .arg(this)
         .arg("--count")
-        // The C library copies and compares alike then, whatever the processor can do.
+        // Disable CPU-specific variants of glibc's copy and compare routines, so that counts do not depend on the CPU.
         .env("GLIBC_TUNABLES", "glibc.cpu.hwcaps=-AVX,-AVX2,-ERMS,-FSRM,-MOVBE")
         .output()
         .expect("valgrind can be started");
@@ -40,7 +41,7 @@ pub(crate) fn instructions(rounds: u32) -> Vec<(String, u64)> {
     String::from_utf8_lossy(&output.stdout).lines().zip(1..).map(count).collect()
 }
 
-/// What runs under callgrind: each bench is named, warmed up, and then collected.
+/// Runs under callgrind. Prints the name of each benchmark, warms the benchmark up, and runs the counted rounds.
 pub(crate) fn run_counted(rounds: u32) -> ExitCode {
     for bench in stages::all() {
         println!("{}", bench.name);
@@ -50,7 +51,7 @@ pub(crate) fn run_counted(rounds: u32) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// The one function whose instructions are counted; callgrind finds it by its name.
+/// Runs the counted rounds. Callgrind finds this function by name and counts instructions only inside it.
 #[inline(never)]
 fn collected(bench: &Bench, rounds: u32) {
     bench.run(rounds);

@@ -1,4 +1,4 @@
-//! What an answer costs: nanoseconds, and instructions where callgrind can count them.
+//! Measures the cost of answering a query, in nanoseconds and, if callgrind is available, in instructions.
 //!
 //! ```text
 //! cargo bench -p gslb-data-path --bench answer   a table of every kind of query
@@ -6,10 +6,10 @@
 //!   ... -- --accept                              writes the counts to ceilings.txt
 //! ```
 //!
-//! `cargo verify` adds `--profile dev --config profile.toml`: then only what answers queries is compiled anew.
+//! `cargo verify` adds `--profile dev --config profile.toml`, so that only the query path is recompiled with
+//! optimizations.
 //!
-//! Instructions are counted on fixed inputs, so they repeat to the last one on one machine; nothing
-//! else that runs there can move them.
+//! The inputs are fixed, so instruction counts are exactly reproducible on one machine, regardless of its load.
 
 #![allow(
     clippy::unwrap_used,
@@ -39,10 +39,10 @@ use stages::Bench;
 use std::process::ExitCode;
 use std::time::Instant;
 
-/// Rounds that are counted: enough that what the counter itself adds is less than one instruction.
+/// Rounds per instruction count. With this many, the overhead of counting is below one instruction per round.
 const COUNTED: u32 = 200;
 
-/// Rounds that are timed, and how often; the fastest time is told.
+/// Rounds per timed run, and the number of runs. The fastest run is reported.
 const TIMED: (u32, u32) = (20_000, 7);
 
 fn main() -> ExitCode {
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Prints what everything costs.
+/// Prints the time, instruction count and ceiling of each benchmark.
 fn table(ceilings: &Ceilings) -> ExitCode {
     println!("{:<36} {:>8} {:>13} {:>8}", "", "ns", "instructions", "ceiling");
     let counts = if count::missing() { Vec::new() } else { count::instructions(COUNTED) };
@@ -76,7 +76,7 @@ fn table(ceilings: &Ceilings) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Fails if anything takes more instructions than its ceiling.
+/// Fails if any benchmark exceeds its instruction ceiling.
 fn check(ceilings: &Ceilings) -> ExitCode {
     if count::missing() {
         println!(
@@ -107,13 +107,13 @@ fn check(ceilings: &Ceilings) -> ExitCode {
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Takes today's counts as the ceilings.
+/// Writes the current instruction counts as the new ceilings.
 fn accept() -> ExitCode {
     Ceilings::write(count::instructions(COUNTED).into_iter());
     ExitCode::SUCCESS
 }
 
-/// Nanoseconds a round: the fastest of several runs, since whatever else runs only adds.
+/// Returns the nanoseconds per round of the fastest run, because other load on the machine can only add time.
 fn timed(bench: &Bench) -> f64 {
     let (rounds, times) = TIMED;
     let run = |_| {

@@ -1,4 +1,4 @@
-//! What is measured: the steps of an answer on a plain query, and the whole answer to every kind.
+//! The benchmarks: individual steps of answering a plain query, and the complete answer for each kind of query.
 
 use crate::ask::{Ask, Engine, ask};
 use crate::kinds;
@@ -11,9 +11,9 @@ use std::cell::RefCell;
 use std::hint::black_box;
 use std::net::IpAddr;
 
-/// One thing to measure.
+/// A named benchmark.
 pub(crate) struct Bench {
-    /// Step, and the kind of query.
+    /// Name of the measured step and of the kind of query.
     pub(crate) name: String,
     round: Box<dyn Fn(u32)>,
 }
@@ -23,13 +23,13 @@ impl Bench {
         Self { name: name.into(), round: Box::new(round) }
     }
 
-    /// So many rounds.
+    /// Runs the benchmark `rounds` times.
     pub(crate) fn run(&self, rounds: u32) {
         (self.round)(rounds);
     }
 }
 
-/// Everything that is measured.
+/// Returns all benchmarks.
 pub(crate) fn all() -> Vec<Bench> {
     let mut benches = vec![decode(), lookup(), decide()];
     benches
@@ -50,7 +50,7 @@ pub(crate) fn all() -> Vec<Bench> {
     benches
 }
 
-/// Reading a question and an OPT record with a client subnet.
+/// Benchmarks parsing a question and an OPT record with ECS.
 fn decode() -> Bench {
     let query = ask("www.example.org", rtype::A).subnet("198.51.100.0/24").bytes();
     Bench::new("decode", move |rounds| {
@@ -64,7 +64,7 @@ fn decode() -> Bench {
     })
 }
 
-/// Finding a name by its hash.
+/// Benchmarks looking up a name by its hash.
 fn lookup() -> Bench {
     let engine = Engine::new();
     let query = ask("mail.example.org", rtype::A).bytes();
@@ -78,7 +78,7 @@ fn lookup() -> Bench {
     })
 }
 
-/// From an address to its class, and from the class to the answer set.
+/// Benchmarks mapping an address to its client class and drawing an answer for that class.
 fn decide() -> Bench {
     let engine = Engine::new();
     let client: IpAddr = "198.51.100.0".parse().expect("an address");
@@ -93,7 +93,7 @@ fn decide() -> Bench {
 
 fn whole(kind: &str, query: &Ask, engine: Engine) -> Bench {
     let query = query.bytes();
-    // As on a node with some load, which notes few of its queries for its demand.
+    // Like a moderately loaded node, sample only a few queries for the demand statistics.
     engine.worker.samples().note_one_in(1_000);
     let engine = RefCell::new((engine, vec![0; 2048]));
     Bench::new(format!("answer {kind}"), move |rounds| {

@@ -1,5 +1,7 @@
-//! How long it takes to find the regions of all clients, off the threads that answer:
-//! `cargo bench -p gslb-data-path --bench maps`. With GeoIP files as arguments, it runs [`region_sets`] instead.
+//! Measures how long the compiler takes to map all clients to regions, which happens outside the query threads.
+//!
+//! Run it with `cargo bench -p gslb-data-path --bench maps`. With GeoIP files as arguments, it runs [`region_sets`]
+//! instead.
 
 #![allow(clippy::expect_used, reason = "a bench may end early")]
 
@@ -19,12 +21,13 @@ mod made_up;
 mod region_sets;
 
 const REGIONS: u8 = 64;
-/// With a row for each of four regions about as many as the nodes agree on.
+/// Number of networks with measured RTTs. At four rows each, this is close to the limit of the replicated latency
+/// table.
 const MEASURED: u32 = 62_000;
 const MOST_S: f64 = 3.0;
 
 fn main() {
-    // Cargo adds `--bench`.
+    // Skip flags, because Cargo passes `--bench`.
     let files: Vec<String> =
         std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
     if !files.is_empty() {
@@ -48,7 +51,7 @@ fn main() {
     assert!(!is_slow, "it takes too long");
 }
 
-/// One name whose clients are told apart by a filter over all regions.
+/// Returns a state with one steered name, whose policy applies `filter` to all regions.
 fn state(filter: &str) -> State {
     let (mut regions, mut endpoints) = (String::new(), String::new());
     for n in 0..i32::from(REGIONS) {
@@ -73,7 +76,7 @@ fn state_of(text: &str) -> State {
     empty.tried(Command::PutConfig(PutConfig::new(config.into()))).expect("it is sound")
 }
 
-/// Returns RTTs from so many networks to so many regions each.
+/// Returns measured RTTs for `networks` networks, each to `rows_each` regions.
 fn measured(networks: u32, rows_each: u8) -> Measured {
     let mut regions: Vec<_> = (0..REGIONS).filter_map(|n| format!("r{n}").parse().ok()).collect();
     regions.sort();

@@ -1,4 +1,4 @@
-//! What 2,000 region sets cost with a real GeoIP database, for each kind of policy.
+//! Measures the cost of 2,000 region sets with a real GeoIP database, for each kind of policy.
 //!
 //! The figures in the manual use DB-IP City Lite (IP Geolocation by DB-IP, <https://db-ip.com>, CC BY 4.0):
 //!
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 const KINDS: [&str; 4] = ["proximity", "latency", "geo", "subnet"];
-/// Set for the process that measures one kind.
+/// Environment variable that names the policy kind for the child process to measure.
 const KIND_VARIABLE: &str = "GSLB_BENCH_KIND";
 
 const SETS: usize = 2_000;
@@ -78,7 +78,7 @@ fn measure(kind: &str, files: &[String]) {
     assert!(peak_mib <= PEAK_MIB_MAX && cpu_s <= CPU_S_MAX, "{kind} misses the goal");
 }
 
-/// Returns a traffic file with a name and a pool for each set, and one policy of this kind.
+/// Returns a traffic file with a steered name and a pool for each region set, and one policy of the given kind.
 fn traffic(kind: &str) -> String {
     let mut file = TrafficFile::default();
     file.zone("g.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53");
@@ -131,7 +131,7 @@ fn filters(kind: &str) -> String {
     }
 }
 
-/// Drains a region that is in an eighth of the sets.
+/// Returns the state after draining a region that is in an eighth of the region sets.
 fn drained(state: &State) -> State {
     let target = state.override_target("r0").expect("the region exists");
     let drain = SetOverride {
@@ -143,7 +143,7 @@ fn drained(state: &State) -> State {
     state.tried(Command::SetOverride(drain)).expect("other regions are left")
 }
 
-/// Returns the time of one query for the name of a set, from addresses all over IPv4.
+/// Returns the mean time in ns to answer a query for the name of a region set, with sources spread over all of IPv4.
 fn query_ns(published: &Published, set: usize, queries: u32) -> f64 {
     let query = request(0, 0, &format!("n{set}.g.example").parse().expect("a name"), rtype::A);
     let (mut worker, mut buffer) = (Worker::new(Arc::new(Identity::new(None, None))), [0; 1232]);
@@ -159,7 +159,7 @@ fn query_ns(published: &Published, set: usize, queries: u32) -> f64 {
     begin.elapsed().as_secs_f64() * 1e9 / f64::from(queries)
 }
 
-/// Returns the user and system time of this process.
+/// Returns the user and system CPU time of this process, in seconds.
 fn cpu_s() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").expect("this is Linux");
     let ticks = stat.split(' ').skip(13).take(2).filter_map(|field| field.parse::<f64>().ok());

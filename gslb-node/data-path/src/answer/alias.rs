@@ -1,4 +1,5 @@
-//! The answer of an alias that ends at a steered name: the aliases first, then what that name answers to this client.
+//! Answers for a CNAME chain that ends at a steered name: the CNAME records, followed by the steered answer for the
+//! client.
 
 use super::engine::{Meta, steer};
 use super::redirect::pointer;
@@ -11,10 +12,10 @@ use crate::wire::code::{rcode, rtype};
 use crate::wire::edns::Edns;
 use crate::wire::name;
 
-/// Length of what stands before the data of a record whose owner is a pointer.
+/// Bytes before the RDATA of a record whose owner is a compression pointer.
 const FIXED: usize = 12;
 
-/// Decides what follows the aliases; `chosen` tells which answer of the steered name it is.
+/// Chooses the steered answer that follows the CNAME records, and stores the ID of that answer in `chosen`.
 #[cold]
 #[inline(never)]
 pub(super) fn follow<'a>(
@@ -43,7 +44,7 @@ pub(super) fn follow<'a>(
     reply
 }
 
-/// Writes the aliases, and the records behind them under the name that the last alias leads to.
+/// Writes the CNAME records, followed by the steered records with the last CNAME target as their owner.
 #[cold]
 #[inline(never)]
 pub(super) fn write<T: Tail>(
@@ -61,7 +62,7 @@ pub(super) fn write<T: Tail>(
     let length = then.write(out.get_mut(start..)?, name_length, turn)?;
     let [own, ..] = then.counts;
     let (length, counts) = tail.write(out, start + length, [before + own, 0, 0])?;
-    // They were encoded for any name that may be asked.
+    // The steered records were encoded with a pointer to the query name as their owner, so patch each owner.
     let ([all, ..], mut at) = (counts, start);
     for _ in before..all {
         let head = out.get_mut(at..)?.first_chunk_mut::<FIXED>()?;
@@ -72,7 +73,8 @@ pub(super) fn write<T: Tail>(
     Some((length, counts))
 }
 
-/// A pointer to where the last of so many aliases leads; `records` begin at `end` in the message.
+/// Returns a compression pointer to the target of the last CNAME among the first `count` records. `records` starts at
+/// offset `end` in the message.
 fn last_target(records: &[u8], count: u16, end: usize) -> Option<[u8; 2]> {
     let (mut at, mut found) = (0, None);
     for _ in 0..count {
@@ -87,7 +89,7 @@ fn last_target(records: &[u8], count: u16, end: usize) -> Option<[u8; 2]> {
     }
     let found = found?;
     match *records.get(found..)?.first_chunk::<2>()? {
-        // It is one itself: resolvers follow no more than they must.
+        // The target is already a pointer. Reuse it, because some resolvers do not follow a pointer to a pointer.
         [first, second] if first >= 0xc0 => Some([first, second]),
         _ => pointer(end + found),
     }

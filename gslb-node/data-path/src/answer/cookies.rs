@@ -1,4 +1,4 @@
-//! A worker's DNS cookies: a client that sends one back did not forge its address.
+//! DNS cookies (RFC 7873) in a worker. A valid server cookie proves that the client's source address is not spoofed.
 
 use super::engine::Meta;
 use super::worker::Worker;
@@ -6,13 +6,13 @@ use crate::wire::cookie::{CookieSecrets, LENGTH, Sender};
 
 #[derive(Debug, Default)]
 pub(super) struct Cookies {
-    /// None: cookies are passed over.
+    /// Secrets for creating and verifying server cookies. With `None`, cookies are ignored.
     secrets: Option<CookieSecrets>,
-    /// Numbers the secrets, for who hands them out.
+    /// Version of the secrets, which lets the caller detect that they need updating.
     version: u32,
-    /// What the last client that sent a cookie got.
+    /// The cookie in the response to the most recent query that had a cookie.
     given: [u8; LENGTH],
-    /// Whether it had got its own here.
+    /// Whether the most recent cookie contained a valid server cookie.
     is_known: bool,
 }
 
@@ -21,19 +21,20 @@ impl Worker {
         (self.cookies.secrets, self.cookies.version) = (secrets, version);
     }
 
-    /// Numbers the secrets that are in use.
+    /// Returns the version of the cookie secrets in use.
     #[inline]
     pub fn cookie_version(&self) -> u32 {
         self.cookies.version
     }
 
-    /// What the last client that sent a cookie got, and whether its address is its own.
+    /// Returns the most recently sent cookie, and whether the query for it had a valid server cookie.
     pub fn last_cookie(&self) -> (Option<&[u8; LENGTH]>, bool) {
         let Cookies { secrets, given, is_known, .. } = &self.cookies;
         (secrets.as_ref().map(|_| given), *is_known)
     }
 
-    /// What the client gets whose cookie's data begins `at` in a query, and what that says of it; none: it gets none.
+    /// Verifies the cookie whose data starts at offset `at` of the query. Returns the response cookie and the result of
+    /// the verification, or `None` if the client gets no cookie.
     pub(super) fn look_at_cookie(
         &self,
         query: &[u8],
@@ -46,7 +47,8 @@ impl Worker {
         secrets.answer(query.get(at..at + length).unwrap_or_default(), meta.source, meta.now_s)
     }
 
-    /// Looks at the cookie whose data begins `at` in a query, and makes that of the answer; false: there is none.
+    /// Verifies the cookie at offset `at` of the query and stores the response cookie. Returns `false` if the response
+    /// has no cookie.
     #[inline(never)]
     pub(super) fn answer_cookie(&mut self, query: &[u8], at: usize, meta: &Meta) -> bool {
         self.cookies.is_known = false;

@@ -1,4 +1,4 @@
-//! What a worker counts. One writer each; anybody may read at any time.
+//! Per-worker query counters. Each counter has a single writer, and any thread may read it at any time.
 
 use crate::wire::code::{rcode, rtype};
 use crate::wire::cookie::Sender;
@@ -17,18 +17,18 @@ pub const CODES: [&str; 8] =
 /// The labels of [`Counters::by_cookie`], in order.
 pub const COOKIES: [&str; 3] = ["new", "known", "unknown"];
 
-/// Regions that are counted; those numbered beyond share the last count. Numbers are never reused,
-/// so this bounds the regions that a process ever saw, not those of one configuration.
+/// Number of region counters. Regions with a higher index share the last counter. Indexes are never reused, so this
+/// limit applies to all regions in the lifetime of the process, not to a single configuration.
 const COUNTED: usize = 1024;
 
-/// A number that one thread moves and others read.
+/// A counter that one thread increments and other threads read.
 ///
 /// A load and a store are enough for one writer, and cheaper than an atomic addition.
 #[derive(Debug, Default)]
 pub struct Count(AtomicU64);
 
 impl Count {
-    /// Adds one. Only the worker that owns the counters may.
+    /// Increments the counter. Only the worker that owns the counter may call this.
     #[inline]
     pub fn add(&self) {
         self.add_many(1);
@@ -44,7 +44,7 @@ impl Count {
     }
 }
 
-/// The counters of one worker, on cache lines of their own.
+/// The counters of one worker, aligned so that they share no cache line with other data.
 #[derive(Debug, Default)]
 #[repr(align(128))]
 pub struct Counters {
@@ -52,27 +52,27 @@ pub struct Counters {
     codes: [Count; CODES.len()],
     cookies: [Count; COOKIES.len()],
     regions: Regions,
-    /// Answers that did not fit and went out with TC.
+    /// Responses that did not fit and were sent with the TC bit.
     pub truncated: Count,
     pub subnet: Count,
-    /// Queries for an alias that ends at a steered name: they count for both names.
+    /// Queries for a CNAME that resolves to a steered name. Such a query counts for both names.
     pub aliased: Count,
     pub slow: Count,
-    /// Queries for the slow path that found it full.
+    /// Queries that needed the slow path while its queue was full.
     pub slow_full: Count,
-    /// Packets that are no query: too short, or a response.
+    /// Packets dropped because they are too short for a query, or are responses.
     pub dropped: Count,
-    /// Answers above what a network gets in a second.
+    /// Responses that exceeded the rate limit of the client's network.
     pub above_limit: Count,
-    /// Those of them that were cut short or dropped.
+    /// Responses above the rate limit that were truncated or dropped.
     pub limited: Count,
-    /// Answers that the kernel did not take.
+    /// Responses that the kernel refused to send.
     pub unsent: Count,
-    /// Queries whose handling panicked: a bug, answered with SERVFAIL.
+    /// Queries whose handling panicked. A panic is a bug, and the client gets SERVFAIL.
     pub panics: Count,
-    /// What came to anycast addresses, in whole batches.
+    /// Queries received on anycast addresses, counted per batch.
     pub anycast: Count,
-    /// Datagrams and connections of a proxy without a sound PROXY header.
+    /// Datagrams and connections from a proxy that lacked a valid PROXY header.
     pub bad_proxy_header: Count,
 }
 
@@ -98,12 +98,12 @@ impl Counters {
         COOKIES.into_iter().zip(self.cookies.iter().map(Count::get))
     }
 
-    /// Steered answers that gave this region.
+    /// Returns the number of steered answers that pointed to `region`.
     pub fn of_region(&self, region: u16) -> u64 {
         self.region(region).map_or(0, Count::get)
     }
 
-    /// Steered answers in all.
+    /// Returns the total number of steered answers.
     pub fn steered(&self) -> u64 {
         self.regions.0.iter().map(Count::get).fold(0, u64::wrapping_add)
     }

@@ -1,4 +1,4 @@
-//! The truncated answer for a rate-limited client: it retries over TCP, which a forged source cannot.
+//! Truncated responses for rate-limited clients. A real client retries over TCP, which a spoofed source cannot do.
 
 use super::parsed_query::ParsedQuery;
 use super::worker::Worker;
@@ -7,7 +7,8 @@ use crate::wire::header;
 use crate::wire::opt::{OptReply, Options};
 
 impl ParsedQuery {
-    /// Names the answer, whoever asks: equal for all names that do not exist in a zone, or that are refused.
+    /// Returns a key that identifies the response for rate limiting, independent of the client. All nonexistent names
+    /// of a zone share one key, and so do all refused names.
     #[inline]
     pub fn answer_key(&self) -> u32 {
         self.found.map_or(0, |slot| slot.number())
@@ -18,13 +19,13 @@ impl ParsedQuery {
     }
 }
 
-/// Cuts the answer in a buffer, the last of this worker, down to its question, with TC; gives its length, or none if
-/// there is no question.
+/// Truncates the worker's most recent response, in `buffer`, to its question and sets TC. Returns the new length, or
+/// `None` if there is no question.
 #[cold]
 pub fn cut_short(worker: &Worker, buffer: &mut [u8], parsed_query: &ParsedQuery) -> Option<usize> {
     let end = parsed_query.question?.end();
     let edns = parsed_query.edns.ok().flatten();
-    // Who sends it back next time is not limited.
+    // Keep the cookie, because a client that returns it is exempt from rate limiting.
     let cookie = if parsed_query.has_cookie() { worker.last_cookie().0 } else { None };
     let opt = edns.map(|edns| OptReply {
         dnssec_ok: edns.dnssec_ok,

@@ -1,4 +1,4 @@
-//! The weighted draw, made for each query, and the client hash of `sticky`.
+//! The weighted random draw for each query, and the client hash of the `sticky` filter.
 //!
 //! ```text
 //! draw = hash(replicated key, name, client, two-second window, sequence number)
@@ -17,10 +17,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Reservations that a worker holds. A sequence whose slot is overwritten makes a new reservation.
+/// Number of reservation slots per worker. A sequence whose slot is overwritten makes a new reservation.
 const SLOTS: usize = 4_096;
 
-/// Sequences that the workers of a node share. A sequence whose slot is overwritten restarts at 0.
+/// Number of sequence slots shared by the workers of a node. A sequence whose slot is overwritten restarts at 0.
 const SHARED_SLOTS: usize = 1 << 16;
 
 /// The most sequence numbers that a worker reserves at once.
@@ -31,7 +31,7 @@ const WINDOW_S: u64 = 2;
 /// The inputs of a draw.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Draw {
-    /// The replicated key combined with that of the name, so that nested weighted names draw independently.
+    /// The replicated key combined with the key of the steered name, so that nested weighted names draw independently.
     pub(super) key: u64,
     /// The hash of the ECS prefix or source address, from [`client`].
     pub(super) client: u64,
@@ -67,7 +67,7 @@ impl Default for SharedSequences {
 }
 
 impl SharedSequences {
-    /// Reserves `count` numbers and returns the first.
+    /// Reserves `count` sequence numbers and returns the first.
     fn reserve(&self, index: usize, tag: u32, count: u8) -> u16 {
         let Some(slot) = self.0.get(index % SHARED_SLOTS) else { return 0 };
         let current = slot.load(Relaxed);
@@ -77,7 +77,7 @@ impl SharedSequences {
                 return 0;
             }
         }
-        // If another worker has just taken the slot for another sequence, its numbers serve as well.
+        // If another worker has just reused the slot for a different sequence, numbers from that sequence are fine too.
         slot.fetch_add(count.into(), Relaxed) as u16
     }
 }
@@ -92,7 +92,8 @@ impl Draws {
     pub(super) fn next(&mut self, draw: Draw) -> u64 {
         let seed = mix(draw.key ^ draw.client, draw.now_s / WINDOW_S);
         let number = self.sequence_number(mix(seed, draw.qtype.into()));
-        // After one multiplication, consecutive numbers would still be a constant step apart.
+        // Mix twice, because after one multiplication the draws of consecutive sequence numbers are a constant step
+        // apart.
         mix(mix(seed, number.into()), seed)
     }
 
@@ -112,7 +113,7 @@ impl Draws {
 }
 
 impl Reservation {
-    /// Reserves one number for a new sequence, and twice as many as last time for a known one.
+    /// Reserves one number for a new sequence, or twice the previous reservation for a known sequence.
     #[inline(never)]
     fn renew(&mut self, shared: Option<&SharedSequences>, index: usize, tag: u32) {
         let is_known = self.tag == tag;
@@ -135,7 +136,8 @@ pub(super) fn client(address: IpAddr, length: u8) -> u64 {
     mix(mix(bits as u64, (bits >> 64) as u64), length.into())
 }
 
-/// The number of a client that keeps its region, and how much of its address counts: all hosts of a site are one.
+/// Returns the hash of a sticky client and the prefix length that was hashed. All hosts in a /24 (IPv4) or /48 (IPv6)
+/// count as one client.
 #[inline(never)]
 pub(super) fn sticky_client(key: u64, subnet: Option<(IpAddr, u8)>, source: IpAddr) -> (u64, u8) {
     let (address, length) = subnet.unwrap_or((source, u8::MAX));
@@ -157,7 +159,7 @@ mod tests {
 
     const QUERY: Draw = Draw { key: 3, client: 7, qtype: rtype::A, now_s: 1_000_000 };
 
-    /// Returns in which of ten equal parts of `u64` a draw lies.
+    /// Returns the index of the tenth of the `u64` range that contains `draw`.
     fn tenth(draw: u64) -> usize {
         ((u128::from(draw) * 10) >> 64) as usize
     }

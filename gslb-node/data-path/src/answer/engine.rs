@@ -1,4 +1,4 @@
-//! The answer to one query.
+//! Answers a single query.
 
 use super::alias;
 use super::draws::{self, Draw};
@@ -22,44 +22,44 @@ use crate::wire::question::Question;
 use geo::Prefix;
 use std::net::IpAddr;
 
-/// All that an answer may depend on beside the query, the worker and the published set.
+/// The context of a query: every input of the answer other than the message, the worker and the serving set.
 #[derive(Clone, Copy, Debug)]
 pub struct Meta {
     pub source: IpAddr,
-    /// It came over a stream: no limit of size but that of DNS.
+    /// Whether the query arrived over TCP, where only the DNS limit of 65,535 bytes applies.
     pub tcp: bool,
-    /// The time, seconds since 1970.
+    /// Current time, in seconds since the Unix epoch.
     pub now_s: u64,
     pub stale: Staleness,
-    /// Whether the signatures of the published set hold no longer.
+    /// Whether the DNSSEC signatures of the serving set have expired.
     pub signatures_ended: bool,
 }
 
-/// What becomes of answers while the node is cut off from the cluster.
+/// How a node answers while it is cut off from the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Staleness {
-    /// It is not, or not for long.
+    /// The node is connected, or has been cut off only briefly.
     Fresh,
-    /// They say that they are from the last agreed state (EDE 3).
+    /// Responses carry EDE 3 (Stale Answer), because they come from the last committed state.
     Marked,
-    /// They are SERVFAIL: resolvers ask another node.
+    /// Responses are SERVFAIL, so that resolvers try another node.
     Refused,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The first so many bytes of the buffer are the answer.
+    /// Send the response, which is this many bytes at the start of the buffer.
     Send(usize),
-    /// No answer: it is no query.
+    /// Send no response, because the message is not a query.
     Drop,
-    /// An odd query, untouched in the buffer: the slow path answers it.
+    /// Pass the query to the slow path, which handles unusual queries. The buffer is unchanged.
     Slow,
 }
 
 /// Answers the query in the first `length` bytes of `buffer`, in place.
 ///
-/// `buffer` should hold 1,232 bytes for UDP and 65,535 for TCP; what does not fit is cut with TC.
-/// Never allocates, waits or panics.
+/// `buffer` should hold 1,232 bytes for UDP and 65,535 for TCP. A response that does not fit is truncated and has TC
+/// set. This function never allocates, blocks or panics.
 #[inline]
 pub fn answer(
     worker: &mut Worker,
@@ -76,7 +76,7 @@ pub fn answer(
     verdict
 }
 
-/// As [`answer`], for a message that was looked at already, with the same published set.
+/// Like [`answer`], but for a message that has already been parsed and looked up in the same serving set.
 #[inline]
 pub fn answer_parsed(
     worker: &mut Worker,
@@ -107,7 +107,7 @@ pub fn answer_parsed(
     serial::renewed(&published.names, parsed_query, buffer, verdict)
 }
 
-/// What becomes of a message without a question that could be read.
+/// Handles a message that has no parsable question.
 #[cold]
 fn answer_unread(
     worker: &mut Worker,
@@ -136,7 +136,8 @@ fn answer_unread(
     )
 }
 
-/// Answers a query for a cookie alone (RFC 7873 5.4); none: it is none, or there are no cookies here.
+/// Answers a cookie-only query (RFC 7873 5.4). Returns `None` if the message is not such a query or cookies are
+/// disabled.
 #[inline(never)]
 fn answer_cookie(
     worker: &mut Worker,
@@ -159,7 +160,7 @@ fn answer_cookie(
     ))
 }
 
-/// Writes SERVFAIL over a query whose handling panicked, so that the client does not wait.
+/// Overwrites a query whose handling panicked with SERVFAIL, so that the client does not wait for a timeout.
 pub fn refuse_by_panic(worker: &mut Worker, buffer: &mut [u8], meta: &Meta) -> Verdict {
     worker.counters.panics.add();
     Reply::without_question(rcode::SERVFAIL).write(
@@ -177,9 +178,10 @@ fn slow(worker: &Worker) -> Verdict {
     Verdict::Slow
 }
 
-/// Decides what the answer is, by the query alone and then by name; `chosen` tells which one of a steered name it is.
+/// Chooses the reply, first by checking the query itself and then by its name. For a steered name, stores the ID of the
+/// answer in `chosen`.
 ///
-/// Always inlined: signed answers have a copy of their own, so that others do not pay for them.
+/// Always inlined, so that the signed path gets its own copy and adds no cost to unsigned answers.
 #[inline(always)]
 pub(super) fn reply<'a>(
     worker: &mut Worker,
@@ -235,7 +237,7 @@ pub(super) fn reply<'a>(
     }
 }
 
-/// The answer of a node that would rather have another one asked.
+/// Returns SERVFAIL for a node that is cut off from the cluster, so that the resolver tries another node.
 #[cold]
 fn refuse_stale<'a>() -> Reply<'a> {
     Reply { ede: Some(&Ede::CUT_OFF), ..Reply::error(rcode::SERVFAIL) }
@@ -246,7 +248,7 @@ fn refuse_without_records<'a>() -> Reply<'a> {
     Reply { ede: Some(&Ede::NOT_TRANSFERRED), ..Reply::error(rcode::SERVFAIL) }
 }
 
-/// The answer to a question outside of class IN: who this is, or nothing.
+/// Answers a query outside class IN. CHAOS identity queries get the node's identity, and all others are refused.
 #[cold]
 fn other_class<'a>(worker: &Worker, question: &Question, name: &'a NameBuffer) -> Reply<'a> {
     let name = name.get(..question.name_length.into()).unwrap_or_default();
@@ -259,7 +261,7 @@ fn other_class<'a>(worker: &Worker, question: &Question, name: &'a NameBuffer) -
     Reply { flags: header::AA, content: Content::Chaos(name), ..Reply::error(rcode::NOERROR) }
 }
 
-/// What a client keeps, and how much of its subnet that is for.
+/// Returns the answer that a sticky client is pinned to, and the ECS scope prefix length of that answer.
 #[inline(never)]
 fn keep(
     row: &StickyRow,
@@ -295,7 +297,8 @@ fn rank(
     Some((drawn, if is_sticky && subnet.is_some() { scope.max(site_length) } else { scope }))
 }
 
-/// Chooses the answer of a steered name: class of the client, row, draw. Gives what was chosen, too.
+/// Chooses the answer of a steered name: finds the client's class and draws from the row of that class. Returns the
+/// reply and the ID of the answer.
 #[inline(always)]
 pub(super) fn steer<'a>(
     worker: &mut Worker,
@@ -317,7 +320,7 @@ pub(super) fn steer<'a>(
         steered.table.only(class)
     } else if let Some(row) = steered.table.sticky(class) {
         let (kept, length) = keep(row, published.draw_key, subnet, meta.source, qtype);
-        // A wider one would have resolvers give it to other clients.
+        // With a shorter scope prefix, resolvers would serve the sticky answer to other clients.
         scope = length.max(scope);
         kept
     } else {
@@ -326,7 +329,8 @@ pub(super) fn steer<'a>(
         let draw = Draw { key: published.draw_key ^ steered.key, client, qtype, now_s: meta.now_s };
         steered.table.draw(class, worker.draws.next(draw))
     };
-    // A table without rows leaves the other paths as short as they are without this one.
+    // Ranked region sets have a table without rows. Handling them only after a failed draw adds no cost to the other
+    // paths.
     let (drawn, scope) = match drawn {
         Some(drawn) => (drawn, scope),
         None => match rank(worker, published, steered, qtype, edns, meta) {

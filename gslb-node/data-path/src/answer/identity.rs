@@ -2,10 +2,10 @@
 
 use crate::wire::code::{class, rtype};
 
-/// The longest text that is told; longer ones are cut.
+/// Maximum length of an identity string, in bytes. Longer strings are truncated.
 const LONGEST: usize = 64;
 
-/// What a node says of itself; nothing by default.
+/// The name and version that a node discloses in DNS responses. By default it discloses neither.
 #[derive(Clone, Debug, Default)]
 pub struct Identity {
     nsid: Option<Box<[u8]>>,
@@ -14,8 +14,8 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Tells `name` for NSID, `id.server.` and `hostname.bind.`, and `version` for `version.bind.`
-    /// and `version.server.`.
+    /// Creates an identity that returns `name` for NSID, `id.server.` and `hostname.bind.`, and `version` for
+    /// `version.bind.` and `version.server.`.
     pub fn new(name: Option<&str>, version: Option<&str>) -> Self {
         let cut = |text: &str| text.bytes().take(LONGEST).collect::<Box<[u8]>>();
         Self {
@@ -29,7 +29,7 @@ impl Identity {
         self.nsid.as_deref()
     }
 
-    /// The record that answers a CHAOS TXT query for `name` (lower-cased); `None` to refuse it.
+    /// Returns the record that answers a CHAOS TXT query for the lowercase `name`, or `None` if the query is refused.
     pub fn chaos(&self, name: &[u8]) -> Option<&[u8]> {
         match name {
             b"\x02id\x06server\0" | b"\x08hostname\x04bind\0" => self.id_server.as_deref(),
@@ -39,7 +39,7 @@ impl Identity {
     }
 }
 
-/// One TXT record of class CH and TTL 0, owned by the question.
+/// Encodes a TXT record of class CH and TTL 0, with the query name as its owner.
 fn txt_body(text: &[u8]) -> Box<[u8]> {
     let length = text.len() as u8;
     let (rtype, class) = (rtype::TXT as u8, class::CH as u8);

@@ -1,4 +1,4 @@
-//! One query in, one answer out: the whole data path, without a socket, a clock or an allocation.
+//! Turns a query into its response, without sockets, clocks or allocation.
 //!
 //! ```text
 //! header -> question (lower + hash) -> OPT -> names.find -> static body ---------.
@@ -7,15 +7,14 @@
 //!    `- Slow (odd) / Drop (no query)                    client -> row -> draw --' then header
 //! ```
 //!
-//! [`answer()`] is what TCP, the slow path, tests and fuzzers call; UDP takes the same two halves, a
-//! look at a whole [batch](look_at_all) and then each [answer](answer_parsed). All that it may
-//! remember is in its [`Worker`]; all that it may know is in the
-//! [`Published`](crate::compile::Published) set.
+//! TCP, the slow path, tests and fuzzers call [`answer()`]. UDP runs the same two phases separately: it parses a whole
+//! [batch](parse_batch) and then writes each [answer](answer_parsed). All mutable state is in the [`Worker`], and all
+//! DNS data is in the [`Published`](crate::compile::Published) serving set.
 //!
-//! # Where later work goes
+//! # Adding features
 //!
-//! None of it changes the shape above; `benches/answer` holds each to its price (instructions a
-//! query that does not use it, and one that does).
+//! New features must not change the flow above. `benches/answer` limits the instructions that each feature costs, both
+//! for queries that use it and for queries that do not.
 //!
 //! | what | where | may cost |
 //! |---|---|---|

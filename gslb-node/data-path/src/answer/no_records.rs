@@ -1,15 +1,16 @@
-//! The answer of a steered name that has no records to give while its pool is down: nobody may keep it for longer than
-//! the records that come back with the pool.
+//! The NODATA response of a steered name whose pool is down. Resolvers must not cache it for longer than the TTL of the
+//! name's normal records.
 
 use super::reply::Tail;
 use crate::compile::bodies::StoredBody;
 use crate::wire::name;
 
-/// Length of what stands between a record's owner and its data.
+/// Bytes between the owner name of a record and its RDATA.
 const FIXED: usize = 10;
 
-/// Writes the negative answer of the zone, its SOA and denials with a TTL of at most `ttl_s`, by which resolvers keep it
-/// (RFC 2308 5, RFC 8198 5.4). Signatures hold for every TTL up to the one that they name (RFC 4035 5.3.3).
+/// Writes the zone's negative response and caps the TTLs of its SOA and denial records at `ttl_s`, which limits
+/// negative caching (RFC 2308 5, RFC 8198 5.4). Signatures are valid for any TTL up to their original TTL (RFC 4035
+/// 5.3.3).
 #[cold]
 #[inline(never)]
 pub(super) fn write<T: Tail>(
@@ -27,7 +28,7 @@ pub(super) fn write<T: Tail>(
         at += name::encoded_length(out.get(at..length)?)?;
         let head = out.get_mut(at..length)?.first_chunk_mut::<FIXED>()?;
         let [_, _, _, _, ttl @ .., l0, l1] = head;
-        // Before the denials stand the aliases that led here: they stay.
+        // CNAME records in the answer section keep their TTL.
         if number >= answers {
             *ttl = u32::from_be_bytes(*ttl).min(ttl_s).to_be_bytes();
         }

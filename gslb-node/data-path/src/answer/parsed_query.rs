@@ -1,7 +1,6 @@
-//! Parses a query and looks its name up.
+//! Parses a query and looks up its name.
 //!
-//! A worker looks at a whole batch at once, step by step, and only then answers one query after the
-//! other: see [`look_at_all`].
+//! A worker parses a whole batch, one step at a time, before it answers the queries individually. See [`parse_batch`].
 
 use crate::compile::names::Slot;
 use crate::compile::{Names, Published, Steered};
@@ -18,17 +17,17 @@ pub struct Incoming<'m> {
     pub source: IpAddr,
 }
 
-/// What the first look at one message gave.
+/// The result of parsing a message and looking up its name.
 #[derive(Clone, Debug)]
 pub struct ParsedQuery {
     pub(super) header: Option<Header>,
-    /// The question of a plain query; `None` if the message is no such query, or malformed.
+    /// The question of a standard query. `None` for other messages and for malformed queries.
     pub(super) question: Option<Question>,
-    /// The lower-cased name of that question.
+    /// The query name in lowercase.
     pub(super) name: NameBuffer,
-    /// The OPT record of a plain query.
+    /// The OPT record of a standard query.
     pub(super) edns: Result<Option<Edns>, NotEdns>,
-    /// What answers the question, as far as its name says.
+    /// The result of looking up the query name and type.
     pub(super) found: Option<Slot>,
 }
 
@@ -39,7 +38,7 @@ impl Default for ParsedQuery {
 }
 
 impl ParsedQuery {
-    /// Reads a message; `seed` is that of the names which it will be answered from.
+    /// Parses a message. `seed` must be the hash seed of the name table that will answer the query.
     #[inline]
     pub(super) fn read(&mut self, message: &[u8], seed: u64) {
         self.header = Header::read(message);
@@ -57,7 +56,7 @@ impl ParsedQuery {
         self.question = Some(question);
     }
 
-    /// Reads the OPT record of a query that has no question, if that is all it has.
+    /// Parses the OPT record of a query that contains nothing else.
     #[cold]
     fn read_without_question(&mut self, message: &[u8]) {
         if self.header.is_some_and(Header::asks_nothing) {
@@ -78,7 +77,7 @@ impl ParsedQuery {
         }
     }
 
-    /// Where the search for the client's class will begin.
+    /// Returns the position in the class map where the lookup of the client's class will start.
     #[inline]
     fn home(&self, published: &Published, steered: &Steered, source: IpAddr) -> Option<Home> {
         let map = published.maps.get(usize::from(steered.map?))?;
@@ -90,17 +89,17 @@ impl ParsedQuery {
     }
 }
 
-/// Looks at a batch of messages and fetches the memory that their answers will come from.
+/// Parses a batch of messages and prefetches the memory that their answers need.
 ///
-/// Every step is done for all messages before the next one begins, so that they wait for memory
-/// together: with 100,000 names, or clients from everywhere, that is most of what an answer would
-/// cost alone. A step only reads what the one before it fetched:
+/// Each step runs for all messages before the next step starts, so that their cache misses overlap. With 100,000 names
+/// or widely spread clients, cache misses are most of the cost of a single answer. Each step reads only memory that the
+/// previous step located:
 ///
-/// 1. read the message: header, question, OPT
-/// 2. the slot of the name's hash
-/// 3. the record behind it, and the bodies beside that
-/// 4. what answers: the entry of a steered name, its table, the root of the client's address
-/// 5. the rows of that table, and the client's class
+/// 1. parse the header, question and OPT record
+/// 2. load the hash table slot of the name
+/// 3. load the name's record and the encoded answers next to it
+/// 4. for a steered name, load its entry, its decision table and the root node for the client's address
+/// 5. load the rows of the decision table and the client's class
 #[inline]
 pub fn look_at_all<'m>(
     parsed_queries: &mut [ParsedQuery],
@@ -136,7 +135,7 @@ pub fn look_at_all<'m>(
     }
 }
 
-/// Step 5 of [`look_at_all`].
+/// Performs step 5 of [`parse_batch`]: prefetches the decision rows and client classes of steered names.
 #[inline]
 fn warm_steered(
     published: &Published,
@@ -155,5 +154,5 @@ fn warm_steered(
     std::hint::black_box(read);
 }
 
-/// Most messages of a batch.
+/// Maximum number of messages in a batch.
 pub const MOST: usize = 64;

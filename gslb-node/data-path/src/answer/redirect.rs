@@ -1,8 +1,8 @@
-//! The answer for a name below a DNAME record: that record, the alias which follows from it (RFC 6672 3.1), and what the
-//! zone answers for the new name (3.2).
+//! Answers for names below a DNAME record: the DNAME record, the synthesized CNAME (RFC 6672 3.1), and the zone's
+//! answer for the substituted name (3.2).
 //!
-//! The new name is known only when a query comes. It is answered as if it had been asked, and the pointers in that answer
-//! are then moved to where the name and the records stand in this one.
+//! The substituted name is known only at query time. It is answered like a query name, and the compression pointers of
+//! that answer are then relocated to match the actual response.
 
 use super::engine::{Meta, reply};
 use super::parsed_query::ParsedQuery;
@@ -16,23 +16,25 @@ use crate::wire::code::{class, rcode, rtype};
 use crate::wire::question::Question;
 use crate::wire::{header, name};
 
-/// Length of what stands between a record's owner, written as a pointer, and its data.
+/// Bytes before the RDATA of a record whose owner is a compression pointer.
 const FIXED: usize = 12;
 
-/// Most bytes of the records of such an answer; resolvers ask for the new name if its records take more.
+/// Maximum size of the records in a DNAME response, in bytes. If the records of the substituted name do not fit, the
+/// resolver queries that name itself.
 pub(super) const ROOM: usize = 4_096;
 
-/// Most DNAME records in one answer; resolvers follow a longer chain themselves.
+/// Maximum number of DNAME records in one response. Resolvers follow the rest of a longer chain themselves.
 const DEPTH: usize = 4;
 
-/// What [`follow`] left in the worker.
+/// Length and section counts of the records that [`follow`] stored in the worker.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Followed {
     pub(super) length: usize,
     pub(super) counts: [u16; 3],
 }
 
-/// Where a name stands in the message: its first `length` bytes at `start`, the others at `rest`.
+/// Position of a name in the message. Its first `length` bytes are at offset `start`, and the remainder is at offset
+/// `rest`.
 #[derive(Clone, Copy)]
 struct Place {
     start: usize,
@@ -40,17 +42,17 @@ struct Place {
     rest: usize,
 }
 
-/// The records of the answer while they are written.
+/// The records of a DNAME response under construction.
 struct Records {
     bytes: [u8; ROOM],
     written: Followed,
-    /// Where they will begin in the message.
+    /// Offset in the message at which the records will start.
     start: usize,
-    /// The name that is to be answered next.
+    /// Position of the next name to resolve.
     name: Place,
 }
 
-/// Decides the answer, and leaves its records in the worker.
+/// Builds the reply for a name below a DNAME record, and stores its records in the worker.
 #[cold]
 #[inline(never)]
 pub(super) fn follow<'a>(
@@ -78,7 +80,8 @@ pub(super) fn follow<'a>(
 }
 
 impl Records {
-    /// Adds all that the zone has for a query; gives what the answer says beside its records.
+    /// Adds all records that the zone has for the query. Returns a reply that carries only the RCODE, ECS scope and
+    /// EDE.
     fn add_all<'a>(
         &mut self,
         worker: &mut Worker,
@@ -119,7 +122,8 @@ impl Records {
         Some(Reply::error(rcode::NOERROR))
     }
 
-    /// Adds a DNAME record above the first `kept` bytes of the name; tells where its target stands.
+    /// Adds the DNAME record, whose owner is the current name without its first `prefix_length` bytes. Returns the
+    /// message offset of the DNAME target.
     fn add_dname(&mut self, dname: &Dname, kept: usize, is_signed: bool) -> Option<usize> {
         let owner = self.name.of(kept);
         let target = self.add(owner, rtype::DNAME, dname.ttl, [&dname.target, &[]])?;
@@ -129,14 +133,14 @@ impl Records {
         Some(target)
     }
 
-    /// Adds the alias to the new name. It needs no signature (RFC 6672 5.3.1).
+    /// Adds the synthesized CNAME record, which needs no signature (RFC 6672 5.3.1).
     fn add_alias(&mut self, ttl: u32, kept: &[u8], target: usize) -> Option<()> {
         let start = self.add(self.name.start, rtype::CNAME, ttl, [kept, &pointer(target)?])?;
         self.name = Place { start, length: kept.len(), rest: target };
         Some(())
     }
 
-    /// Adds a record whose owner stands at `owner` in the message, and tells where its data does.
+    /// Adds a record whose owner name is at offset `owner` in the message. Returns the message offset of its RDATA.
     fn add(&mut self, owner: usize, rtype: u16, ttl: u32, data: [&[u8]; 2]) -> Option<usize> {
         let [start, rest] = data;
         let length = u16::try_from(start.len() + rest.len()).ok()?.to_be_bytes();
@@ -151,7 +155,8 @@ impl Records {
         Some(data_at)
     }
 
-    /// Adds the answer for the last name; none: it is delegated, or takes too much room.
+    /// Adds the answer for the last name of the chain. Returns `None` if that name is delegated or its records do not
+    /// fit.
     fn add_end(
         &mut self,
         worker: &mut Worker,
@@ -180,20 +185,20 @@ impl Records {
         })?;
         self.written.length += length;
         self.written.counts.iter_mut().zip(counts).for_each(|(all, more)| *all += more);
-        // The code is that of the last name (RFC 6604 3).
+        // The RCODE comes from the last name of the chain (RFC 6604 3).
         Some(Reply { scope: end.scope, ede: end.ede, ..Reply::error(end.code) })
     }
 }
 
 impl Place {
-    /// Where the name stands without its first so many bytes.
+    /// Returns the message offset of the suffix that remains after the first `skipped` bytes of the name.
     fn of(self, skipped: usize) -> usize {
         skipped.checked_sub(self.length).map_or(self.start + skipped, |more| self.rest + more)
     }
 }
 
 impl ParsedQuery {
-    /// The same query for the name that these parts make.
+    /// Returns a copy of this query whose name is the concatenation of `parts`.
     fn renamed(&self, parts: [&[u8]; 2], names: &Names) -> Option<Self> {
         let Question { qtype, qclass, .. } = self.question?;
         let [kept, target] = parts;
@@ -213,9 +218,9 @@ fn wants_signatures(query: &ParsedQuery) -> bool {
     query.edns.ok().flatten().is_some_and(|edns| edns.dnssec_ok)
 }
 
-/// Has each pointer in these records lead to where `moved` says that its name stands now.
+/// Rewrites each compression pointer in `records`. `moved` maps an old message offset to the new offset.
 fn move_pointers(records: &mut [u8], moved: impl Fn(usize) -> usize) -> Option<()> {
-    // Gives where the name ends.
+    // Relocates the pointer of one name and returns the offset after that name.
     let move_name = |records: &mut [u8], mut at: usize| loop {
         match *records.get(at)? {
             0 => return Some(at + 1),
@@ -238,7 +243,7 @@ fn move_pointers(records: &mut [u8], moved: impl Fn(usize) -> usize) -> Option<(
     Some(())
 }
 
-/// A pointer to a name in the message (RFC 1035 4.1.4).
+/// Encodes a compression pointer to the message offset `to` (RFC 1035 4.1.4).
 pub(super) fn pointer(to: usize) -> Option<[u8; 2]> {
     (to <= FURTHEST).then(|| (0xc000 | to as u16).to_be_bytes())
 }

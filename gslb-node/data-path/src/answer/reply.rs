@@ -1,4 +1,4 @@
-//! Writes an answer over its query: the question stays as it came, 0x20 case and all.
+//! Writes a response over its query, in place. The question is left untouched, which preserves 0x20 case randomization.
 
 use super::engine::{Meta, Staleness, Verdict};
 use super::redirect::Followed;
@@ -12,12 +12,12 @@ use crate::wire::edns::Edns;
 use crate::wire::header;
 use crate::wire::opt::{OptReply, Options, PAYLOAD, PLAIN_UDP};
 
-/// What an answer is made of, beside the question and the OPT record.
+/// The contents of a response, other than the question and the OPT record.
 pub(super) struct Reply<'a> {
     pub(super) flags: u8,
     pub(super) code: u16,
     pub(super) content: Content<'a>,
-    /// Whether the question is kept; not if it could not be read.
+    /// Whether the response includes the question. `false` if the question could not be parsed.
     pub(super) question: bool,
     pub(super) scope: u8,
     pub(super) ede: Option<&'static Ede>,
@@ -26,19 +26,21 @@ pub(super) struct Reply<'a> {
 pub(super) enum Content<'a> {
     Nothing,
     Body(StoredBody<'a>),
-    /// A negative answer that holds for so many seconds at most.
+    /// A negative response and its maximum TTL, in seconds.
     NoRecords(StoredBody<'a>, u32),
-    /// What the worker's node tells of itself under this name.
+    /// The node's identity record for this CHAOS name.
     Chaos(&'a [u8]),
-    /// The records that the worker has for a name below this DNAME record.
+    /// The records that were stored in the worker for a name below this DNAME record.
     Redirect(&'a Dname, Followed),
-    /// Aliases, and what the steered name answers at which they end.
+    /// CNAME records, and the answer of the steered name at the end of their chain.
     Alias(StoredBody<'a>, StoredBody<'a>),
 }
 
-/// What an answer has behind its body: nothing, or what makes it a signed one.
+/// Records that follow the pre-encoded body of a response: none if it is unsigned, otherwise signatures and denial
+/// proofs.
 pub(super) trait Tail {
-    /// Writes it behind a body that ends at `at`; gives the length of all and how many records there are.
+    /// Appends the records after a body that ends at offset `at`. Returns the total length and the record count of each
+    /// section.
     fn write(&self, out: &mut [u8], at: usize, counts: [u16; 3]) -> Option<(usize, [u16; 3])>;
 }
 
@@ -56,12 +58,13 @@ impl<'a> Reply<'a> {
         Self { flags: 0, code, content: Content::Nothing, question: true, scope: 0, ede: None }
     }
 
-    /// An answer without a question, since there is none or it could not be read.
+    /// Creates a reply without a question section, for a query whose question is missing or malformed.
     pub(super) fn without_question(code: u16) -> Self {
         Self { question: false, ..Self::error(code) }
     }
 
-    /// The stored body; SERVFAIL without one: that is what a policy wants, or the build is faulty.
+    /// Creates a reply from a stored body. A missing body gives SERVFAIL, which is either requested by a policy or
+    /// caused by a compiler bug.
     #[inline]
     pub(super) fn body(body: Option<StoredBody<'a>>, scope: u8) -> Self {
         let Some(body) = body else { return Self::error(rcode::SERVFAIL) };
@@ -74,7 +77,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// The negative answer of a zone, held by resolvers for so many seconds at most.
+    /// Creates a negative reply that resolvers may cache for at most `ttl_s` seconds.
     #[cold]
     pub(super) fn no_records(body: Option<StoredBody<'a>>, ttl_s: u32, scope: u8) -> Self {
         let mut reply = Self::body(body, scope);
@@ -84,14 +87,14 @@ impl<'a> Reply<'a> {
         reply
     }
 
-    /// The answer of a signed zone without a key.
+    /// Creates the SERVFAIL reply for a signed zone whose key is unavailable.
     #[cold]
     pub(super) fn without_key() -> Self {
         Self { ede: Some(&Ede::NO_SIGNATURES), ..Self::error(rcode::SERVFAIL) }
     }
 
-    /// Writes the answer; `end` is where the question ends. Too large: no record but OPT, and TC
-    /// (RFC 2181 9); a part of an RRset is never sent.
+    /// Writes the response after the question, which ends at offset `end`. An oversized response has TC set and
+    /// contains no record except OPT, so a partial RRset is never sent (RFC 2181 9).
     #[inline]
     pub(super) fn write(
         &self,
@@ -108,7 +111,7 @@ impl<'a> Reply<'a> {
             Some(edns) => edns.payload.clamp(PLAIN_UDP, PAYLOAD),
         };
         let turn = worker.next_turn();
-        // Before the answer is written over the query.
+        // Read the cookie before the response overwrites the query.
         let cookie = edns.and_then(|edns| edns.cookie);
         let has_cookie = cookie
             .is_some_and(|at| worker.answer_cookie(buffer, end + usize::from(at.get()), meta));
@@ -141,7 +144,7 @@ impl<'a> Reply<'a> {
         Verdict::Send(length)
     }
 
-    /// Writes what follows the question; `None` if it does not fit.
+    /// Writes the records that follow the question. Returns `None` if they do not fit.
     #[inline(always)]
     pub(super) fn content<T: Tail>(
         &self,
@@ -176,7 +179,7 @@ impl<'a> Reply<'a> {
         }
     }
 
-    /// The OPT record: in every answer to a query that had one (RFC 6891 6.1.1).
+    /// Builds the OPT record, which every response to an EDNS query must have (RFC 6891 6.1.1).
     fn opt<'w>(
         &self,
         worker: &'w Worker,

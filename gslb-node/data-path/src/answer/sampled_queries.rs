@@ -1,17 +1,17 @@
-//! Samples of queries, passed from a worker to the thread that counts demand.
+//! Passes sampled queries from a worker to the thread that measures demand.
 
 use crate::demand::{ClientPrefix, SampledQuery};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-/// Samples that wait to be taken; more are lost, until there is room again.
+/// Capacity of the sample ring. Further samples are dropped while the ring is full.
 const PLACES: u32 = 1_024;
 
-/// A ring with one writer, the worker, and one reader. Neither waits for the other.
+/// A wait-free ring buffer of sampled queries, with one writer (the worker) and one reader.
 #[derive(Debug)]
 pub struct SampleRing {
-    /// One query in so many is seen; 0: none.
+    /// Sampling interval: one in this many queries is sampled. 0 disables sampling.
     every: AtomicU32,
-    /// Where the worker writes next; it counts on and wraps.
+    /// The worker's next write position. It only increases, and wraps on overflow.
     written: AtomicU32,
     taken: AtomicU32,
     places: Box<[Place]>,
@@ -36,19 +36,19 @@ impl Default for SampleRing {
 }
 
 impl SampleRing {
-    /// Has the worker note one query in so many from now on; 0: none.
+    /// Makes the worker sample one in `interval` queries. 0 disables sampling.
     pub fn note_one_in(&self, every: u32) {
         self.every.store(every, Ordering::Relaxed);
     }
 
-    /// Whether something is to be noted, and can be.
+    /// Returns whether sampling is enabled and the ring has a free slot.
     pub(super) fn has_room(&self) -> bool {
         let (written, taken) =
             (self.written.load(Ordering::Relaxed), self.taken.load(Ordering::Acquire));
         self.every.load(Ordering::Relaxed) > 0 && written.wrapping_sub(taken) < PLACES
     }
 
-    /// Adds what was noted since the last call. Only one thread at a time may take.
+    /// Moves all pending samples to `into`. Only one thread may call this at a time.
     pub fn take(&self, into: &mut Vec<SampledQuery>) {
         let written = self.written.load(Ordering::Acquire);
         let mut next = self.taken.load(Ordering::Relaxed);
@@ -57,7 +57,7 @@ impl SampleRing {
                 into.push(SampledQuery {
                     name: place.name.load(Ordering::Relaxed),
                     client: ClientPrefix(place.client.load(Ordering::Relaxed)),
-                    // It was written from 16 bits.
+                    // The cast is lossless, because the value was stored from a `u16`.
                     qtype: place.qtype.load(Ordering::Relaxed) as u16,
                 });
             }
@@ -66,7 +66,7 @@ impl SampleRing {
         self.taken.store(next, Ordering::Release);
     }
 
-    /// Notes a query, if there is room; tells whether there was.
+    /// Adds a sample to the ring. Returns `false` if the ring is full.
     pub(super) fn note(&self, sampled: &SampledQuery) -> bool {
         let at = self.written.load(Ordering::Relaxed);
         if at.wrapping_sub(self.taken.load(Ordering::Acquire)) >= PLACES {
@@ -81,8 +81,8 @@ impl SampleRing {
         true
     }
 
-    /// How many queries to let pass before the next is noted: on average what was asked for, and in no
-    /// step with the queries. `random` is any number.
+    /// Returns the number of queries until the next sample, or `None` if sampling is disabled. The distance averages
+    /// the sampling interval, but varies with `random` so that it cannot lock on to a periodic query pattern.
     pub(super) fn distance(&self, random: u32) -> Option<u32> {
         let every = self.every.load(Ordering::Relaxed);
         (every > 0).then(|| 1 + random % every.saturating_mul(2).saturating_sub(1))

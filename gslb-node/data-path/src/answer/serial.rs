@@ -1,7 +1,8 @@
-//! Brings the SOA record in an answer up to date.
+//! Patches the current SOA serial into a response.
 //!
-//! Every negative answer has a copy of it, also that of each alias, and its serial changes with every update. So these
-//! bodies stay as they were compiled, and serial and signatures are written over the answer: they keep their lengths.
+//! Every pre-encoded negative response contains the SOA record, including the response of each CNAME, and the serial
+//! changes with every update. Instead of recompiling those responses, the serial and the SOA signatures are overwritten
+//! in each outgoing message. Their lengths never change.
 
 use super::engine::Verdict;
 use super::parsed_query::ParsedQuery;
@@ -10,14 +11,15 @@ use crate::compile::names::Soa;
 use crate::wire::code::rtype;
 use crate::wire::{header, name};
 
-/// Length of what stands between a record's owner and its data.
+/// Bytes between the owner name of a record and its RDATA.
 const FIXED: usize = 10;
-/// Length of the numbers at the end of a SOA record, of which the serial is the first (RFC 1035 3.3.13).
+/// Length of the five numeric fields that end a SOA record. The serial is the first of them (RFC 1035 3.3.13).
 const NUMBERS: usize = 20;
-/// The bytes of an RRSIG record that tell which type it signs, with which TTL and key (RFC 4034 3.1).
+/// Length of the leading RRSIG fields, which include the covered type, the TTL and the key tag (RFC 4034 3.1).
 const SIGNS: usize = 18;
 
-/// Passes on the verdict of an answer that stands in `buffer`.
+/// Patches the SOA record of the response in `buffer` if the zones changed since the last full compilation. Returns
+/// `disposition` unchanged.
 #[inline]
 pub(super) fn renewed(
     names: &Names,
@@ -59,7 +61,7 @@ fn renew(names: &Names, parsed_query: &ParsedQuery, message: &mut [u8]) -> Optio
                 let signature = soa.signatures.iter().find(fits)?;
                 data.copy_from_slice(signature);
             }
-            // Its signatures stand right behind it.
+            // The signatures directly follow the SOA record, so any other record ends the search.
             (_, Some(_)) => break,
             (_, None) => {}
         }
@@ -68,7 +70,8 @@ fn renew(names: &Names, parsed_query: &ParsedQuery, message: &mut [u8]) -> Optio
     Some(())
 }
 
-/// The owner of a SOA record that stands at `at`: the asked name ends in it, so that its length tells it.
+/// Returns the owner of the SOA record at offset `at`. The owner is a suffix of the query name, so its length
+/// identifies it.
 fn apex<'n>(message: &[u8], mut at: usize, asked: &'n [u8]) -> Option<&'n [u8]> {
     let (mut length, question_end) = (0, header::LENGTH + asked.len());
     for _ in 0..name::MAX_LENGTH {

@@ -1,4 +1,4 @@
-//! Answers of signed zones to queries with the DO bit (RFC 4035 3.1). Everything is signed in advance.
+//! Responses from signed zones to queries with the DO bit (RFC 4035 3.1). All signatures are computed in advance.
 
 use super::engine::{Meta, Verdict, reply};
 use super::parsed_query::ParsedQuery;
@@ -13,16 +13,16 @@ use crate::wire::ede::Ede;
 use crate::wire::edns::Edns;
 use crate::wire::question::Question;
 
-/// Bytes of a signature that tell it from all others.
+/// Number of trailing bytes that identify a signature uniquely.
 const SIGNATURE: usize = 32;
 
-/// What follows a body in a signed answer.
+/// The signatures and denial proofs that follow the body of a signed response.
 pub(super) struct Signatures<'a> {
-    /// The signatures of the answer, if the body has them not.
+    /// The RRSIG records of the answer, unless the body already contains them.
     own: RecordBytes<'a>,
     proofs: Proofs,
     names: &'a Names,
-    /// Of the asked name, which the owners of proofs point into.
+    /// Length of the query name. The owner names of the proofs contain compression pointers into that name.
     name_length: u8,
 }
 
@@ -45,7 +45,7 @@ pub(super) fn answer(
 ) -> Verdict {
     let mut chosen = None;
     let mut reply = reply(worker, published, question, parsed_query, meta, &mut chosen);
-    // By value: with its address known elsewhere, each answer would be kept in memory.
+    // Pass the reply by value. If its address escaped, every reply would have to live in memory instead of registers.
     if meta.signatures_ended {
         reply = refuse_signed(published, parsed_query, reply);
     }
@@ -54,7 +54,7 @@ pub(super) fn answer(
     serial::renewed(&published.names, parsed_query, buffer, verdict)
 }
 
-/// Refuses what would be answered with signatures that hold no longer: resolvers ask another node.
+/// Replaces a reply that would carry expired signatures with SERVFAIL, so that resolvers try another node.
 #[cold]
 fn refuse_signed<'a>(
     published: &Published,
@@ -76,7 +76,8 @@ fn refuse_signed<'a>(
     reply
 }
 
-/// The reply with what it needs to be a signed one, if its zone is signed.
+/// Returns the signed form of a reply, with the signatures and proofs to append. A reply from an unsigned zone is
+/// returned unchanged.
 #[inline(always)]
 pub(super) fn sign<'a>(
     published: &'a Published,
@@ -108,7 +109,7 @@ pub(super) fn sign<'a>(
             };
             (own, if signed.is_wildcard { Proof::Wildcard } else { Proof::Whole })
         }
-        // A static answer, or a steered name that has nothing to give just now.
+        // The answer is static, or the steered name currently has no records.
         _ => {
             let Some((proof, signed)) = body.signed() else {
                 return (reply, Signatures::none(published));
@@ -130,7 +131,7 @@ pub(super) fn sign<'a>(
     (reply, Signatures { own, proofs, names: &published.names, name_length: question.name_length })
 }
 
-/// The same of an alias that ends at a steered name.
+/// Like `sign`, but for a CNAME chain that ends at a steered name.
 #[cold]
 fn sign_alias<'a>(
     published: &'a Published,
@@ -164,7 +165,8 @@ fn sign_alias<'a>(
     (reply, Signatures { own, proofs, names: &published.names, name_length: question.name_length })
 }
 
-/// Whether a body has a proof already, for another name: then it ends with the same signature.
+/// Returns whether a body already contains a proof, added for another name. The proof is recognized by the end of its
+/// signature.
 fn has(body: &StoredBody<'_>, proof: &[u8]) -> bool {
     let [_, authorities, _] = body.counts;
     let signature = proof.last_chunk::<SIGNATURE>().filter(|_| authorities > 0);

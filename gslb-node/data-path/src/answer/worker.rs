@@ -1,4 +1,4 @@
-//! What one thread of the data path keeps between queries.
+//! The per-thread state of the data path.
 
 use super::cookies::Cookies;
 use super::counters::Counters;
@@ -13,15 +13,15 @@ use crate::demand::{ClientPrefix, SampledQuery};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-/// How many queries pass before a worker that notes none looks again whether it should.
+/// Number of queries after which a worker retries sampling when it is disabled or the ring is full.
 const LOOK_AGAIN: u32 = 1_000;
 
 /// The state of one thread of the data path. No two threads share one.
 #[derive(Debug)]
 pub struct Worker {
-    /// Lent to [`answer`](super::answer()), which looks at its message itself.
+    /// Scratch space for [`answer`](super::answer()), which parses its own message.
     pub(super) parsed_query: Option<Box<ParsedQuery>>,
-    /// The records of the last answer for a name below a DNAME record.
+    /// The records of the most recent response for a name below a DNAME record.
     pub(super) followed: Box<[u8; redirect::ROOM]>,
     pub(super) draws: Draws,
     pub(super) identity: Arc<Identity>,
@@ -29,13 +29,13 @@ pub struct Worker {
     pub(super) cookies: Cookies,
     samples: Arc<SampleRing>,
     statics: Arc<SampleRing>,
-    /// Steered queries until the next is noted.
+    /// Number of steered queries until the next sample.
     until_noted: u32,
     turn: u32,
 }
 
 impl Worker {
-    /// A worker with counters of its own.
+    /// Creates a worker with its own counters.
     pub fn new(identity: Arc<Identity>) -> Self {
         Self {
             parsed_query: Some(Box::default()),
@@ -60,18 +60,18 @@ impl Worker {
         &self.counters
     }
 
-    /// Where this worker notes one steered query in so many.
+    /// Returns the ring that receives this worker's samples of steered queries.
     pub fn samples(&self) -> &Arc<SampleRing> {
         &self.samples
     }
 
-    /// Where this worker notes names that are not steered, without who asked.
+    /// Returns the ring that receives samples of queries for names that are not steered. These samples omit the client.
     pub fn statics(&self) -> &Arc<SampleRing> {
         &self.statics
     }
 
-    /// Notes the name behind one query of a batch, if it is not steered: so it costs next to nothing where
-    /// there is much to answer.
+    /// Samples one query of a batch, if its name is not steered. With one sample per batch, the cost is negligible
+    /// under high load.
     #[inline]
     pub fn note_static(&mut self, names: &Names, batch: &[ParsedQuery]) {
         if self.statics.has_room()
@@ -96,7 +96,7 @@ impl Worker {
         }
     }
 
-    /// Counts a steered query towards the next that is noted.
+    /// Counts a steered query, and samples it if the next sample is due.
     #[inline]
     pub(super) fn see(&mut self, name: u64, client: IpAddr, qtype: u16) {
         self.until_noted = self.until_noted.saturating_sub(1);
@@ -110,14 +110,14 @@ impl Worker {
         let turn = self.next_turn();
         self.until_noted = match self.samples.distance(turn) {
             Some(distance) if self.samples.note(sampled) => distance,
-            // Nothing is to be noted, or nothing can be for a while.
+            // Sampling is disabled or the ring is full, so retry later.
             _ => LOOK_AGAIN,
         };
     }
 
-    /// A number to rotate records by.
+    /// Returns a pseudo-random 16-bit number for rotating records.
     ///
-    /// Plain counting would tie the order to the pattern of the queries, as when A and AAAA
+    /// A plain counter would correlate the record order with the query pattern, for example when A and AAAA queries
     /// alternate.
     #[inline]
     pub(super) fn next_turn(&mut self) -> u32 {

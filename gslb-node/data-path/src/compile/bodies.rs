@@ -1,47 +1,47 @@
-//! Encoded bodies in one piece of memory, each beside what leads to it.
+//! An arena of pre-encoded response bodies. Each body is stored next to the lookup data that refers to it.
 
 use crate::wire::body::{Body, FURTHEST, Rotation};
 use crate::wire::{header, name};
 
-/// Length of what stands before the bytes of each body.
+/// Length of the header that precedes each body in the arena.
 const HEAD: usize = 18;
-/// Where the flags and the response code stand in it.
+/// Offset of the flags and RCODE byte within the header of a body.
 const CODE: usize = 16;
 
-/// A body up to this length is copied as a block of this length: one of a known length costs a few
-/// instructions, one of an unknown length a call.
+/// Bodies up to this length are copied as one fixed-size block. A fixed-size copy takes a few instructions, whereas a
+/// variable-size copy needs a function call.
 const BLOCK: usize = 64;
 
-/// Where a body starts in its [`BodyArena`]. Ids of one arena mean nothing in another.
+/// Offset of a body in its [`BodyArena`]. An ID is valid only for the arena that issued it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct BodyId(pub(in crate::compile) u32);
 
 impl BodyId {
-    /// Ids stay below this bit, so that a slot can use it to mean something else.
+    /// Exclusive upper bound of body IDs. It leaves the top bit free for use as a tag in name table slots.
     pub const LIMIT: u32 = 1 << 31;
 }
 
-/// More than 2 GiB of bodies and names, or a name with more types than a record can hold.
+/// The bodies and names exceed 2 GiB, or a name has more types than its record can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ArenaFull;
 
-/// What a signed body lacks, because it depends on the asked name.
+/// The denial proof that must be added to a signed body at query time, because it depends on the query name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// Nothing.
+    /// No proof is needed.
     Whole,
-    /// That the asked name itself does not exist, since a wildcard stands for it.
+    /// A proof that the query name does not exist, because the answer comes from a wildcard.
     Wildcard,
-    /// The same, unless the record of the wildcard itself proves it: another one of that owner is there already.
+    /// Like `Wildcard`, but omitted if the proof is the wildcard's own denial record, which the body already contains.
     OtherThanWildcard,
-    /// That there is no such name, or no such type at it.
+    /// A proof that the name, or the type at that name, does not exist.
     Negative,
 }
 
-/// Marks a body behind which the same stands with signatures, for who asks for them.
+/// Header flag of a body that is followed by its signed version, for queries with the DO bit.
 const SIGNED: u8 = 0x10;
 
-/// A set of encoded bodies, and whatever its builder laid between them; it never changes.
+/// An immutable set of encoded bodies, with any other data that the builder stored between them.
 #[derive(Clone, Debug, Default)]
 pub struct BodyArena {
     bytes: Box<[u8]>,
@@ -49,18 +49,18 @@ pub struct BodyArena {
 
 #[derive(Debug, Default)]
 pub struct BodyArenaBuilder {
-    /// The id of its first byte.
+    /// The ID of the builder's first byte.
     start: usize,
     bytes: Vec<u8>,
 }
 
-/// A stored body, as a query reads it.
+/// A view of a stored body, used to write a response.
 #[derive(Clone, Copy, Debug)]
 pub struct StoredBody<'a> {
-    /// AA or nothing, for the first flag byte.
+    /// The AA flag or 0, for the first flags byte of the DNS header.
     pub flags: u8,
     pub rcode: u8,
-    /// Whether there is the same with signatures.
+    /// Whether a signed version of the body exists.
     pub has_signatures: bool,
     /// Records in the answer, authority and additional sections.
     pub counts: [u16; 3],
@@ -68,12 +68,12 @@ pub struct StoredBody<'a> {
     length: u16,
     base_length: u8,
     fixups: u16,
-    /// The records, the positions of the pointers, and whatever follows.
+    /// The records, followed by the offsets of their compression pointers and the rest of the arena.
     rest: &'a [u8],
 }
 
 impl BodyArenaBuilder {
-    /// One that goes on behind these bytes, of which the first has the id `start`.
+    /// Creates a builder that appends to a copy of `bytes`. The first of those bytes has the ID `start`.
     pub(super) fn at(start: usize, bytes: &[u8]) -> Self {
         Self { start, bytes: bytes.to_vec() }
     }
@@ -82,13 +82,13 @@ impl BodyArenaBuilder {
         u32::try_from(self.start).map_err(|_| ArenaFull)
     }
 
-    /// Where the next bytes will stand.
+    /// Returns the offset at which the next bytes will be stored.
     pub(super) fn end(&self) -> Result<u32, ArenaFull> {
         let end = u32::try_from(self.start + self.bytes.len());
         end.ok().filter(|at| *at < BodyId::LIMIT).ok_or(ArenaFull)
     }
 
-    /// Lays bytes that are no body between the bodies.
+    /// Returns the arena's buffer, for appending other data between the bodies.
     pub(super) fn lay(&mut self) -> &mut Vec<u8> {
         &mut self.bytes
     }
@@ -102,7 +102,7 @@ impl BodyArenaBuilder {
         for number in [length, an, ns, ar, start, count, size, fixups] {
             self.bytes.extend(number.to_le_bytes());
         }
-        // AA is 0x04 and response codes of bodies are at most 5: both fit one byte.
+        // AA is 0x04 and the RCODE of a body is at most 5, so both fit in one byte.
         self.bytes.extend([body.flags << 5 | body.rcode, body.base_length]);
         self.bytes.extend(&body.bytes);
         for fixup in &body.fixups {
@@ -111,7 +111,7 @@ impl BodyArenaBuilder {
         Ok(id)
     }
 
-    /// Stores a body, and the same with signatures behind it.
+    /// Stores a body, followed by its signed version.
     pub fn add_signed(
         &mut self,
         plain: &Body,
@@ -128,20 +128,20 @@ impl BodyArenaBuilder {
     }
 
     pub fn finish(mut self) -> BodyArena {
-        // So that a block can be read at any body.
+        // Pad the arena, so that a full block can be read starting at any body.
         self.bytes.extend([0; BLOCK]);
         BodyArena { bytes: self.bytes.into_boxed_slice() }
     }
 }
 
 impl BodyArena {
-    /// The body of that id; `None` for an id of another arena.
+    /// Returns the body with this ID, or `None` if the ID is out of range for this arena.
     #[inline]
     pub fn get(&self, id: BodyId) -> Option<StoredBody<'_>> {
         StoredBody::at(self.bytes.get(id.0 as usize..)?)
     }
 
-    /// The ids of all bodies of a set that holds nothing else.
+    /// Returns the IDs of all bodies. The arena must contain nothing but bodies.
     pub fn ids(&self) -> impl Iterator<Item = BodyId> {
         let mut at = 0;
         std::iter::from_fn(move || {
@@ -153,20 +153,20 @@ impl BodyArena {
         })
     }
 
-    /// All bytes, for what was laid between the bodies.
+    /// Returns the raw arena, for reading the data stored between the bodies.
     #[inline]
     pub(super) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// All bytes, to be mended before anybody reads them.
+    /// Returns the raw arena, for patching it before it is published.
     pub(super) fn bytes_mut(&mut self) -> &mut [u8] {
         &mut self.bytes
     }
 }
 
 impl<'a> StoredBody<'a> {
-    /// The body that begins there.
+    /// Parses the body at the start of `stored`.
     #[inline]
     pub(super) fn at(stored: &'a [u8]) -> Option<Self> {
         let (head, rest) = stored.split_first_chunk::<HEAD>()?;
@@ -188,12 +188,12 @@ impl<'a> StoredBody<'a> {
         })
     }
 
-    /// Where what follows it begins, behind its head.
+    /// Returns the length of the body's records and pointer offsets, excluding the header.
     fn end(&self) -> usize {
         usize::from(self.length) + 2 * usize::from(self.fixups)
     }
 
-    /// The same with signatures, and what that lacks.
+    /// Returns the signed version of the body, and the proof that must be added to it.
     pub fn signed(&self) -> Option<(Proof, Self)> {
         let behind = self.rest.get(self.end()..).filter(|_| self.has_signatures)?;
         let (proof, body) = behind.split_first()?;
@@ -214,8 +214,8 @@ impl<'a> StoredBody<'a> {
 impl StoredBody<'_> {
     /// Copies the body to the start of `out` for a question whose name has `name_length` bytes.
     ///
-    /// Records that can rotate start at number `turn`. `None` if `out` is too short. May write a
-    /// few bytes more than it says, up to the end of `out`.
+    /// Rotatable records are rotated by an amount derived from `turn`. Returns the length written, or `None` if `out`
+    /// is too short. A few bytes of `out` beyond the returned length may be overwritten.
     #[inline]
     pub fn write(&self, out: &mut [u8], name_length: usize, turn: u32) -> Option<usize> {
         let length = usize::from(self.length);
@@ -235,8 +235,8 @@ impl StoredBody<'_> {
         Some(length)
     }
 
-    /// Copies the body behind `at` bytes of other records in `out`, and tells where it ends. It has no pointer but
-    /// those that move, and no records that rotate.
+    /// Copies the body to offset `at` in `out`, after other records, and returns the end offset. All compression
+    /// pointers of the body must be relocatable, and its records must not rotate.
     #[inline]
     pub fn write_behind(&self, out: &mut [u8], at: usize, name_length: usize) -> Option<usize> {
         let (records, positions) = self.rest.split_at_checked(self.length.into())?;
@@ -258,7 +258,8 @@ impl StoredBody<'_> {
         Some(at + records.len())
     }
 
-    /// The same where no pointer reaches the owner that its records share: each has it once more.
+    /// Like `write_after`, but for offsets beyond the range of compression pointers. Each record repeats the shared
+    /// owner name.
     #[cold]
     #[inline(never)]
     fn write_out_of_reach(&self, out: &mut [u8], at: usize, name_length: usize) -> Option<usize> {
@@ -279,13 +280,13 @@ impl StoredBody<'_> {
         Some(end)
     }
 
-    /// Writes the records that can rotate once more, from number `turn` on.
+    /// Overwrites the rotatable records in `out` with the same records, rotated by an amount derived from `turn`.
     #[inline]
     fn rotate(&self, out: &mut [u8], turn: u32) -> Option<()> {
         let Rotation { start, count, size } = self.rotation;
         let (start, count, size) = (usize::from(start), usize::from(count), usize::from(size));
         let set = start..start + count * size;
-        // A multiply and a shift instead of a division: `turn` has 16 bits.
+        // `turn` has 16 bits, so a multiplication and a shift can replace a division.
         let first = ((turn as usize & 0xffff) * count) >> 16;
         let from = self.rest.get(set.clone())?;
         let to = out.get_mut(set)?;
@@ -302,7 +303,8 @@ impl StoredBody<'_> {
         Some(())
     }
 
-    /// Moves the pointers by the difference between the question and the name it was encoded for.
+    /// Shifts the compression pointers by the length difference between the query name and the name that the body was
+    /// encoded for.
     fn move_pointers(&self, out: &mut [u8], name_length: usize) -> Option<()> {
         let delta = u16::try_from(name_length.checked_sub(self.base_length.into())?).ok()?;
         if delta == 0 {
@@ -319,11 +321,11 @@ impl StoredBody<'_> {
     }
 }
 
-/// The sizes of an A and an AAAA record whose owner is a pointer.
+/// The sizes of an A and an AAAA record whose owner is a compression pointer.
 const A_SIZE: usize = 12 + 4;
 const AAAA_SIZE: usize = 12 + 16;
 
-/// Copies records of a known size, starting at number `first`.
+/// Copies fixed-size records in rotated order, starting with the record at index `first`.
 #[inline]
 fn turn_records<const SIZE: usize>(from: &[u8], to: &mut [u8], first: usize) {
     let ((from, _), (to, _)) = (from.as_chunks::<SIZE>(), to.as_chunks_mut::<SIZE>());

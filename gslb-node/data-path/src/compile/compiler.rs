@@ -1,4 +1,4 @@
-//! From the agreed state and the place data to the serving set, building anew only what changed.
+//! Compiles the committed state and the GeoIP database into the serving set, rebuilding only the parts that changed.
 
 use super::decision::answer_bodies::AnswerBodies;
 use super::decision::decisions::every_region;
@@ -21,10 +21,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The number of tables whose answers are kept for further names during pre-signing.
+/// Maximum number of answer sources whose encoded answers are cached for reuse during pre-signing.
 const CACHED_BODIES_MAX: usize = 64;
 
-/// Why a state cannot be compiled. What the model lets through must not end here: it is a bug.
+/// An error in compiling a state. For a state that passed model validation, such an error is a bug.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CompileFault {
     Zone(ZoneFault),
@@ -44,22 +44,22 @@ impl fmt::Display for CompileFault {
 
 impl std::error::Error for CompileFault {}
 
-/// Compiles one state after the other, keeping what stays the same. A copy shares what is kept.
+/// Compiles successive states and caches the parts that stay the same. Clones share the cached data.
 #[derive(Clone, Debug, Default)]
 pub struct Compiler {
     seed: u64,
-    /// What region indexes mean; only ever added to, since counters are kept by index.
+    /// Region IDs by region index. The list is append-only, because counters refer to regions by index.
     regions: Vec<RegionId>,
     places: Option<LaidPlaces>,
     maps: Maps,
     pub(super) table_limits: TableLimits,
-    /// Place data that may come next, with the maps of it.
+    /// The GeoIP database that a trial has prepared for the next state, with the class maps built from it.
     next_places: Option<(LaidPlaces, Maps)>,
     declared: DeclaredNames,
     names: Option<BuiltNames>,
-    /// Those of a state that was tried and may come next.
+    /// The names that a trial has compiled for a state that may be committed next.
     tried_names: Option<BuiltNames>,
-    /// What the signed zones are signed with.
+    /// The signing keys of the signed zones.
     keys: Arc<ZoneKeys>,
     signed: SignedNames,
 }
@@ -72,17 +72,18 @@ struct LaidPlaces {
 }
 
 impl Compiler {
-    /// A compiler that has nothing to keep. `seed` guards the hash of names: it should not be known outside.
+    /// Creates a compiler with empty caches. `seed` protects the name hash against collision attacks and should stay
+    /// secret.
     pub fn new(seed: u64) -> Self {
         Self { seed, ..Self::default() }
     }
 
-    /// Signs with these keys from now on. Each signed zone must be among them.
+    /// Sets the signing keys for later compilations. `keys` must have an entry for every signed zone.
     pub fn set_keys(&mut self, keys: Arc<ZoneKeys>) {
         self.keys = keys;
     }
 
-    /// Takes over what a copy has built for a state that may come next.
+    /// Adopts the results that a clone of this compiler has built in the trial of a possible next state.
     pub fn take_over(&mut self, tried: Self) {
         let laid = |of: &Self| of.places.as_ref().map(|places| Arc::as_ptr(&places.laid));
         if laid(self) == laid(&tried) {
@@ -93,11 +94,11 @@ impl Compiler {
         self.tried_names = tried.names;
     }
 
-    /// Compiles all names of the last state together, so that queries and changes need no overlay. It may take long, and
-    /// is for a copy: the compiler [takes them over](Self::take_over_names).
+    /// Recompiles all names of the last state, so that queries and changes need no overlay. This can be slow, so run it
+    /// on a clone and then [adopt the names](Self::adopt_names).
     ///
     /// # Errors
-    /// A key does not sign any more.
+    /// Fails if a key can no longer sign.
     pub fn compile_all_names(&mut self) -> Result<(), ZoneFault> {
         self.tried_names = None;
         if let Some(known) = self.names.take() {
@@ -106,13 +107,14 @@ impl Compiler {
         Ok(())
     }
 
-    /// Compiles into its names what changed for a `later` compiler meanwhile, if that is not too much.
+    /// Applies the changes that the `later` compiler has seen in the meantime. Discards the compiled names if too much
+    /// changed.
     pub fn catch_up(&mut self, later: &Self) {
         let both = self.names.take().zip(later.names.as_ref());
         self.names = both.and_then(|(own, later)| own.changed(&later.inputs));
     }
 
-    /// Goes on with the names of a copy, unless its own have a smaller overlay by now.
+    /// Adopts the names of a clone, if they have a smaller overlay and differ from the current names only in records.
     pub fn take_over_names(&mut self, copy: Self) {
         if let (Some(own), Some(other)) = (&mut self.names, copy.names)
             && other.names.overlay_size() < own.names.overlay_size()
@@ -122,10 +124,10 @@ impl Compiler {
         }
     }
 
-    /// The serving set of a state.
+    /// Compiles a state into a fully signed serving set.
     ///
     /// # Errors
-    /// A state that the model should have refused; the caller keeps the last good set.
+    /// Fails for a state that model validation should have rejected. The caller keeps the last good serving set.
     pub fn compile(
         &mut self,
         state: &State,
@@ -138,8 +140,8 @@ impl Compiler {
 
     /// Like [`Self::compile`], but leaves the changed answers of signed names in the backlog for [`Self::sign`].
     ///
-    /// Outdated names refer to the previous maps. If the structure of the state has changed, they must be signed
-    /// before the result is served.
+    /// Names in the backlog still refer to the previous class maps. If the structure of the state has changed, they
+    /// must be signed before the result is served.
     ///
     /// # Errors
     /// As for [`Self::compile`].
@@ -179,7 +181,7 @@ impl Compiler {
     /// Signs names of the backlog, and updates `published`, which must be the result of the last [`Self::update`].
     ///
     /// # Errors
-    /// A signature is not available. `published` can still be served.
+    /// Fails if a signature is not available. `published` can still be served.
     pub fn sign(
         &mut self,
         published: &mut Published,
@@ -199,7 +201,7 @@ impl Compiler {
 
     /// Pre-signs the answers of every region of a pool, so that the failure of a region needs no new signature.
     ///
-    /// It stops early once `is_cancelled` is set.
+    /// Stops early once `is_cancelled` is set.
     pub fn sign_ahead(&self, state: &State, is_cancelled: &AtomicBool) {
         let declared: Vec<_> = state.config.names.values().collect();
         let copies = self.names.iter().flat_map(|known| known.ids.copies());
@@ -217,18 +219,18 @@ impl Compiler {
             }
             let bodies = bodies.entry(std::ptr::from_ref(source));
             let bodies = bodies.or_insert_with(|| every_region(&source.view, most.into(), ttl));
-            // Errors are reported when the answer is needed.
+            // Ignore signing errors here. They are reported when the answer is actually needed.
             for (_, (rtype, ttl), rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
                 let _ = Signer { apex, key }.sign(owner.wire(), rtype, ttl, &rdatas);
             }
         }
     }
 
-    /// Returns the next maps that a state needs, to be built side by side and [added](Self::add_maps). Their sizes decide
-    /// which ones follow: call it again until it returns none.
+    /// Returns the next class maps that a state needs. The caller builds them in parallel and [adds](Self::add_maps)
+    /// them. Their sizes determine which maps come next, so repeat the call until it returns an empty list.
     ///
     /// # Errors
-    /// Prefixes that the place data cannot hold.
+    /// Fails if the operator's prefixes cannot be added to the GeoIP database.
     pub fn missing_maps(
         &mut self,
         state: &State,
@@ -242,7 +244,7 @@ impl Compiler {
         self.maps.add(maps);
     }
 
-    /// The place data with the operator's prefixes over it.
+    /// Returns the GeoIP database, overlaid with the locations that the operator has declared for prefixes.
     pub fn places(
         &mut self,
         state: &State,
@@ -271,7 +273,7 @@ impl Compiler {
     fn names(&mut self, state: &State) -> Result<BuiltNames, ZoneFault> {
         let known = self.names.as_ref();
         let inputs = Inputs::of(state, &self.keys, known.map(|of| &of.inputs));
-        // What was tried waits for the next configuration.
+        // Keep the names from a trial until the configuration changes.
         let is_same_config = known.is_some_and(|of| of.inputs.have_zones_of(state));
         let tried = self.tried_names.take_if(|_| !is_same_config);
         let built = match known.into_iter().chain(&tried).find_map(|known| known.changed(&inputs)) {
@@ -282,7 +284,8 @@ impl Compiler {
     }
 }
 
-/// Adds the copies of wildcards behind the declared names. Their queries count as those of the wildcard.
+/// Appends the copies of wildcards after the declared names. Queries for a copy are counted as queries for its
+/// wildcard.
 fn add_copies(ids: &SteeredIds, steered: &mut Vec<Steered>) {
     let (table, bodies) = (Arc::default(), Arc::default());
     steered.resize(ids.count as usize, Steered { map: None, table, bodies, key: 0, signed: None });
@@ -294,7 +297,7 @@ fn add_copies(ids: &SteeredIds, steered: &mut Vec<Steered>) {
     }
 }
 
-/// The apex and the key of the zone that a steered name is in, if it is signed.
+/// Returns the apex and signing key of the zone that contains a steered name, or `None` if the zone is unsigned.
 fn signing_key<'s>(
     state: &'s State,
     keys: &'s ZoneKeys,

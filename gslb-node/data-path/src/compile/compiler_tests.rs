@@ -1,4 +1,4 @@
-//! The compiler over whole states: what is decided, and what is kept from one to the next.
+//! Tests of the compiler on whole states: its steering decisions, and the data that it reuses between states.
 
 use super::Compiler;
 use super::decision::table::Answers;
@@ -38,7 +38,8 @@ impl Bench {
         &published.steered[names.position(|known| known.to_string() == name).unwrap()]
     }
 
-    /// The shares of regions that a client is given, by the compiled tables; held against what explain tells.
+    /// Returns the region shares of a client according to the compiled tables, and asserts that `explain` reports the
+    /// same shares.
     fn shares(&mut self, name: &str, client: &str) -> Vec<(String, f64)> {
         let published = self.compile();
         let laid = self.compiler.places(&self.state, &self.places).unwrap();
@@ -59,7 +60,7 @@ impl Bench {
             .filter(|r| r.share > 0.0)
             .map(|r| (r.id, r.share))
             .collect();
-        // Blended shares are told in parts of 2^28.
+        // Allow a small error, because blended shares are rounded to multiples of 2^-28.
         let close =
             |(a, b): (&(String, f64), &(String, f64))| a.0 == b.0 && (a.1 - b.1).abs() < 1e-6;
         let same = shares.len() == told.len() && shares.iter().zip(&told).all(close);
@@ -68,7 +69,7 @@ impl Bench {
     }
 }
 
-/// The class of a client among those of a name.
+/// Returns the class of a client in the class map of a steered name.
 fn class(published: &Published, steered: &Steered, client: &str) -> u16 {
     let map = steered.map.map(|map| &published.maps[usize::from(map)]);
     map.map_or(0, |map| map.class_of_source(client.parse().unwrap()))
@@ -153,7 +154,7 @@ fn pools_that_differ_in_their_addresses_only_share_their_table() {
     let steered = |name: &str| bench.steered(&published, &format!("{name}.g.example."));
     assert!(Arc::ptr_eq(&steered("near").table, &steered("like").table));
     assert!(!Arc::ptr_eq(&steered("near").table, &steered("odd").table));
-    // Whoever is near Frankfurt gets all addresses there, and no others.
+    // A client near Frankfurt gets all addresses of that region, and no others.
     for (name, expected) in [("near", vec![1, 2]), ("like", vec![7, 8]), ("odd", vec![17])] {
         let steered = steered(name);
         let class = class(&published, steered, "10.1.2.3");
@@ -172,7 +173,7 @@ fn names_of_equal_pool_and_policy_share_their_table_and_map() {
     let mut bench = Bench::new(TWO_REGIONS);
     let published = bench.compile();
     let maps: Vec<Option<u16>> = published.steered.iter().map(|s| s.map).collect();
-    // By name: *.any, near, rule. Maps are numbered by pool and policy.
+    // The names are sorted: *.any, near, rule. Class maps are numbered in the order of pool and policy.
     assert_eq!(maps, [None, Some(1), Some(0)]);
     assert_eq!(published.maps.len(), 2);
 }
@@ -193,7 +194,7 @@ fn explain_takes_the_wildcard_of_the_closest_encloser_only() {
 }
 
 impl Bench {
-    /// A drill that has fra keep so much.
+    /// Starts a drill in which fra keeps `per_mille` thousandths of its traffic.
     fn keep(&mut self, per_mille: u16) {
         let drill = Drill::seen(1, "fra".parse().unwrap(), None, per_mille);
         Arc::make_mut(&mut self.state.drills).running.insert(1, drill);
@@ -208,7 +209,7 @@ impl Bench {
 #[test]
 fn a_drill_takes_its_part_of_a_region_whatever_the_policy() {
     let mut bench = Bench::new(TWO_REGIONS);
-    // By distance, by rule and order, and by weight; fra would have all, all and half of them.
+    // The names are steered by distance, by rule and by weight. The last value is the share of fra without a drill.
     let names = [
         ("near.g.example", "10.1.0.1", 1.0),
         ("rule.g.example", "10.2.0.1", 1.0),
@@ -224,7 +225,7 @@ fn a_drill_takes_its_part_of_a_region_whatever_the_policy() {
             assert!((share + other - 1.0).abs() < 1e-6, "{name}: what goes goes to iad: {other}");
         }
     }
-    // Where fra is not chosen anyway, nothing moves.
+    // The drill does not affect clients that are not steered to fra.
     bench.keep(500);
     assert!((bench.share_of("near.g.example", "10.2.0.1", "iad") - 1.0).abs() < 1e-9);
 }
@@ -239,8 +240,8 @@ fn the_shares_of_regions_follow_what_is_decided() {
 }
 
 impl Bench {
-    /// The regions that A and AAAA queries for a name lead to, with their shares, and how often both lead one
-    /// client to the same region.
+    /// Returns the region shares of A queries and of AAAA queries, and the percentage of draws that pick the same
+    /// region for both types.
     fn by_type(&mut self, client: &str) -> (String, String, f64) {
         let published = self.compile();
         let steered = self.steered(&published, "near.g.example.");
@@ -267,7 +268,7 @@ impl Bench {
 
 #[test]
 fn each_address_family_is_answered_from_the_regions_that_serve_it() {
-    // fra has no IPv6, iad has one endpoint of each.
+    // fra has no IPv6 endpoint, and iad has one endpoint of each family.
     let i1 = r#"{ id = "i1", region = "iad", address = "192.0.2.3" },"#;
     let i6 = r#"{ id = "i6", region = "iad", address = "2001:db8::3" },"#;
     let text = TWO_REGIONS.replace(i1, &[i1, i6].concat());
@@ -275,20 +276,21 @@ fn each_address_family_is_answered_from_the_regions_that_serve_it() {
     let near_fra = "10.1.0.1";
     assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
     assert_eq!(bench.by_type("10.2.0.1"), ("iad 100".into(), "iad 100".into(), 100.0));
-    // By weight, clients of iad are led there for both types.
+    // With weighted steering, clients that get iad for A also get iad for AAAA.
     bench = Bench::new(&text.replace(
         r#"[{ kind = "proximity" }]"#,
         r#"[{ kind = "geo", rules = [{ country = "JP", regions = ["fra"] }] }]"#,
     ));
     assert_eq!(bench.by_type(near_fra), ("fra 50, iad 50".into(), "iad 100".into(), 50.0));
 
-    // With IPv6 in fra it serves both, until its IPv6 endpoints are down.
+    // With an IPv6 endpoint, fra serves both families until that endpoint goes down.
     let both = text.replace(r#"address = "192.0.2.2" },"#, r#"address = "2001:db8::2" },"#);
     bench = Bench::new(&both);
     assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
     bench.vote("f2", false);
     assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
-    // No region has one that is up: the types of a name do not vary.
+    // With all IPv6 endpoints down, AAAA queries are still answered, because the types of a name must not depend on
+    // health.
     bench.vote("i6", false);
     assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
 }

@@ -1,4 +1,5 @@
-//! Names the objects that compilation works on, so that a trial can report which of them cause its cost.
+//! Labels compilation work with the configuration objects that it is for, so that a trial can report which objects are
+//! expensive.
 
 use geo::checkpoint::{self, Object};
 use gslb_model::{PolicyId, PoolId};

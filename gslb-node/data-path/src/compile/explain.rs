@@ -1,4 +1,4 @@
-//! Why a client is answered as it is, told by the code that decides.
+//! Explains why a client gets its answer, using the same code that makes the decision.
 
 use super::decision::all_down_answer::AllDownAnswer;
 use super::decision::answer_source::{AnswerSource, Decider, Outcome};
@@ -23,15 +23,15 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Whose place decides an answer.
+/// The origin of a query, whose location determines the answer.
 #[derive(Clone, Copy, Debug)]
 pub enum Asker {
-    /// Whoever sent the query, from this address.
+    /// A query without ECS from this source address.
     Source(IpAddr),
-    /// The client of a resolver that sends as much of its address as resolvers do (RFC 7871 11.1).
+    /// A query from a resolver that sends the client's subnet with the recommended prefix length (RFC 7871 11.1).
     Subnet {
         client: IpAddr,
-        /// The resolver, whose place counts where the client's address says nothing.
+        /// The resolver's address, which is used if the client's address cannot be located.
         resolver: IpAddr,
     },
 }
@@ -49,7 +49,7 @@ impl Asker {
         Prefix::containing(self.address(), if self.address().is_ipv4() { 24 } else { 56 })
     }
 
-    /// The class of the query, and the scope of an answer to the client's subnet.
+    /// Returns the client class of the query, and the ECS scope that an answer for the client's subnet has.
     fn class(self, map: &ClassTable) -> (u16, u8) {
         let length = self.subnet().map_or(0, Prefix::length);
         match self {
@@ -61,7 +61,7 @@ impl Asker {
     }
 }
 
-/// How the clients of a name are classified. It decides the ECS scope.
+/// How the clients of a name are classified, which determines the ECS scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lookup {
     OwnTable,
@@ -83,7 +83,7 @@ impl Published {
 
 #[derive(Default)]
 struct Classified {
-    /// 0 without an own table.
+    /// The client class, or 0 if the region set has no table of its own.
     class: u16,
     scope: u8,
     ranks: Ranks,
@@ -119,12 +119,12 @@ fn classify(
     Classified { class: 0, scope, ranks: ranks.to_ranks() }
 }
 
-/// An address that stands for the clients in a country.
+/// Returns a representative client address in a country.
 pub fn client_in(places: &PlaceTable, country: Country) -> Option<IpAddr> {
     places.example_in(country).or_else(|| PlaceTable::builtin().example_in(country))
 }
 
-/// What the regions of a pool are given for, by the kind of query.
+/// The regions of a pool that are chosen for a client, for each address family.
 struct Given<'v> {
     view: &'v PoolView,
     v4: Vec<Part>,
@@ -142,7 +142,7 @@ impl<'v> Given<'v> {
         if kind == Kind::V6 { &self.v6 } else { &self.v4 }
     }
 
-    /// The endpoints of a region that can be in an answer of some kind.
+    /// Returns the IDs of a region's endpoints that can appear in an A, AAAA or CNAME answer.
     fn endpoints(&self, region: usize) -> Vec<&str> {
         let kinds = [Kind::V4, Kind::V6, Kind::Alias].into_iter();
         let of_kind = |kind| {
@@ -155,9 +155,9 @@ impl<'v> Given<'v> {
     }
 }
 
-/// Explains what is answered to `asker` for `name`; `None` if no steered name answers it.
+/// Explains the answer that `origin` gets for `name`. Returns `None` if no steered name matches.
 ///
-/// `places` holds the place data with the operator's prefixes over it, as the serving set was built from.
+/// `geoip` must be the GeoIP database with the operator's prefixes applied, as used to build the serving set.
 pub fn explain(
     state: &State,
     places: &Arc<PlaceTable>,
@@ -173,7 +173,7 @@ pub fn explain(
     let pool = &view.pool;
     let (place, prefix) = places.place_of(client);
     let Classified { class, scope, ranks } = classify(state, places, &answer_source, asker, lookup);
-    // Clients that keep their region are told apart by site.
+    // Sticky answers depend on the client's /24 or /48, so the scope is at least that long.
     let kept = if policy.is_some_and(Policy::is_sticky) {
         if client.is_ipv4() { 24 } else { 48 }
     } else {
@@ -225,14 +225,15 @@ fn fallback_pool(state: &State, given: &Given<'_>) -> ExplainedFallback {
     ExplainedFallback { pool, regions: regions(state, given.view, given), addresses: Vec::new() }
 }
 
-/// The steered name that answers `name`: itself, or the wildcard at its closest encloser (RFC 4592 3.3.1).
+/// Returns the steered name that answers `name`: an exact match, or the wildcard at its closest encloser (RFC 4592
+/// 3.3.1).
 fn find<'s>(state: &'s State, name: &DnsName) -> Option<&'s SteeredName> {
     let config = &state.config;
     if let Some(own) = config.names.get(name) {
         return Some(own);
     }
     let zone = config.zone_of(name)?;
-    // In canonical order, what lies below a name follows it.
+    // In canonical order, the descendants of a name directly follow it.
     let exists = |name: &DnsName| {
         zone.records.from_owner(name).next().is_some_and(|r| r.is_in(name))
             || config.names.range(name..).next().is_some_and(|(n, _)| n.is_in(name))
@@ -268,7 +269,7 @@ fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<Explai
         let tiers = step.tiers.iter().map(|t| t.iter().map(id).collect()).collect();
         let filter = policy.and_then(|p| p.filters.get(n));
         let notes = match (&step.ranks, filter) {
-            // The reasons say which rule has which weight.
+            // No notes are needed, because the filter's reasons already give the weight of each rule.
             (_, Some(Filter::Weights(_))) => Vec::new(),
             (Some(ranks), _) => each("rank", ranks.iter().copied().map(u16::from).collect()),
             (None, Some(Filter::Failover(failover))) => stage_notes(view, policy, failover),
@@ -280,7 +281,7 @@ fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<Explai
     steps.iter().enumerate().map(step).collect()
 }
 
-/// How the tiers share what is asked, if they do.
+/// Describes how the failover tiers share traffic. Returns no notes if they do not share any.
 fn stage_notes(view: &PoolView, policy: Option<&Policy>, failover: &Failover) -> Vec<String> {
     let Some(stages) = Decider::new(view, policy).stages else { return Vec::new() };
     let lacking = stages.stages.iter().filter_map(|stage| {
@@ -306,7 +307,7 @@ fn stage_notes(view: &PoolView, policy: Option<&Policy>, failover: &Failover) ->
     notes
 }
 
-/// Why a region of a pool is out or keeps only part of its traffic.
+/// Returns the reason why a region of a pool is out of service or keeps only part of its traffic.
 fn against(state: &State, view: &PoolView, position: usize) -> Option<String> {
     let (pool, status) = (&view.pool, view.status.get(position)?);
     let region = &view.regions.get(position)?.id;
@@ -322,14 +323,15 @@ fn against(state: &State, view: &PoolView, position: usize) -> Option<String> {
     (status.kept < WHOLE).then(|| format!("{keeps}: {}", reasons.join(" and ")))
 }
 
-/// That a region which is up does not answer queries of this kind, and why.
+/// Returns the reason why a region that is up gets no queries of this address family.
 fn against_kind(view: &PoolView, serving: &Serving, region: usize, kind: Kind) -> Option<String> {
     let is_out = view.status.get(region)?.up && serving.regions.get(region) == Some(&false);
     let (family, rtype) = if kind == Kind::V6 { ("IPv6", "AAAA") } else { ("IPv4", "A") };
     is_out.then(|| format!("has no {family} endpoint that is up, so it gets no {rtype} queries"))
 }
 
-/// The regions of a pool as they are, with what is given of them by another view of the same pool.
+/// Describes the current state of a pool's regions. Shares and served endpoints come from `chosen`, which may use
+/// another view of the same pool.
 fn regions(state: &State, view: &PoolView, by: &Given<'_>) -> Vec<ExplainedRegion> {
     let shares = shares(by.parts(by.asked));
     let held: BTreeSet<&EndpointId> = state.held_by_brake(&view.pool.id).into_iter().collect();

@@ -1,4 +1,4 @@
-//! Turns the agreed state into what a query is answered from.
+//! Compiles the committed state into the serving set, from which queries are answered.
 //!
 //! ```text
 //! zones + steered names -> zone (RFC 1034, 4592) -> names: hash of wire names -> slots
@@ -8,17 +8,18 @@
 //!                      map: address -> class --> table[class] -> row -> drawn answer -> body
 //! ```
 //!
-//! Region sets beyond the limits in `maps` have no map and no rows: `ranked` decides for each of their queries.
+//! Region sets beyond the limits in `maps` have no class map and no rows. For them, `ranked` decides at query time.
 //!
-//! **Body**: everything of an answer after the question, encoded here and copied by a query.
-//! **Table**: one row per class of a map; names with equal policy and pool share one. **Row**: the weighted answers of
-//! one class, drawn exactly; what these are stands apart, in [`AnswerBodies`]. [`Published`] is the whole, swapped at once.
+//! A **body** is the part of a response after the question. It is encoded at compile time and copied for each query. A
+//! **table** has one row for each client class, and names with the same policy and pool share a table. A **row** lists
+//! the weighted answers of one class, and draws follow the weights exactly. The encoded answers are stored separately,
+//! in [`AnswerBodies`]. [`Published`] is the complete serving set, which is swapped atomically.
 //!
-//! When only records differ, the names that they touch are compiled again and laid over the others: see `changes`.
+//! When only records change, the affected names are recompiled into an overlay. See `changes`.
 //!
 //! `zone` compiles the names, `pool` derives the state of each pool, `decision` builds the tables, and `dnssec` signs.
 //!
-//! Nothing here reads a clock, a file or a random source.
+//! This module reads no clock, file or random source.
 
 pub mod bodies;
 mod compiler;

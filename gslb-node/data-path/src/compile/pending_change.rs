@@ -9,7 +9,7 @@ use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Returns whether two states share their structure. Equal parts at different addresses count as different.
+/// Returns whether two states share their structure. Parts are compared by pointer, so equal copies count as different.
 pub fn has_same_structure(one: &State, other: &State) -> bool {
     one.history == other.history
         && Arc::ptr_eq(&one.config, &other.config)
@@ -39,7 +39,8 @@ pub fn has_same_traffic(one: &State, other: &State) -> bool {
 #[derive(Debug)]
 pub struct Combined {
     pub state: State,
-    /// Whether an override was left out for a pool, because only the pending configuration gives it another region.
+    /// Whether an override was deferred for a pool, because the pool's replacement region exists only in the pending
+    /// configuration.
     pub defers_override: bool,
 }
 
@@ -130,7 +131,8 @@ fn copy_entry<V: Clone>(
     };
 }
 
-/// Keeps the runtime weights that end with the pending configuration: they must last until it is served.
+/// Keeps the runtime weights that the pending configuration clears, because they must stay in effect until it is
+/// served.
 fn keep_weights(state: &mut State, active: &State, pending: &Config) {
     let of_regions = active.weights.regions.iter().map(|(region, set)| (None, region, set));
     let of_pools =
@@ -153,8 +155,8 @@ fn keep_weights(state: &mut State, active: &State, pending: &Config) {
     }
 }
 
-/// Leaves out new overrides for the pools that would lose their last region to them, although the pending
-/// configuration has a replacement. Returns whether it left any out.
+/// Defers new overrides that would take out the last region of a pool for which the pending configuration has a
+/// replacement. Returns whether any override was deferred.
 fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
     let is_up = |state: &State, pool: &Pool| state.regions_in(pool).values().any(|r| r.is_up());
     let is_stranded = |pool: &&Arc<Pool>| {
@@ -190,7 +192,7 @@ fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
         is_deferred = true;
         let overrides = Arc::make_mut(&mut state.overrides);
         overrides.remove(target);
-        // The region's other pools do not wait.
+        // Apply the override to the region's other pools immediately.
         if let OverrideTarget::Region(region) = target {
             let pools = config.pools.keys().filter(|pool| !stranded.contains(pool));
             for pool in pools.filter(|pool| config.pool_reaches(pool, region)) {

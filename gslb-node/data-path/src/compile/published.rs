@@ -1,4 +1,4 @@
-//! The serving set: one immutable value from which every query of a moment is answered.
+//! The serving set: the immutable value from which all queries are answered until it is replaced.
 
 use super::decision::answer_bodies::AnswerBodies;
 use super::decision::table::Table;
@@ -9,40 +9,41 @@ use geo::ClassTable;
 pub use gslb_state::Revision;
 use std::sync::Arc;
 
-/// How a steered name is answered; its [`SteeredId`](super::SteeredId) is its index.
+/// The data for answering a steered name. Its [`SteeredId`](super::SteeredId) is its index in the serving set.
 #[derive(Clone, Debug)]
 pub struct Steered {
     /// The index of the map in [`Published::maps`] that classifies clients. With `None`, all clients are in
     /// class 0 and the scope is 0, unless the table [ranks regions for each query](Table::ranked).
     pub map: Option<u16>,
     pub table: Arc<Table>,
-    /// What the rows lead to, encoded.
+    /// The encoded answers that the table's rows refer to.
     pub bodies: Arc<AnswerBodies>,
-    /// Stands for the name where queries are counted, equal on every node: see [`Steered::key_of`].
+    /// The key that identifies the name in query statistics. It is the same on every node: see [`Steered::key_of`].
     pub key: u64,
     pub signed: Option<Arc<SignedAnswers>>,
 }
 
 impl Steered {
-    /// The key of a name in lower-cased wire form.
+    /// Returns the statistics key of a name in lowercase wire format.
     pub fn key_of(owner: &[u8]) -> u64 {
         name::hash(owner, name::STABLE_SEED)
     }
 }
 
-/// The serving set. Its parts are shared with the set before it where they did not change.
+/// The serving set. Unchanged parts are shared with the previous serving set.
 #[derive(Clone, Debug)]
 pub struct Published {
-    /// The agreed state that it was built from.
+    /// The revision of the committed state that the serving set was built from.
     pub revision: Revision,
-    /// Names, static bodies, and which names are steered.
+    /// The name table, with the static answers and the IDs of steered names.
     pub names: Arc<Names>,
     pub steered: Vec<Steered>,
-    /// Address to class and scope, one for each set of names that tell clients apart alike.
+    /// The class maps, which map an address to a client class and ECS scope. Names that classify clients in the same
+    /// way share a map.
     pub maps: Vec<Arc<ClassTable>>,
-    /// What the region indexes of the rows mean, for the counters. An index must go on meaning the
-    /// same region for as long as the process runs; add new ones at the end.
+    /// Region IDs by the region index used in rows and counters. An index must refer to the same region for the
+    /// lifetime of the process, so only append to this list.
     pub regions: Arc<[Box<str>]>,
-    /// The agreed key of the weighted draw.
+    /// The key of the weighted draw, which is the same on all nodes.
     pub draw_key: u64,
 }

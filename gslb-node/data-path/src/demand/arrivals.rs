@@ -1,10 +1,11 @@
-//! Which nodes the queries of each country reach: with anycast the network decides that, and nobody can look it up.
+//! Measures which nodes receive the queries from each country. With anycast, routing determines this, so it can only be
+//! observed.
 
 use super::tally::Tally;
 use geo::Country;
 use std::collections::BTreeMap;
 
-/// Queries a second by the country that they come from and the node that they reach.
+/// Queries per second, by source country and receiving node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Arrivals(BTreeMap<(Option<Country>, u64), f64>);
 
@@ -15,13 +16,13 @@ impl Arrivals {
         }
     }
 
-    /// How many queries a second of a country reach each node.
+    /// Returns the queries per second that each node receives from a country.
     pub fn from(&self, country: Option<Country>) -> BTreeMap<u64, f64> {
         let of = self.0.range((country, 0)..=(country, u64::MAX));
         of.map(|((_, node), queries)| (*node, *queries)).collect()
     }
 
-    /// How many queries a second from each country reach one of these nodes.
+    /// Returns the queries per second that these nodes receive from each country.
     pub fn reach(&self, nodes: &[u64]) -> BTreeMap<Option<Country>, f64> {
         let mut countries = BTreeMap::new();
         for ((country, _), queries) in self.0.iter().filter(|((_, node), _)| nodes.contains(node)) {

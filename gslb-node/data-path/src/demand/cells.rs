@@ -1,4 +1,4 @@
-//! Demand, grouped by what the answers depend on.
+//! Demand grouped into cells, each holding the queries with the same pool, policy and client class.
 
 use super::decider::Deciders;
 use super::projector::Projector;
@@ -10,27 +10,28 @@ use gslb_model::{PolicyId, PoolId, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, HashMap};
 
-/// Most cells of the [`Cells::largest`].
+/// Maximum number of cells that [`Cells::largest`] keeps.
 const LARGEST: usize = 4_096;
 
-/// The demand of a node, or of several: independent of health, weights and whatever is decided.
+/// The demand of one or more nodes, by pool, policy and client class. It does not depend on health, weights or steering
+/// decisions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cells {
-    /// The revision of the configuration that tells the classes apart.
+    /// The revision of the configuration that defines the client classes.
     pub config_index: u64,
-    /// How many seconds of queries it rests on.
+    /// Length of the measurement period, in seconds.
     pub covers_s: u64,
     groups: BTreeMap<(PoolId, Option<PolicyId>), Vec<Cell>>,
 }
 
-/// What tells a class apart, and its queries a second.
+/// The region ranks of a client class, and its queries per second.
 type Cell = (Ranks, f64);
 
-/// Answers a second, by region.
+/// Answers per second, by region.
 pub type Loads = BTreeMap<RegionId, f64>;
 
 impl Cells {
-    /// What is asked for, told apart by the configuration of a state.
+    /// Groups the measured demand by the pools, policies and client classes of `state`.
     pub fn new(tally: &Tally, state: &State) -> Self {
         let mut projector = Projector::new(state);
         let mut sums: HashMap<Group<'_>, HashMap<Ranks, f64>> = HashMap::new();
@@ -46,11 +47,11 @@ impl Cells {
         Self { config_index: state.config_index, covers_s: tally.covers_s, groups }
     }
 
-    /// One query a second for each steered name, from every country alike.
+    /// Returns synthetic demand of one query per second for each steered name, spread evenly over all countries.
     pub fn alike(state: &State) -> Self {
         let config = &state.config;
         let countries = geo::country::all();
-        // Many pools have the same regions, and these are ranked once.
+        // Many pools have the same regions, so rank each region set only once.
         let mut ranked: HashMap<MapKey, Vec<Cell>> = HashMap::new();
         let (mut keys, mut groups) = (MapKeys::new(state), BTreeMap::new());
         for ((pool, policy), names) in names_by_group(config) {
@@ -71,7 +72,7 @@ impl Cells {
         Self { config_index: state.config_index, covers_s: 0, groups }
     }
 
-    /// Only those that are asked for most, for what looks at them many times over.
+    /// Returns only the cells with the highest query rates, for callers that evaluate the cells many times.
     pub fn largest(&self) -> Self {
         let mut largest = self.clone();
         let mut rates: Vec<f64> = self.groups.values().flatten().map(|(_, rate)| *rate).collect();
@@ -79,7 +80,7 @@ impl Cells {
             return largest;
         }
         let (more, least, _) = rates.select_nth_unstable_by(LARGEST - 1, |a, b| b.total_cmp(a));
-        // Those that are asked for as little as the last one get the room that the others leave.
+        // Cells that tie with the smallest retained rate fill the remaining room.
         let mut room = LARGEST - more.iter().filter(|rate| **rate > *least).count();
         for cells in largest.groups.values_mut() {
             cells.retain(|(_, rate)| {
@@ -92,18 +93,18 @@ impl Cells {
         largest
     }
 
-    /// The classes of clients that ask for the names of each group, with their queries a second.
+    /// Returns the client classes of each pool and policy, with their queries per second.
     pub(super) fn classes(&self) -> impl Iterator<Item = (Group<'_>, &[Cell])> {
         let groups = self.groups.iter();
         groups.map(|((pool, policy), cells)| ((pool, policy.as_ref()), cells.as_slice()))
     }
 
-    /// Steered queries a second in all.
+    /// Returns the total number of steered queries per second.
     pub fn queries(&self) -> f64 {
         self.groups.values().flatten().map(|(_, rate)| rate).sum()
     }
 
-    /// Which regions it all leads to in a state.
+    /// Returns the load that this demand puts on each region in `state`.
     pub fn loads(&self, state: &State) -> Loads {
         let (mut loads, mut deciders) = (Loads::new(), Deciders::new(state));
         self.classes()
@@ -111,7 +112,7 @@ impl Cells {
         loads
     }
 
-    /// The same for each of the pools that are asked for most.
+    /// Like `loads`, but separately for each of the `pools_max` busiest pools.
     pub fn loads_by_pool(&self, state: &State, most: usize) -> BTreeMap<PoolId, Loads> {
         let mut queries: BTreeMap<&PoolId, f64> = BTreeMap::new();
         for ((pool, _), cells) in self.classes() {
@@ -132,7 +133,8 @@ impl Cells {
         pools.into_iter().map(of_pool).collect()
     }
 
-    /// What turning one state into another of the same configuration does to it.
+    /// Returns how the demand moves between regions when `now` changes to `after`. Both states must have the same
+    /// configuration.
     pub fn shift(&self, now: &State, after: &State) -> Shift {
         let mut shift = Shift::default();
         let (mut now, mut after) = (Deciders::new(now), Deciders::new(after));
@@ -151,7 +153,7 @@ impl Cells {
     }
 }
 
-/// Adds which regions the cells of a group lead to.
+/// Adds the region loads that result from the cells of one pool and policy.
 fn add_loads(deciders: &mut Deciders<'_>, group: Group<'_>, cells: &[Cell], loads: &mut Loads) {
     let Some(decider) = deciders.get(group) else { return };
     for (ranks, rate) in cells {
@@ -161,7 +163,7 @@ fn add_loads(deciders: &mut Deciders<'_>, group: Group<'_>, cells: &[Cell], load
     }
 }
 
-/// In one order, so that sums come to the same each time.
+/// Converts class rates into sorted cells, so that floating-point sums over them are reproducible.
 fn cells(classes: HashMap<Ranks, f64>) -> Vec<Cell> {
     let mut cells: Vec<Cell> = classes.into_iter().collect();
     cells.sort_unstable_by(|a, b| a.0.cmp(&b.0));

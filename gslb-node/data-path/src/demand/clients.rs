@@ -1,4 +1,5 @@
-//! What clients get: endpoints that pass their health checks, others that fail them, or no address.
+//! Measures which answers clients get: endpoints that pass their health checks, endpoints that fail them, or no
+//! address.
 
 use super::cells::Cells;
 use super::decider::{Deciders, Given, share_of};
@@ -8,24 +9,25 @@ use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How the answers to all queries divide; the parts add up to 1.
+/// The fractions of all queries by kind of answer. Apart from `away`, they add up to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct ClientShares {
-    /// Endpoints that pass their health checks.
+    /// Fraction of answers with endpoints that pass their health checks.
     pub healthy: f64,
     pub failing: f64,
-    /// Endpoints without a health check, or without a result yet.
+    /// Fraction of answers with endpoints that have no health check, or no result yet.
     pub unchecked: f64,
-    /// What the policy gives while no region is up.
+    /// Fraction of answers with the policy's fallback, served while no region is up.
     pub fallback: f64,
-    /// No address: NODATA or SERVFAIL.
+    /// Fraction of queries that get no address (NODATA or SERVFAIL).
     pub unanswered: f64,
-    /// Of all that, what leads to another region than it would if all was up and nothing was set by hand.
+    /// Fraction of all queries that are steered to a different region than they would be with everything up and no
+    /// operator changes.
     pub away: f64,
 }
 
 impl ClientShares {
-    /// Each part as `f` makes it.
+    /// Applies `f` to each fraction.
     pub fn map(self, f: impl Fn(f64) -> f64) -> Self {
         let Self { healthy, failing, unchecked, fallback, unanswered, away } = self;
         let [healthy, failing, unchecked, fallback, unanswered, away] =
@@ -34,16 +36,17 @@ impl ClientShares {
     }
 }
 
-/// What clients get by the answers of a state.
+/// A summary of the answers that clients get in one state.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClientAnswers {
     pub shares: ClientShares,
-    /// The endpoints that fail their health checks and are given out all the same.
+    /// The endpoints that are served although they fail their health checks.
     pub failing: BTreeSet<EndpointId>,
 }
 
 impl ClientAnswers {
-    /// None: no steered name is asked for; `servfail` are the zones that get no other answer.
+    /// Summarizes the answers, or returns `None` if there are no steered queries. `servfail` lists the zones that
+    /// answer only with SERVFAIL.
     pub fn new(
         cells: &Cells,
         state: &State,
@@ -106,7 +109,7 @@ impl ClientAnswers {
     }
 }
 
-/// The part of the names of each group that are in some zones.
+/// Returns, for each pool and policy, the fraction of its names that are in `zones`.
 fn refused<'a>(state: &'a State, zones: &BTreeSet<DnsName>) -> BTreeMap<Group<'a>, f64> {
     if zones.is_empty() {
         return BTreeMap::new();
@@ -119,7 +122,8 @@ fn refused<'a>(state: &'a State, zones: &BTreeSet<DnsName>) -> BTreeMap<Group<'a
     names_by_group(&state.config).into_iter().map(|(group, names)| (group, part(&names))).collect()
 }
 
-/// Whether all of a pool is given out as declared, and passes: then nobody needs to follow its clients.
+/// Returns whether a whole pool is served as declared and passes its checks. Its client classes then need not be
+/// evaluated individually.
 fn is_plain(state: &State, pool: &Pool, checks: &Checks) -> bool {
     let is_good = |result| matches!(result, CheckResult::Passing | CheckResult::Unchecked);
     let mut endpoints = pool.endpoints.iter();

@@ -1,4 +1,4 @@
-//! Decides for the names of one pool and policy, by the code that answers are decided by.
+//! Predicts the answers for the names of one pool and policy, using the same steering code as real answers.
 
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider as RegionDecider, Group, Outcome};
@@ -11,7 +11,7 @@ use std::collections::{HashMap, VecDeque};
 use std::slice;
 use std::sync::Arc;
 
-/// Shares of regions, which add up to 1 unless something else than regions is answered.
+/// The share of each region. The shares add up to 1, unless the answer comes from no region.
 pub type Shares = Arc<[(RegionId, f64)]>;
 
 pub(super) fn share_of(shares: &Shares, region: &RegionId) -> f64 {
@@ -19,29 +19,29 @@ pub(super) fn share_of(shares: &Shares, region: &RegionId) -> f64 {
 }
 
 pub(super) enum Given<'d> {
-    /// No address.
+    /// The answer has no address.
     Nothing,
-    /// The addresses that the policy has for a total outage.
+    /// The answer has the policy's fallback addresses for a total outage.
     Addresses,
     Endpoints {
         pool: &'d Pool,
-        /// With their shares, which add up to 1.
+        /// The endpoints and their shares, which add up to 1.
         of: Vec<(&'d Endpoint, f64)>,
-        /// Whether it is the pool for a total outage.
+        /// Whether the pool is the fallback pool for a total outage.
         is_fallback: bool,
     },
 }
 
-/// Decides for the names of one pool and policy in one state.
+/// Predicts the answers for the names of one pool and policy in one state.
 pub(super) struct Decider {
     answer_source: AnswerSource,
     classifier: Classifier,
-    /// The outcome before fences. It costs as much as the pool is large, so it is computed once and not for each class.
+    /// The outcome before fences apply. Its cost grows with the pool, so it is computed once and not for each class.
     outcome: PoolOutcome,
     known: HashMap<Ranks, Arc<Decision>>,
 }
 
-/// An [`Outcome`] that borrows nothing.
+/// An owned version of [`Outcome`].
 enum PoolOutcome {
     Regions(Box<PoolRegions>),
     Addresses,
@@ -58,11 +58,11 @@ struct PoolRegions {
     is_fallback: bool,
 }
 
-/// The decision for one class. It names regions, not endpoints, so pools with the same regions can share it.
+/// The decision for one client class. It refers to regions, not endpoints, so pools with the same regions can share it.
 enum Decision {
     Regions {
         parts: Vec<Part>,
-        /// The parts for AAAA queries, if they differ.
+        /// The region choices for AAAA queries, if they differ from those for A queries.
         aaaa_parts: Option<Vec<Part>>,
         shares: Shares,
     },
@@ -71,7 +71,7 @@ enum Decision {
 }
 
 impl Decider {
-    /// Returns `None` if there is no such pool.
+    /// Creates the decider for a pool and policy, or returns `None` if the pool does not exist.
     pub(super) fn new(state: &State, group: Group<'_>) -> Option<Self> {
         let answer_source = AnswerSource::of(state, group)?;
         let (policy, pool) = (answer_source.policy.as_ref(), &answer_source.view.pool);
@@ -95,12 +95,13 @@ impl Decider {
         Some(Self { answer_source, classifier, outcome, known: HashMap::new() })
     }
 
-    /// Returns whether the answers of both follow from the same inputs.
+    /// Returns whether both deciders derive their answers from the same inputs.
     pub(super) fn decides_like(&self, other: &Self) -> bool {
         self.answer_source == other.answer_source
     }
 
-    /// Returns whether both choose the same regions for every class, whatever endpoints their pools have there.
+    /// Returns whether both deciders choose the same regions for every class, regardless of the endpoints in those
+    /// regions.
     fn chooses_like(&self, other: &Self) -> bool {
         let (PoolOutcome::Regions(a), PoolOutcome::Regions(b)) = (&self.outcome, &other.outcome)
         else {
@@ -131,7 +132,7 @@ impl Decider {
             let parts = aaaa_parts.as_ref().filter(|_| *kind == Kind::V6).unwrap_or(parts);
             let whole = parts.iter().map(|part| part.part).sum::<u64>().max(1) as f64;
             for part in parts {
-                // A client that can use several families queries all of them.
+                // Split the share evenly, because a dual-stack client queries all address families.
                 let share = part.part as f64 / whole / pool.kinds.len() as f64;
                 for (region, of_region) in shares(slice::from_ref(part)) {
                     let given = pool.view.given(region, part.choice.basis, *kind);
@@ -190,7 +191,7 @@ impl PoolRegions {
         let aaaa_parts = (!decider.is_alike()).then(|| decider.parts(ranks, Kind::V6));
         let mut all = shares(&parts);
         if let Some(aaaa_parts) = &aaaa_parts {
-            // Most clients can use both families, and query both.
+            // Count each family as half, because most clients are dual-stack and query both.
             all.values_mut().for_each(|share| *share /= 2.0);
             for (region, share) in shares(aaaa_parts) {
                 *all.entry(region).or_default() += share / 2.0;
@@ -203,13 +204,13 @@ impl PoolRegions {
     }
 }
 
-/// How many deciders keep their decisions for later pools; it bounds the memory.
+/// Number of deciders that keep their decisions for reuse by later pools. It bounds memory use.
 const RECENT: usize = 8;
 
-/// The deciders of one state. A pool takes over the decisions of a recent pool with the same regions, health and policy.
+/// The deciders of one state. A pool reuses the decisions of a recent pool with the same regions, health and policy.
 pub(super) struct Deciders<'s> {
     state: &'s State,
-    /// Newest first.
+    /// The most recently used deciders, newest first.
     recent: VecDeque<Decider>,
 }
 
@@ -218,7 +219,7 @@ impl<'s> Deciders<'s> {
         Self { state, recent: VecDeque::new() }
     }
 
-    /// Returns `None` if there is no such pool.
+    /// Returns the decider for a pool and policy, or `None` if the pool does not exist.
     pub(super) fn get(&mut self, group: Group<'_>) -> Option<&mut Decider> {
         let mut decider = Decider::new(self.state, group)?;
         let alike = self.recent.iter().position(|recent| recent.chooses_like(&decider));

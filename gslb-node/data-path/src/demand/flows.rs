@@ -1,4 +1,4 @@
-//! From which country to which region queries lead.
+//! Computes the flows of queries from client countries to regions.
 
 use super::decider::share_of;
 use super::moved::usual;
@@ -12,13 +12,13 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default)]
 pub struct Flows {
     pub queries: f64,
-    /// The name that most of them are for.
+    /// The steered name with the most queries.
     pub busiest_name: Option<String>,
-    /// By country and region, the most first.
+    /// The flows by country and region, largest first.
     pub flows: Vec<TrafficFlow>,
 }
 
-/// Where clients go, by what they ask for.
+/// Returns the flows from countries to regions that result from the measured demand.
 pub fn flows(tally: &Tally, state: &State) -> Flows {
     let usual = usual(state);
     let (mut now, mut before) = (Projector::new(state), Projector::new(&usual));

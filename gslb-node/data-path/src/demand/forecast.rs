@@ -1,4 +1,4 @@
-//! Queries a second by region before and after a change, and who would move.
+//! Forecasts the queries per second of each region before and after a change, and which clients would move.
 
 use super::projector::Projector;
 use super::shift::Shift;
@@ -7,7 +7,7 @@ use gslb_api::Forecast;
 use gslb_state::State;
 use std::collections::BTreeMap;
 
-/// What turning one state into the other does to what is asked for.
+/// Forecasts how the measured demand moves when the state changes from `now` to `after`.
 pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
     let (mut before, mut then) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
@@ -80,7 +80,8 @@ mod tests {
         let mut tally = tally(&places, &seen);
         let then = with_override(&now, "fra", OverrideKind::Drain);
         let told = forecast(&tally, &now, &then);
-        // 30 from Germany and half of 40 that are spread; a name that is not steered does not count.
+        // fra gets 30 queries from Germany and half of the 40 that are spread by weight. The name that is not steered
+        // is ignored.
         assert_eq!((told.queries.round(), told.samples), (90.0, 16));
         assert_eq!((load(&told, "fra"), load(&told, "iad")), ((50.0, 0.0), (40.0, 90.0)));
         let moved: Vec<_> = told.moved.iter().map(|(c, q)| (c.as_str(), q.round())).collect();

@@ -1,4 +1,4 @@
-//! Demand, and the regions that it goes to: now, or after a planned change.
+//! Measures demand and predicts which regions receive it, now or after a planned change.
 //!
 //! ```text
 //! workers --[one steered query in so many: name, client prefix, type]--> ring --[each second]--> Sample
@@ -8,11 +8,12 @@
 //!     state of then ----[the same]---------------------------------------------> shares ----'
 //! ```
 //!
-//! **SampledQuery**: one query as it was asked, before anything was decided. **Sample**: those of the last
-//! minutes, each with the number of queries that it stands for. **Tally**: the same by name and place,
-//! without who asked; only this leaves a node. **Forecast**: queries a second by region before and after a
-//! change, and from where who would move. All of it counts queries, not clients: a
-//! resolver keeps an answer for its TTL.
+//! A **SampledQuery** is one query as it arrived, before steering. A **Sample** holds the sampled queries of the last
+//! minutes, each with the number of queries that it represents. A **Tally** aggregates a sample by name and location,
+//! without client addresses, and is the only form that leaves a node. A **Forecast** gives the queries per second of
+//! each region before and after a change, and the countries whose queries would move.
+//!
+//! All figures count queries, not clients, because a resolver caches an answer for its TTL.
 
 mod arrivals;
 mod cells;

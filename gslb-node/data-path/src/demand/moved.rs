@@ -1,4 +1,4 @@
-//! Clients that go to another region than they would if everything was up.
+//! Finds clients that are steered to a different region than they would be if everything were up.
 
 use super::decider::{Decider, share_of};
 use crate::compile::names_by_group;
@@ -8,22 +8,22 @@ use gslb_state::{RegionInPool, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A region loses clients if it has less than this part of their answers fewer.
+/// Smallest change in a region's share of a client's answers that counts as a move.
 const NOTICED: f64 = 0.01;
-/// Most places whose clients are looked at for one region.
+/// Maximum number of geo rules per region for which a sample client location is checked.
 const PLACES: usize = 8;
 
-/// The clients of a region that are led elsewhere.
+/// The clients of one region that are being steered to other regions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moved<'s> {
     pub region: &'s RegionId,
-    /// For which names, one at least.
+    /// The affected names. Never empty.
     pub names: Vec<&'s DnsName>,
-    /// What they get instead, the most first.
+    /// The regions that the clients get instead, largest share first.
     pub instead: Vec<RegionId>,
 }
 
-/// The same state with everything up, nothing taken out and the declared weights.
+/// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
 pub(super) fn usual(state: &State) -> State {
     State {
         health: Arc::default(),
@@ -37,8 +37,8 @@ pub(super) fn usual(state: &State) -> State {
     }
 }
 
-/// The clients that are led elsewhere, by the region that they would get if everything was up and nothing taken
-/// out. Of the weights that were set at run time only 0 takes a region out; another one is a dial.
+/// Returns the clients that are steered away, grouped by the region that they would get with everything up and in
+/// service. A runtime weight takes a region out of service only if it is 0. Any other runtime weight is a dial.
 pub fn moved(state: &State) -> Vec<Moved<'_>> {
     let usual = usual(state);
     let mut found: BTreeMap<&RegionId, (Vec<&DnsName>, BTreeMap<RegionId, f64>)> = BTreeMap::new();
@@ -77,7 +77,7 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
     told.collect()
 }
 
-/// The regions of a pool that are out, or keep a part of their answers only.
+/// Returns the regions of a pool that are out of service or keep only part of their traffic.
 fn short_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
     let declared = |region: &RegionId| {
         let own = || state.config.regions.get(region).map_or(0, |region| region.weight);
@@ -90,7 +90,8 @@ fn short_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
     regions.filter(is_short).map(|(region, _)| region).collect()
 }
 
-/// Places whose clients may be led to a region: of each rule that names it, the widest first, else its own.
+/// Returns sample client locations that may be steered to a region: one for each geo rule that names the region, widest
+/// first, then the region's own location.
 fn clients_of<'s>(
     state: &State,
     policy: Option<&'s Policy>,

@@ -1,4 +1,4 @@
-//! The clients that other place data would move.
+//! Predicts which clients a different GeoIP database would move to other regions.
 
 use super::decider::share_of;
 use super::projector::Projector;
@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-/// Both tables have the operator's prefixes over them.
+/// Compares steering under the GeoIP databases `now` and `new`. Both must have the operator's prefixes applied.
 pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceTable) -> PlaceDiff {
     let (mut projector, mut shift) = (Projector::new(state), Shift::default());
     let (mut moved, mut moves) = (BTreeMap::new(), BTreeMap::new());
@@ -27,7 +27,7 @@ pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
         }
         let [place, _] = places;
         *moved.entry(code(place.country)).or_default() += elsewhere;
-        // What a region loses goes to those that gain, by their gains.
+        // Attribute each region's loss to the regions that gain, in proportion to their gains.
         for (from, had) in before.iter() {
             for (to, has) in after.iter() {
                 let (lost, gained) = (had - share_of(&after, from), has - share_of(&before, to));
@@ -52,8 +52,8 @@ pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
     PlaceDiff { data, forecast, moves: moves.collect(), addresses, countries }
 }
 
-/// How many IPv4 addresses have a country in either table, and those that have another one. Counts of IPv6 addresses
-/// say nothing of clients.
+/// Returns the number of IPv4 addresses that have a country in either database, and the address counts for each change
+/// of country. IPv6 is omitted, because its address counts do not reflect client numbers.
 fn countries(now: &PlaceTable, new: &PlaceTable) -> (u64, Vec<CountryMove>) {
     let mut moves: BTreeMap<_, (u64, Prefix)> = BTreeMap::new();
     let (mut next, mut known) = (0_u64, 0);

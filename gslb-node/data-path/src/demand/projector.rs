@@ -1,4 +1,4 @@
-//! Which regions a query leads to in one state.
+//! Predicts the regions that a query is steered to in one state.
 
 use super::decider::{Decider, Shares};
 use crate::compile::{Group, Steered};
@@ -8,7 +8,7 @@ use gslb_model::{DnsName, SteeredName};
 use gslb_state::State;
 use std::collections::HashMap;
 
-/// Tells for one state which regions the queries for a name lead to.
+/// Predicts, for one state, the regions that the queries for a name are steered to.
 pub struct Projector<'s> {
     state: &'s State,
     names: HashMap<u64, &'s SteeredName>,
@@ -27,14 +27,15 @@ impl<'s> Projector<'s> {
         self.names.get(&key).map(|steered| &steered.name)
     }
 
-    /// The shares of the regions in the answers to a client at that place; none: no such name is steered.
+    /// Returns the region shares in the answers to a client at a location, or `None` if the name is not steered.
     pub fn shares(&mut self, name: u64, place: &Place) -> Option<Shares> {
         let (_, decider) = self.decider(name)?;
         let ranks = decider.ranks(place);
         Some(decider.shares(&ranks))
     }
 
-    /// What the answers to a client at that place follow from; none: no such name is steered.
+    /// Returns the pool, policy and region ranks that determine the answers to a client at a location, or `None` if the
+    /// name is not steered.
     pub(super) fn ranks(&mut self, name: u64, place: &Place) -> Option<(Group<'s>, Ranks)> {
         let (group, decider) = self.decider(name)?;
         Some((group, decider.ranks(place)))

@@ -1,17 +1,18 @@
-//! The sampled queries of the last minutes, each with the number of queries that it stands for.
+//! The sampled queries of the last minutes, each with the number of queries that it represents.
 
 use super::sampled_query::SampledQuery;
 use std::collections::VecDeque;
 
-/// Most queries that are kept: the error of a share is below half a point.
+/// Maximum number of sampled queries that are kept. With this many, the error of a share is below half a percentage
+/// point.
 pub const SAMPLE_MAX: usize = 65_536;
-/// How far back a sample reaches, seconds.
+/// Maximum age of a sampled query, in seconds.
 pub const WINDOW_S: u64 = 600;
 
 #[derive(Clone, Debug, Default)]
 pub struct Sample {
     entries: VecDeque<Entry>,
-    /// From when on all queries are counted, seconds of the caller's clock.
+    /// Start of the period that the sample covers completely, in seconds of the caller's clock.
     since_s: Option<u64>,
     until_s: u64,
 }
@@ -24,9 +25,10 @@ struct Entry {
 }
 
 impl Sample {
-    /// Adds what was seen since the last call, which stands for so many queries in all.
+    /// Adds the queries sampled since the last call, which together represent `queries` queries.
     ///
-    /// `now_s` never goes back. Queries of which none was seen are lost: there are few where that happens.
+    /// `now_s` must never decrease. If `samples` is empty, the queries are not counted, but that happens only at very
+    /// low rates.
     pub fn add(&mut self, now_s: u64, queries: u64, samples: &[SampledQuery]) {
         let each = if samples.is_empty() { 0.0 } else { queries as f32 / samples.len() as f32 };
         let entry =
@@ -40,7 +42,7 @@ impl Sample {
             if !is_full && first.at_s > since {
                 break;
             }
-            // A second that is not there as a whole does not count.
+            // Once an entry of a second is dropped, that whole second is excluded from the sample.
             since = since.max(first.at_s);
             self.entries.pop_front();
         }
@@ -51,13 +53,13 @@ impl Sample {
         self.since_s.map_or(0, |since| self.until_s.saturating_sub(since))
     }
 
-    /// The sampled queries, each with the queries a second that it stands for.
+    /// Returns the sampled queries, each with the queries per second that it represents.
     pub fn rates(&self) -> impl Iterator<Item = (SampledQuery, f64)> {
         let seconds = self.covers_s().max(1) as f64;
         self.entries.iter().map(move |entry| (entry.sampled, f64::from(entry.queries) / seconds))
     }
 
-    /// How many queries the sampled ones stand for.
+    /// Returns the total number of queries that the sample represents.
     pub fn seen(&self) -> u64 {
         self.entries.iter().map(|entry| f64::from(entry.queries)).sum::<f64>().round() as u64
     }
@@ -91,7 +93,7 @@ mod tests {
         sample.add(100, 1_000, &[seen(1, 3), seen(2, 1)].concat());
         assert!((rate(&sample, 1) - 750.0).abs() < 1e-3 && (rate(&sample, 2) - 250.0).abs() < 1e-3);
         assert_eq!(sample.seen(), 1_000);
-        // Quiet seconds count: half the rate.
+        // A second without queries still counts, which halves the rate.
         sample.add(101, 0, &[]);
         assert_eq!(sample.covers_s(), 2);
         assert!((rate(&sample, 1) - 375.0).abs() < 1e-3);

@@ -1,14 +1,14 @@
-//! One query as it was asked.
+//! A sampled query, recorded before steering.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Bits of a client that are kept.
+/// Number of leading bits of a client address that are kept.
 const V4_BITS: u8 = 24;
 const V6_BITS: u8 = 56;
-/// Says that a prefix is IPv6: above the 56 bits of one.
+/// Flag that marks an IPv6 prefix. It lies above the 56 bits of the prefix.
 const V6_MARK: u64 = 1 << 63;
 
-/// The /24 or /56 of a client, in one word; nothing narrower is ever kept.
+/// The /24 or /56 prefix of a client, packed into a `u64`. Longer prefixes are never stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ClientPrefix(pub(crate) u64);
 
@@ -16,14 +16,14 @@ impl ClientPrefix {
     pub fn of(address: IpAddr) -> Self {
         match address {
             IpAddr::V4(v4) => Self(u64::from(v4.to_bits() >> (32 - V4_BITS))),
-            // The mark lies above 56 bits.
+            // The IPv6 flag does not overlap the 56 prefix bits.
             IpAddr::V6(v6) => Self((v6.to_bits() >> (128 - u32::from(V6_BITS))) as u64 | V6_MARK),
         }
     }
 
     pub fn address(self) -> IpAddr {
         if self.0 & V6_MARK == 0 {
-            // 24 bits.
+            // An IPv4 prefix has only 24 bits, so the cast is lossless.
             IpAddr::V4(Ipv4Addr::from_bits((self.0 as u32) << (32 - V4_BITS)))
         } else {
             let bits = u128::from(self.0 & !V6_MARK) << (128 - u32::from(V6_BITS));
@@ -35,9 +35,10 @@ impl ClientPrefix {
 /// One query for a steered name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SampledQuery {
-    /// The key of the name that answered: [`Steered::key_of`](crate::compile::Steered::key_of).
+    /// The statistics key of the name that answered the query. See
+    /// [`Steered::key_of`](crate::compile::Steered::key_of).
     pub name: u64,
-    /// Who asked: the client subnet of the query, or else where it came from.
+    /// The client's prefix, from the ECS option or else from the source address.
     pub client: ClientPrefix,
     pub qtype: u16,
 }

@@ -1,29 +1,30 @@
-//! How queries share among regions before and after a change.
+//! Compares the distribution of queries over regions before and after a change.
 
 use super::decider::{Shares, share_of};
 use gslb_api::RegionLoad;
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
-/// What a change does to the queries that were counted.
+/// The effect of a change on the measured queries.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Shift {
-    /// Steered queries a second in all.
+    /// Total steered queries per second.
     pub queries: f64,
-    /// By region; one that nothing leads to is not there.
+    /// The load of each region before and after the change. Regions that get no queries are absent.
     pub regions: BTreeMap<RegionId, RegionLoad>,
-    /// Queries a second that lead elsewhere.
+    /// Queries per second that move to another region.
     pub moved: f64,
 }
 
 impl Shift {
-    /// Counts queries that led by the one and lead by the other; gives those that move.
+    /// Adds `rate` queries per second, with their region shares `before` and `after` the change. Returns the rate that
+    /// moves.
     pub(super) fn count(&mut self, rate: f64, one: Option<&Shares>, other: Option<&Shares>) -> f64 {
         self.queries += rate;
         let of = |shares: Option<&Shares>, region: &RegionId| {
             shares.map_or(0.0, |shares| share_of(shares, region))
         };
-        // What regions lose has moved, or is answered no more.
+        // Queries that a region loses count as moved, even if they are no longer answered.
         let mut moved = 0.0;
         for (region, share) in one.into_iter().flat_map(|shares| shares.iter()) {
             self.load(region).now += rate * share;

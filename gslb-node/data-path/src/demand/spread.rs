@@ -1,4 +1,4 @@
-//! How much load each region has to shed so that none is over its capacity.
+//! Computes how much load each region must shed so that no region exceeds its capacity.
 //!
 //! ```text
 //! loads of now --> over its capacity: keeps less --> what it gives away leads elsewhere --> loads of then --+
@@ -6,29 +6,29 @@
 //!                    +--------------------------------------------------------------------------------------+
 //! ```
 //!
-//! Water that is poured into vessels of the sizes of the capacities: what is too much for one runs over into
-//! those that would come next for these clients. If it is too much for all, all are filled alike.
+//! This is a water-filling algorithm. Load above a region's capacity overflows into the regions that come next for the
+//! same clients. If the demand exceeds all capacities, every region is overloaded by the same factor.
 
 use super::cells::{Cells, Loads};
 use gslb_model::RegionId;
 use gslb_state::State;
 use std::collections::BTreeMap;
 
-/// How often what was given away is followed to where it leads.
+/// Maximum number of iterations for redistributing shed load.
 const ROUNDS: usize = 24;
-/// How often the level is halved, until it is known to a hundredth or so.
+/// Number of bisection steps for the fill level, which find the level to about 1 %.
 const HALVINGS: usize = 8;
-/// What is not worth a change: half a percent.
+/// Overload factor that is too small to act on: half a percent.
 const CLOSE: f64 = 1.005;
-/// What a region keeps that gives nothing away, per mille.
+/// The share that a region keeps if it sheds nothing, in per mille.
 const WHOLE: u16 = 1_000;
 
-/// What regions keep of their answers, per mille; who is not named keeps all.
+/// The share of its traffic that each region keeps, in per mille. A region without an entry keeps all of it.
 pub type Kept = BTreeMap<RegionId, u16>;
 
-/// What each region keeps so that none is asked for more than it can take.
+/// Returns the share that each region must keep so that no region exceeds its capacity.
 ///
-/// At least a thousandth: by its load alone no region is ever taken out.
+/// Each region keeps at least 1 per mille, so load alone never takes a region out of service.
 pub fn spread(cells: &Cells, state: &State) -> Kept {
     let declared = capacities(state);
     let whole = cells.loads(&state.with_load_shedding(Kept::new()));
@@ -58,13 +58,15 @@ pub fn spread(cells: &Cells, state: &State) -> Kept {
 }
 
 struct RegionCapacity {
-    /// Answers a second at most.
+    /// The region's capacity, in answers per second.
     most: f64,
-    /// What has nowhere else to go: it stays, and is no reason to fill the others.
+    /// Answers per second that no other region can take. This load stays, and is no reason to overload the other
+    /// regions.
     stays: f64,
 }
 
-/// What regions keep if each is filled to a level at most; none: it is too much for that.
+/// Returns the shares to keep so that no region exceeds `level` times its capacity, or `None` if the demand is too high
+/// for that.
 fn pour(
     cells: &Cells,
     state: &State,
@@ -97,22 +99,24 @@ fn load(loads: &Loads, region: &RegionId) -> f64 {
     loads.get(region).copied().unwrap_or(0.0)
 }
 
-/// Answers a second that regions can take, of those that declare it.
+/// Returns the capacity in answers per second of each region that declares one.
 pub fn capacities(state: &State) -> BTreeMap<RegionId, f64> {
     let regions = state.config.regions.values();
     regions.filter_map(|region| Some((region.id.clone(), region.answers_max()?))).collect()
 }
 
-/// The regions that a change would overload, or overload more: with answers a second now, then, and at most.
+/// Returns the regions that a change would overload, or overload further. Each has its answers per second before the
+/// change, after it, and at capacity.
 ///
-/// Each state comes with what is asked for, told apart by its own configuration.
+/// Each state is paired with the demand as grouped by its own configuration.
 pub fn overloaded(now: (&Cells, &State), then: (&Cells, &State)) -> Vec<(RegionId, [f64; 3])> {
     let most = capacities(then.1);
     if most.is_empty() {
         return Vec::new();
     }
     let [now, then] = [now, then].map(|(cells, state)| cells.loads(state));
-    // What relieves others more than it burdens one is no harm: a region that comes back to a crowd.
+    // Accept a change that does not increase the total overload, such as a region returning while the others are
+    // overloaded.
     let excess = |loads: &Loads| -> f64 {
         most.iter().map(|(region, most)| (load(loads, region) - most).max(0.0)).sum()
     };
@@ -138,7 +142,7 @@ mod tests {
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
-    /// Regions a, b and c one after the other; `fixed` knows no region but a.
+    /// Returns a state with the regions a, b and c in failover order. The pool `fixed` has only region a.
     fn world(capacities: [Option<u32>; 3]) -> State {
         let mut file = TrafficFile::default();
         for (id, capacity) in ["a", "b", "c"].iter().zip(capacities) {
@@ -161,7 +165,7 @@ mod tests {
         tests::state(&file.finish())
     }
 
-    /// So many queries a second for each name.
+    /// Returns the demand for the given queries per second of each name.
     fn cells(state: &State, queries: &[(&str, u64)]) -> Cells {
         let places = Compiler::new(1).places(state, &Arc::new(PlaceTable::empty())).unwrap();
         let mut all = Tally::default();
@@ -179,7 +183,7 @@ mod tests {
         with_override(state, region, OverrideKind::Drain)
     }
 
-    /// What regions are asked for once all is spread.
+    /// Returns the load of each region after load shedding.
     fn after(state: &State, asked: &[(&str, u64)]) -> [f64; 3] {
         let cells = cells(state, asked);
         let loads = cells.loads(&state.with_load_shedding(spread(&cells, state)));
@@ -209,7 +213,7 @@ mod tests {
         let [a, b, c] = after(&vessels, &[("order", 400)]);
         assert!((190.0..=210.0).contains(&a), "{a} {b} {c}");
         assert!((90.0..=110.0).contains(&b) && (90.0..=110.0).contains(&c), "{a} {b} {c}");
-        // A region that declares nothing takes all the rest.
+        // A region without a declared capacity takes all remaining load.
         let one = world([Some(100), Some(50), None]);
         let [a, b, c] = after(&one, &[("order", 400)]);
         assert!(a <= 101.0 && b <= 51.0 && c >= 248.0, "{a} {b} {c}");
@@ -240,7 +244,8 @@ mod tests {
         assert_eq!(told(&now, &out(&now, "a")), [("b".parse().unwrap(), [0.0, 80.0, 50.0])]);
         assert_eq!(told(&out(&now, "a"), &now), []);
         assert_eq!(told(&out(&now, "a"), &out(&now, "c")), []);
-        // Two of three are crowded while the first is out: it is welcome, though it will be crowded too.
+        // b and c are overloaded while a is drained. The return of a is not reported, although a will be overloaded
+        // too.
         let small = world([Some(100), Some(50), Some(50)]);
         let asked = cells(&small, &[("order", 120)]);
         let back = overloaded((&asked, &out(&small, "a")), (&asked, &small));

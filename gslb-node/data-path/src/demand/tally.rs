@@ -1,37 +1,37 @@
-//! Demand by name and place. It has no client addresses, so it can be sent to other nodes.
+//! Demand by name and client location. It has no client addresses, so it can be sent to other nodes.
 
 use super::sample::Sample;
 use geo::{Place, PlaceTable};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
-/// The demand of a node, or of several: whatever the configuration is and wherever it leads.
+/// The demand of one or more nodes, independent of the configuration and of steering decisions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
-    /// How many seconds of queries it rests on.
+    /// Length of the measurement period, in seconds.
     pub covers_s: u64,
-    /// How many sampled queries it rests on.
+    /// Number of sampled queries that the tally is based on.
     #[serde(rename = "sightings")]
     pub samples: u64,
-    /// How many queries these stand for.
+    /// Number of queries that the samples represent.
     pub seen: u64,
     lines: Vec<Line>,
-    /// Queries a second for names that are not steered, by their keys. Stands behind the rest, where versions
-    /// that do not know it read no further.
+    /// Queries per second for names that are not steered, by name key. This list is encoded after the other fields,
+    /// where older versions stop reading.
     #[serde(skip)]
     statics: Vec<(u64, f64)>,
 }
 
-/// Of the lines that a node may tell, one in so many is added for a name that is not steered.
+/// A thinned tally keeps one non-steered name for every this many steered lines that it may have.
 const STATICS: usize = 4;
 
-/// The queries for one name from one place.
+/// The queries for one name from one location.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Line {
-    /// The key of the name, as in a sampled query.
+    /// The statistics key of the name, as in a sampled query.
     name: u64,
     place: Place,
-    /// Queries a second.
+    /// Queries per second.
     queries: f64,
 }
 
@@ -56,7 +56,7 @@ impl Tally {
         }
     }
 
-    /// The same with the names that are not steered.
+    /// Adds the demand for names that are not steered, from their separate sample.
     pub fn with_statics(mut self, sample: &Sample) -> Self {
         let mut names: HashMap<u64, f64> = HashMap::new();
         sample.rates().for_each(|(seen, rate)| *names.entry(seen.name).or_default() += rate);
@@ -64,32 +64,32 @@ impl Tally {
         self
     }
 
-    /// As another node is told.
+    /// Encodes the tally for sending to another node.
     pub fn encode(&self) -> Vec<u8> {
         let told = postcard::to_stdvec(self).unwrap_or_default();
         postcard::to_extend(&self.statics, told).unwrap_or_default()
     }
 
-    /// Reads what [`Self::encode`] wrote, of this version or the one before.
+    /// Decodes the output of [`Self::encode`], from this version or the previous one.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (tally, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
         Some(Self { statics: postcard::from_bytes(rest).unwrap_or_default(), ..tally })
     }
 
-    /// The same in at most so many lines: where there are more, some stand for those beside them.
+    /// Reduces the tally to at most `lines_max` lines. Each remaining line absorbs the rates of its dropped neighbours.
     pub fn thinned(mut self, most: usize) -> Self {
         self.statics.sort_unstable_by(|a, b| b.1.total_cmp(&a.1).then(a.0.cmp(&b.0)));
         self.statics.truncate(most / STATICS);
         if self.lines.len() <= most {
             return self;
         }
-        // Beside each other lie the places of one name, and of these those of one country.
+        // Sort by name and then location, so that neighbouring lines tend to share a name and a country.
         self.lines.sort_unstable_by(|a, b| (a.name, &a.place).cmp(&(b.name, &b.place)));
         let step = self.lines.iter().map(|line| line.queries).sum::<f64>() / most as f64;
         let (mut passed, mut steps) = (0.0, 0.0);
         self.lines.retain_mut(|line| {
             passed += line.queries;
-            // By halves, so that what is lost in adding up never costs the last step.
+            // Round to the nearest step, so that floating-point error in the sum never loses the last step.
             let until = (passed / step + 0.5).floor();
             line.queries = (until - steps) * step;
             steps = until;
@@ -98,20 +98,20 @@ impl Tally {
         self
     }
 
-    /// Adds what another node is asked for.
+    /// Merges the demand of another node into this tally.
     pub fn add(&mut self, other: Self) {
-        // A node that has just started saw less time, but its queries a second count as they are.
+        // A recently started node covers a shorter period, but its rates are added unchanged.
         self.covers_s = self.covers_s.max(other.covers_s);
         self.samples += other.samples;
         self.seen += other.seen;
-        // Whatever a node tells, a sum stays a number.
+        // Drop invalid rates from the other node, so that sums stay finite.
         let is_rate = |line: &Line| line.queries.is_finite() && line.queries >= 0.0;
         self.lines.extend(other.lines.into_iter().filter(is_rate));
         let statics = other.statics.into_iter();
         self.statics.extend(statics.filter(|(_, rate)| rate.is_finite() && *rate >= 0.0));
     }
 
-    /// Queries a second for each name, by its key.
+    /// Returns the queries per second for each name key.
     pub fn by_name(&self) -> HashMap<u64, f64> {
         let mut names = HashMap::new();
         let steered = self.lines.iter().map(|line| (line.name, line.queries));
@@ -120,7 +120,7 @@ impl Tally {
         names
     }
 
-    /// The key of each name with a place and the queries a second from there.
+    /// Returns each line as a name key, a client location and its queries per second.
     pub(super) fn lines(&self) -> impl Iterator<Item = (u64, &Place, f64)> {
         self.lines.iter().map(|line| (line.name, &line.place, line.queries))
     }
@@ -164,7 +164,7 @@ mod tests {
         let tally = tally.with_statics(&sample);
         let told = Tally::decode(&tally.encode()).unwrap();
         assert_eq!(told.by_name(), HashMap::from([(7, 5.0), (1, 20.0), (2, 40.0)]));
-        // A version that does not know them reads no further, and tells none.
+        // An older version ignores the non-steered names when decoding, and sends none.
         let old: Tally = postcard::from_bytes(&tally.encode()).unwrap();
         assert_eq!(old.by_name(), HashMap::from([(7, 5.0)]));
         assert_eq!(Tally::decode(&postcard::to_stdvec(&tally).unwrap()), Some(old));
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn few_lines_tell_nearly_the_same_of_every_name_and_country() {
         let countries = ["DE", "FR", "US", "SG", "JP"];
-        // A tenth of it all comes from one line, the rest from many small ones.
+        // One line has a tenth of all queries, and many small lines have the rest.
         let small = |n: usize| line(n as u64 % 50, countries[n * 7 % 5], (n % 3 + 1) as f64);
         let mut lines: Vec<Line> = (0..3_000).map(small).collect();
         lines.push(line(7, "BR", 660.0));

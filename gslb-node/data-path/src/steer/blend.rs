@@ -1,4 +1,5 @@
-//! A region that keeps only a part of its answers: the rest goes as if it was out.
+//! Handles ramping regions, which keep only part of their traffic. The remainder is steered as if the region were out
+//! of service.
 //!
 //! ```text
 //! all --[the choice has a region that keeps 300 of 1,000]--> 300: as if it kept all
@@ -15,48 +16,50 @@ use gslb_state::Dial;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// What a region keeps of its answers while nothing takes any, per mille.
+/// The share of its traffic that an unrestricted region keeps, in per mille.
 pub const WHOLE: u16 = 1_000;
 
-/// All answers of a class, while they are shared out.
+/// Fixed-point value that represents all answers of a class while they are being split.
 const ALL: u64 = 1 << 40;
 
-/// What is less is not shared out further, a 512th: so the work is bounded, however many regions ramp.
+/// Smallest part that is split further, 1/512 of all answers. It bounds the work regardless of how many regions are
+/// ramping.
 const FINEST: u64 = ALL >> 9;
 
-/// A choice and how much of the answers goes by it.
+/// A choice of regions and the share of the answers that use it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Part {
     pub choice: Choice,
-    /// Its part, over the sum of all parts.
+    /// The weight of this choice, relative to the sum of all parts.
     pub part: u64,
 }
 
-/// A [`Part`] that needs no allocation.
+/// Like [`Part`], but without allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Portion {
     pub selection: Selection,
     pub part: u64,
 }
 
-/// Has room for a portion for each region and one for each failover tier.
+/// A list of portions with inline capacity for one per region plus one per failover tier.
 pub(super) type Portions = SmallVec<[Portion; 512]>;
 
-/// Answers that are still to be shared out.
+/// A part of the answers that still has to be split.
 #[derive(Clone, Copy)]
 struct Open {
     part: u64,
-    /// Ramping regions that count as out for these answers.
+    /// Ramping regions that count as out of service for these answers.
     out: RegionSet,
-    /// Ramping regions by which these answers were not split yet.
+    /// Ramping regions for which these answers have not been split yet.
     ramping: RegionSet,
 }
 
-/// Calls `each` with the portions of a class: one, unless failover tiers share, a dial is turned down, or a region that
-/// would be chosen keeps only some of its answers. Then there are some with it and some as if it was out.
+/// Calls `each` with the portions of a client class. There is a single portion unless failover tiers share traffic, a
+/// dial is turned down, or a chosen region is ramping. A ramping region gives some portions that include it and some
+/// that treat it as out of service.
 ///
-/// So what a drill takes moves evenly from what is answered without it to what is answered when the
-/// region is out, whatever the policy: a weight alone would not, where an order or a distance decides.
+/// As a result, a drill moves traffic linearly from the normal answers to the answers without the region, under any
+/// policy. Lowering a weight would not achieve that when an order or a distance decides.
 pub(super) fn portions(
     tiers: &Tiers,
     status: &[RegionStatus],
@@ -74,7 +77,8 @@ pub(super) fn portions(
     share_out(tiers, health, stages, ramping, each);
 }
 
-/// Not inlined: its lists take about 70 KiB of stack, which most queries do not need.
+/// Splits the answers into portions. Not inlined, because its lists take about 70 KiB of stack that most queries do not
+/// need.
 #[inline(never)]
 fn share_out(
     tiers: &Tiers,
@@ -97,8 +101,8 @@ fn share_out(
     let mut open: PerRegion<Open> = PerRegion::new();
     open.push(Open { part: ALL, out: RegionSet::default(), ramping });
     while let Some(Open { part, out, ramping }) = open.pop() {
-        // Rather all of it where it is than any of it where nothing is up, or an operator took it out or has to
-        // resume it.
+        // Leave the traffic in place rather than move it to regions that are down, taken out by an operator, or
+        // awaiting manual failback.
         let health = health.with_out(out);
         choices(tiers, health, stages, &mut other);
         let is_worse = choose(tiers, health).basis > basis || (waits(&other) && !waits(&whole));
@@ -124,7 +128,7 @@ fn share_out(
     }
 }
 
-/// Sets `portions` to where a class is steered while no drill, load shedding or slow start takes anything.
+/// Sets `portions` to the choices of a class, ignoring drills, load shedding and slow start.
 fn choices(tiers: &Tiers, health: Health<'_>, stages: Option<&Stages>, portions: &mut Portions) {
     portions.clear();
     match stages {
@@ -135,7 +139,7 @@ fn choices(tiers: &Tiers, health: Health<'_>, stages: Option<&Stages>, portions:
     turn_down(portions, tiers, health, stages);
 }
 
-/// Returns the share of each region in these parts, by position: those that have one.
+/// Returns the share of each region that appears in `parts`, keyed by its position in the pool.
 pub fn shares(parts: &[Part]) -> BTreeMap<usize, f64> {
     let whole: u64 = parts.iter().map(|part| part.part).sum();
     let mut shares = BTreeMap::new();
@@ -170,7 +174,7 @@ mod tests {
     use crate::steer::tests::{OUT, SICK, UP, blend, percent};
     use crate::steer::tiers;
 
-    /// The share of each region, per mille.
+    /// Returns the share of each region, in per mille.
     fn told(weights: &[u16], regions: &[RegionStatus], kept: &[u16]) -> Vec<u16> {
         let regions = regions.iter().zip(weights).zip(kept);
         let regions: Vec<RegionStatus> = regions
@@ -187,13 +191,14 @@ mod tests {
             ([UP; 3], [0, 1_000, 1_000], [500, 500, 0]),
             ([UP; 3], [300, 1_000, 1_000], [150, 850, 0]),
             ([UP, OUT, UP], [300, 1_000, 1_000], [300, 0, 700]),
-            // Nothing else is there: it keeps all of it.
+            // No other region is up, so the ramping region keeps all its traffic.
             ([UP, OUT, OUT], [300, 1_000, 1_000], [1_000, 0, 0]),
             ([UP, SICK, OUT], [300, 1_000, 1_000], [1_000, 0, 0]),
-            // Each keeps its part of what comes to it, also of what the other one turned away.
+            // Each ramping region keeps its part of the traffic that reaches it, including traffic shed by the other
+            // region.
             ([UP; 3], [300, 400, 1_000], [240, 340, 420]),
         ] {
-            // The last one only if nothing else is left.
+            // The last region has weight 0, so it is used only if no other region is left.
             assert_eq!(told(&[5, 5, 0], &health, &kept), expected, "{health:?} {kept:?}");
         }
     }
@@ -205,7 +210,7 @@ mod tests {
         let mut kept = [500; 8];
         kept[7] = 1_000;
         let shares = told(&[10; 8], &[UP; 8], &kept);
-        // Who keeps all is chosen among one to eight: (1 - 2^-8) / 4 of the answers.
+        // The non-ramping region competes with 0 to 7 others, so it gets (1 - 2^-8) / 4 of the answers.
         assert_eq!(shares, [107, 107, 107, 107, 107, 107, 107, 249]);
     }
 }

@@ -1,65 +1,66 @@
-//! From tiers and health to the regions that are drawn among.
+//! Selects the regions to draw from, based on their tiers and health.
 
 use super::region_set::RegionSet;
 use super::tiers::{Candidate, Tiers};
 use gslb_state::Dial;
 
-/// What counts of a region of a pool when it is chosen.
+/// The properties of a pool's region that affect region selection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RegionStatus {
-    /// Whether as many of its endpoints are up as the pool asks for.
+    /// Whether the region has as many endpoints up as the pool requires.
     pub up: bool,
-    /// Whether it has endpoints that are up or merely sick: not drained, not forced down.
+    /// Whether the region has endpoints that are up or merely sick, as opposed to drained or forced down.
     pub servable: bool,
-    /// How many of its endpoints are up, of how many.
+    /// The number of the region's endpoints that are up, and their total number.
     pub endpoints: (usize, usize),
     pub weight: u16,
-    /// How far its weight is turned down.
+    /// The fraction to which the region's weight is turned down.
     pub dial: Dial,
-    /// What it keeps of its answers, per mille: less than all while a drill, its capacity or its slow start takes some.
+    /// The share of its traffic that the region keeps, in per mille. Drills, load shedding and slow start reduce it.
     pub kept: u16,
-    /// Whether it was left, and waits for an operator where the policy says so.
+    /// Whether traffic failed over from the region and has not been resumed. This matters only if the policy uses
+    /// manual failback.
     pub left: bool,
 }
 
-/// What a choice rests on, best first.
+/// The health basis on which regions were chosen, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Basis {
     Up,
-    /// Nothing is up: endpoints that probes call down are given all the same.
+    /// No region is up, so endpoints that fail their probes are served anyway.
     AllSick,
-    /// Nothing is left that an operator did not take out: everything is given.
+    /// Operators have taken every region out of service, so all regions are served anyway.
     AllOut,
 }
 
-/// The regions that one is drawn among, by weight.
+/// The set of regions from which one is drawn by weight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Choice {
     pub basis: Basis,
-    /// The regions, never none if the pool has any.
+    /// The candidate regions. Never empty if the pool has any region.
     pub candidates: Vec<Candidate>,
 }
 
-/// A [`Choice`] that needs no allocation: the weights are in its [`Tiers`].
+/// Like [`Choice`], but without allocation. The weights are stored in the corresponding [`Tiers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Selection {
     pub basis: Basis,
     pub regions: RegionSet,
-    /// Whether its regions have weight 0, and are used only if nothing else is left.
+    /// Whether the regions have weight 0, and are used only because no other region is left.
     pub is_last_resort: bool,
 }
 
 impl Selection {
-    /// Returns whether its regions are up and have a weight.
+    /// Returns whether the selected regions are up and have a nonzero weight.
     pub(super) fn is_regular(self) -> bool {
         self.basis == Basis::Up && !self.is_last_resort
     }
 }
 
-/// The regions of a pool, some of which may count as down for a part of the answers.
+/// The health of a pool's regions, some of which may be treated as down for a part of the answers.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Health<'s> {
-    /// Read `up` and `servable` from the sets below, not from here.
+    /// The status of each region. Its `up` and `servable` flags are superseded by the sets below.
     pub(super) status: &'s [RegionStatus],
     pub(super) up: RegionSet,
     servable: RegionSet,
@@ -75,13 +76,14 @@ impl<'s> Health<'s> {
         Self { up: self.up.without(regions), ..self }
     }
 
-    /// Returns the same with regions that are neither up nor servable.
+    /// Returns a copy in which `regions` are neither up nor servable.
     pub(super) fn with_out(self, regions: RegionSet) -> Self {
         Self { servable: self.servable.without(regions), ..self.with_down(regions) }
     }
 }
 
-/// Selects from the first tier with a region that is up, else from the first with a servable one, else from the first.
+/// Selects from the first tier with a region that is up, or else the first tier with a servable region, or else the
+/// first tier.
 pub(super) fn choose(tiers: &Tiers, health: Health<'_>) -> Selection {
     let pick = |basis, wanted: RegionSet| {
         let mut groups = tiers.groups().map(|tier| tier.intersection(wanted));
@@ -102,7 +104,7 @@ mod tests {
 
     #[test]
     fn every_state_of_two_tiers_has_its_declared_choice() {
-        // Region 0 has weight, region 1 has none: two tiers.
+        // Region 1 has weight 0, which puts it in a second tier after region 0.
         let two = tiers(None, &[], &[UP, RegionStatus { weight: 0, ..UP }], &vec![]);
         for (regions, region, basis) in [
             ([UP, UP], 0, Basis::Up),

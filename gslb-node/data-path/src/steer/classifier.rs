@@ -1,4 +1,4 @@
-//! Ranks the regions of a pool for a client, by the location-dependent filters of a policy.
+//! Ranks the regions of a pool for a client, using the location-dependent filters of a policy.
 
 use geo::{ClassTable, Place, PlaceTable, Prefix};
 use gslb_model::latency::Measured;
@@ -9,11 +9,11 @@ use smallvec::SmallVec;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The ranks of a class: for each place-dependent filter of the policy in order, one rank a region. Behind them, if round
-/// trips are measured, the regions that some answers go to for that, by 1.
+/// The region ranks of a client class: one row for each location-dependent filter in policy order, with one rank per
+/// region. If RTTs are measured, a final row marks with 1 the regions that get a few answers for measurement.
 pub type Ranks = Vec<Vec<u8>>;
 
-/// [`Ranks`] in either of their forms.
+/// Row access to [`Ranks`], whether they are stored on the heap or on the stack.
 pub trait RankRows {
     fn rows(&self) -> impl Iterator<Item = &[u8]>;
 }
@@ -24,7 +24,7 @@ impl RankRows for Ranks {
     }
 }
 
-/// [`Ranks`] on the stack, row after row.
+/// [`Ranks`] stored on the stack, one row after another.
 #[derive(Debug, Default, PartialEq, Eq, Hash)]
 pub struct RankBuffer {
     ranks: SmallVec<[u8; 8192]>,
@@ -49,7 +49,7 @@ pub fn regions_of<'c>(config: &'c Config, pool: &Pool) -> Vec<&'c Arc<Region>> {
     pool.regions().into_iter().filter_map(|id| config.regions.get(id)).collect()
 }
 
-/// Ranks the regions of one pool by one policy. Health and weights play no part.
+/// Ranks the regions of one pool under one policy, independently of health and weights.
 #[derive(Clone, Debug)]
 pub struct Classifier {
     policy: Option<Arc<Policy>>,
@@ -74,7 +74,7 @@ impl Classifier {
         all.filter(|filter| filter.is_by_place())
     }
 
-    /// Attributes the following work of a trial to the policy.
+    /// Attributes the subsequent work of a trial to the policy.
     pub fn attribute_work(&self) {
         if let Some(policy) = &self.policy {
             geo::checkpoint::begin("policy", &policy.id);
@@ -118,7 +118,8 @@ impl Classifier {
         let mut tied: PerRegion<Tied<'_>> = PerRegion::new();
         let regions = self.regions.iter().zip(0..=u8::MAX);
         tied.extend(regions.map(|(region, position)| Tied { group: 0, position, region }));
-        // Regions that a client may not get use up no ranks of other filters, wherever the fence stands.
+        // Apply fences first, wherever they are in the policy, so that excluded regions do not use up the ranks of
+        // other filters.
         for fence in self.filters().filter(|filter| matches!(filter, Filter::Fence(_))) {
             let ranks = ranks_within(&tied, |regions| fence.ranks(regions, client));
             regroup(&mut tied, &ranks);
@@ -138,7 +139,8 @@ impl Classifier {
         buffer.ranks.extend_from_slice(explored.as_deref().unwrap_or_default());
     }
 
-    /// Builds the class of every address, and the ranks of each class. Class 0 is that of the unknown location.
+    /// Builds the table that maps each address to a class, and the ranks of each class. Class 0 is the unknown
+    /// location.
     ///
     /// Returns `None` if there are more than `classes_max` classes.
     pub fn build(&self, places: &PlaceTable, classes_max: u16) -> Option<(ClassTable, Vec<Ranks>)> {
@@ -169,14 +171,15 @@ impl Classifier {
     }
 }
 
-/// A region, and the group of those that the filters so far left tied with it.
+/// A region and its group, which holds the regions that the previous filters left tied with it.
 struct Tied<'r> {
     group: u16,
     position: u8,
     region: &'r Region,
 }
 
-/// Ranks each group by itself: a filter may have few ranks, and regions that come later anyway must not use them up.
+/// Ranks each group separately. A filter may have only a few distinct ranks, and regions from less preferred groups
+/// must not use them up.
 fn ranks_within(
     tied: &[Tied<'_>],
     ranks: impl Fn(&[&Region]) -> Option<PerRegion<u8>>,
@@ -213,7 +216,8 @@ mod tests {
     use crate::tests::state;
     use geo::Point;
 
-    /// Ten degrees apart on the equator; those of the first rule lie farthest from the client at 0.
+    /// Regions and their longitudes on the equator. The client is at longitude 0, and the geo rule prefers the farthest
+    /// regions.
     const REGIONS: [(&str, u32); 7] =
         [("a", 0), ("b", 10), ("c", 20), ("d", 30), ("x", 80), ("y", 90), ("z", 100)];
 

@@ -1,4 +1,5 @@
-//! The whole decision for one class and address family. Tables and queries both use it, so it must not allocate.
+//! The complete steering decision for one client class and address family. It also runs at query time, so it must not
+//! allocate.
 
 use super::blend::{Part, Portion, WHOLE, portions, split_by_weight};
 use super::choice::{Basis, RegionStatus, Selection};
@@ -14,7 +15,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Serving {
     pub regions: Vec<bool>,
-    /// The status of each region for such queries.
+    /// The status of each region for queries of this address family.
     pub status: Vec<RegionStatus>,
 }
 
@@ -25,17 +26,18 @@ pub struct Steering<'s> {
     pub regions: &'s [Arc<Region>],
     pub status: &'s [RegionStatus],
     pub stages: Option<&'s Stages>,
-    /// `None` if all regions serve the address family.
+    /// The regions that serve the address family, or `None` if all regions do.
     pub serving: Option<&'s Serving>,
 }
 
-/// Where the answers to one class go.
+/// The distribution of one client class's answers over regions.
 #[derive(Debug)]
 pub struct Decision<'s> {
     tiers: Tiers,
     status: &'s [RegionStatus],
     stages: Option<&'s Stages>,
-    /// The second choices that get `explored_percent` of the answers, so that load balancers there measure these clients.
+    /// The second-choice regions that get `explored_percent` of the answers, so that their load balancers can measure
+    /// these clients.
     explored: Option<Portion>,
     explored_percent: u64,
 }
@@ -52,7 +54,7 @@ impl<'s> Steering<'s> {
         };
         if let Some(serving) = self.serving {
             let serves = RegionSet::filter(&serving.regions, |serves| *serves);
-            // Fenced clients get what their regions have of this family.
+            // If a fence leaves no region that serves this address family, keep the tiers unfiltered.
             if !serves.intersection(decision.tiers.regions()).is_empty() {
                 decision.tiers.retain(serves);
                 decision.status = &serving.status;
@@ -74,7 +76,7 @@ impl Decision<'_> {
         self.explored.into_iter().for_each(each);
     }
 
-    /// Collects the portions with their weights. Allocates.
+    /// Returns the portions with their candidate weights. This allocates.
     pub fn parts(&self) -> Vec<Part> {
         let mut parts = Vec::new();
         self.for_each(|Portion { selection, part }| {
@@ -87,7 +89,7 @@ impl Decision<'_> {
         self.tiers.candidates(selection)
     }
 
-    /// Returns the share of every region of the pool, by position.
+    /// Returns the share of every region, indexed by its position in the pool.
     pub fn shares(&self) -> PerRegion<f64> {
         let mut whole = 0;
         self.for_each(|portion| whole += portion.part);
@@ -102,14 +104,14 @@ impl Decision<'_> {
         shares
     }
 
-    /// Adds the second choices of a `latency` filter. Nothing goes to a region that sheds traffic, and nothing of clients
-    /// that keep their region.
+    /// Sends a small share to the second choices of a `latency` filter. Regions that shed traffic get no such share,
+    /// and sticky clients are never moved.
     fn explore(&mut self, policy: &Policy, ranks: &impl RankRows) {
         let percent = policy.latency().map_or(0, |latency| latency.explore);
         if percent == 0 || policy.is_sticky() || policy.answers_all() {
             return;
         }
-        // This row follows the ranks of all filters, if RTTs are measured.
+        // If RTTs are measured, the row of second choices follows the rows of all filters.
         let by_place = policy.filters.iter().filter(|filter| filter.is_by_place()).count();
         let Some(worth_measuring) = ranks.rows().nth(by_place) else { return };
         let (mut given, mut whole, mut is_regular) = (RegionSet::default(), 0, true);

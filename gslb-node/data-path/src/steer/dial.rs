@@ -1,4 +1,4 @@
-//! The traffic dial: what a group of tied regions keeps of the answers that come to it.
+//! The traffic dial, which limits the share of its incoming traffic that a group of tied regions keeps.
 //!
 //! ```text
 //! groups, best first    fra 20 of 100      ams, iad 100 of 100
@@ -6,9 +6,9 @@
 //!                       keeps 20 %          keep 80 %
 //! ```
 //!
-//! A group keeps as much as the one of its regions that are up with the highest dial. What no group keeps
-//! returns to the first. Health decides before: failover tiers share by their endpoints that are up, and a
-//! dial takes nothing of what makes a tier healthy.
+//! A group keeps the share given by the highest dial among its regions that are up. Traffic that no group keeps returns
+//! to the first group. Health is applied first: failover tiers share traffic by their healthy endpoints, and a dial
+//! does not make a tier less healthy.
 
 use super::blend::{Portion, Portions, WHOLE};
 use super::choice::{Health, RegionStatus, Selection, choose};
@@ -16,8 +16,8 @@ use super::stages::{Stage, Stages, UNIT};
 use super::tiers::Tiers;
 use gslb_state::Dial;
 
-/// A group of regions that answers can go to, and what its failover tier lets in of what others pass on, per
-/// mille.
+/// A group of regions that can receive traffic, and the share in per mille that its failover tier accepts of the
+/// traffic passed on by earlier groups.
 struct Group {
     selection: Selection,
     lets_in: u16,
@@ -25,14 +25,14 @@ struct Group {
 
 /// Changes the portions of a class so that each group keeps only what its dials allow.
 ///
-/// `portions` are those that health alone gives; no region that waits for an operator is up in `health`.
+/// On entry, `portions` must be based on health alone. In `health`, regions that await manual failback must not be up.
 pub(super) fn turn_down(
     portions: &mut Portions,
     tiers: &Tiers,
     health: Health<'_>,
     stages: Option<&Stages>,
 ) {
-    // Regions of weight 0, and what is down, are answered only because there is nothing else.
+    // Dials do not apply to regions that are down or have weight 0, because those are served only as a last resort.
     if health.status.iter().all(|region| region.dial == Dial::WHOLE)
         || !portions.iter().all(|portion| portion.selection.is_regular())
     {
@@ -41,7 +41,8 @@ pub(super) fn turn_down(
     let whole: u64 = portions.iter().map(|portion| portion.part).sum::<u64>().max(1);
     portions.iter_mut().for_each(|portion| portion.part = portion.part * UNIT / whole);
     let rest = UNIT - portions.iter().map(|portion| portion.part).sum::<u64>();
-    // The first `unseen` portions are those whose group has not come yet; the results follow them.
+    // The first `unseen` portions belong to groups that have not been processed yet. The results are appended after
+    // them.
     let (mut unseen, mut passed_on) = (portions.len(), 0);
     for Group { selection, lets_in } in groups(tiers, health, stages) {
         let position = portions.iter().take(unseen).position(|own| own.selection == selection);
@@ -59,20 +60,20 @@ pub(super) fn turn_down(
             break;
         }
     }
-    // No dial turns down a portion that belongs to no group.
+    // Dials do not affect portions outside all groups.
     portions.rotate_left(unseen);
     if let Some(first) = portions.first_mut() {
         first.part += rest + passed_on;
     }
 }
 
-/// Returns what a group keeps: as much as its region with the highest dial.
+/// Returns the dial of a group, which is the highest dial among its regions.
 fn dial_of(selection: Selection, status: &[RegionStatus]) -> Dial {
     let regions = selection.regions.iter().filter_map(|region| status.get(region));
     regions.map(|region| region.dial).max().unwrap_or(Dial::WHOLE)
 }
 
-/// Returns the groups of regions that are up and have a weight, best first.
+/// Returns the groups of regions that are up and have a nonzero weight, best first.
 fn groups(
     tiers: &Tiers,
     health: Health<'_>,
@@ -80,7 +81,7 @@ fn groups(
 ) -> impl Iterator<Item = Group> {
     let lets_in =
         move |stage: &Stage| stages.map_or(WHOLE, |stages| stages.kept_with(stage, health));
-    // If no failover tier has enough endpoints, the order alone counts.
+    // If no failover tier has enough endpoints up, only the order of the tiers matters.
     let by_health = stages.is_some_and(|of| of.stages.iter().any(|stage| lets_in(stage) > 0));
     let mut left = health;
     std::iter::from_fn(move || {
@@ -100,10 +101,10 @@ mod tests {
     use gslb_state::Dial;
     use proptest::prelude::*;
 
-    /// The regions `a`, `b`, ... of a pool, how they are set, and in which groups a place has them.
+    /// A pool with regions `a`, `b`, ..., their settings, and their ranks for one client location.
     struct World {
         filters: Vec<Filter>,
-        /// Declared and runtime weight of each.
+        /// The declared and the runtime weight of each region.
         weights: Vec<(u16, u16)>,
         ranks: Vec<u8>,
         up: Vec<bool>,
@@ -159,20 +160,21 @@ mod tests {
     fn a_group_keeps_what_its_highest_dial_lets_it_and_the_rest_goes_on() {
         let whole = (100, 100);
         for (ranks, weights, expected) in [
-            // fra and ams tied, iad next.
+            // The first two regions are tied, and the third comes next.
             ([0, 0, 1], [(100, 20), whole, whole], [16.67, 83.33, 0.0]),
             ([0, 0, 1], [(100, 20), (100, 20), whole], [10.0, 10.0, 80.0]),
             ([0, 1, 2], [(100, 20), whole, whole], [20.0, 80.0, 0.0]),
             ([0, 1, 2], [(100, 20), (100, 50), whole], [20.0, 40.0, 40.0]),
-            // What nobody keeps returns to the first.
+            // Traffic that no group keeps returns to the first group.
             ([0, 1, 2], [(100, 20), (100, 50), (100, 50)], [40.0, 40.0, 20.0]),
             ([0, 0, 0], [(100, 20), (100, 20), (100, 20)], [33.33, 33.33, 33.33]),
-            // Weight 0 gets nothing while another region is up; 0 declared and set to more counts as all.
+            // A region with weight 0 gets nothing while another is up. A declared weight of 0 that is raised at runtime
+            // counts as a full dial.
             ([0, 1, 2], [(100, 0), whole, whole], [0.0, 100.0, 0.0]),
             ([0, 1, 2], [(100, 20), (100, 0), (0, 0)], [100.0, 0.0, 0.0]),
             ([0, 1, 2], [(0, 5), whole, whole], [100.0, 0.0, 0.0]),
             ([0, 1, 2], [(100, 0), (100, 0), (100, 0)], [100.0, 0.0, 0.0]),
-            // More than declared takes nothing from the groups before.
+            // A weight above the declared weight takes no traffic from earlier groups.
             ([0, 1, 2], [whole, (100, 900), whole], [100.0, 0.0, 0.0]),
             ([0, 0, 1], [whole, (100, 300), whole], [25.0, 75.0, 0.0]),
             ([0, 1, 2], [(3, 1), whole, whole], [33.33, 66.67, 0.0]),
@@ -221,20 +223,20 @@ mod tests {
         assert_eq!(of([false, true, true], none).told(), [0.0, 100.0, 0.0]);
         assert_eq!(of([true, false, false], none).told(), [100.0, 0.0, 0.0]);
         assert_eq!(of([false; 3], none).told(), [100.0, 0.0, 0.0]);
-        // For half of the answers a is there, and keeps a fifth of them; for the other half it is down.
+        // For half of the answers, region a is available and keeps a fifth. For the other half, it counts as down.
         assert_eq!(of([true; 3], [500, 1_000, 1_000]).told(), [10.0, 90.0, 0.0]);
         assert_eq!(of([true; 3], [1_000, 500, 1_000]).told(), [20.0, 40.0, 40.0]);
     }
 
     #[test]
     fn a_dial_makes_no_failover_tier_less_healthy() {
-        // a and b must have all of their endpoints up between them, and have.
+        // The tier of a and b needs all its endpoints up, and they are.
         let filters = vec![order(&["a b", "c"], Spill::Proportion, 100)];
         let weights = [(100, 1), (100, 100), (100, 100)];
         let world = World { filters, ..World::new(&[0; 3], &weights) };
         assert_eq!(world.told(), [0.99, 99.01, 0.0]);
         let half = World { up: vec![true, false, true], ..world };
-        // Half of the tier is up: it keeps half, and of that the dial of a one in a hundred.
+        // Half of the tier is up, so it keeps half of the traffic. The dial of region a keeps 1 % of that half.
         assert_eq!(half.told(), [0.5, 0.0, 99.5]);
     }
 

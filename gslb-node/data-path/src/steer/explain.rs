@@ -1,4 +1,4 @@
-//! The steps of a decision, recorded by the code that decides.
+//! Records the steps of a steering decision, using the same code that makes the decision.
 
 use super::choice::RegionStatus;
 use super::classifier::{RankRows, Ranks};
@@ -8,15 +8,15 @@ use gslb_model::{Policy, Region};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The filter's word; `weights` for the last step, which every decision has.
+    /// The filter's keyword, or `weights` for the final step that every decision has.
     pub filter: &'static str,
-    /// The ranks that a place gave each region, if the filter goes by place.
+    /// The rank of each region for the client's location, if the filter is location-dependent.
     pub ranks: Option<Vec<u8>>,
-    /// The regions by tier, best first.
+    /// The regions of each tier after this step, best tier first.
     pub tiers: Vec<RegionSet>,
 }
 
-/// Orders the regions as [`super::tiers()`] does, keeping every step: one a filter, and the last one.
+/// Orders the regions like [`super::tiers()`], and returns every step: one for each filter, and a final step.
 pub fn explain(
     policy: Option<&Policy>,
     regions: &[&Region],

@@ -1,4 +1,5 @@
-//! Identifies region sets: pools and policies that rank clients alike.
+//! Identifies region sets, which are combinations of pool and policy that rank regions in the same way for every
+//! client.
 
 use super::classifier::Classifier;
 use gslb_model::{Filter, Policy, PolicyId, Pool};
@@ -8,12 +9,12 @@ use siphasher::sip128::SipHasher13;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Equal for equal location-dependent filters over equal regions. It holds digests, so comparing keys costs the same
-/// however many rules and measured networks they stand for.
+/// The key of a region set. It is equal for equal location-dependent filters over equal regions. The key holds digests,
+/// so comparing keys is cheap regardless of the number of rules and measured networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MapKey {
     pub filters: Digest,
-    /// `None` if no filter uses measured RTTs.
+    /// The digest of the measured RTTs, or `None` if no filter uses them.
     pub measured: Option<Digest>,
     regions: Digest,
 }
@@ -29,7 +30,7 @@ impl Digest {
     }
 }
 
-/// Makes the keys of one state, and reads each policy and the measured RTTs once.
+/// Computes the region set keys of one state, hashing each policy and the measured RTTs only once.
 #[derive(Debug)]
 pub struct MapKeys<'s> {
     state: &'s State,
@@ -42,7 +43,7 @@ impl<'s> MapKeys<'s> {
         Self { state, filters: HashMap::new(), measured: None }
     }
 
-    /// Returns the key of a policy over a pool, and the classifier that it stands for.
+    /// Returns the region set key of a policy and pool, and the corresponding classifier.
     pub fn of(&mut self, policy: Option<&'s Arc<Policy>>, pool: &Pool) -> (MapKey, Classifier) {
         let classifier = Classifier::new(self.state, policy, pool);
         let filters = *self.filters.entry(policy.map(|policy| &policy.id)).or_insert_with(|| {

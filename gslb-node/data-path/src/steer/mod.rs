@@ -10,8 +10,8 @@
 //! round trips are measured --[decision: a few answers to the second choice]--> choices in parts
 //! ```
 //!
-//! All of it is pure, and nothing allocates between a client and its [`Decision`]. For a region set with its own table,
-//! [`crate::compile`] stores the result for every class; for the other sets, each query runs the same code. [`explain`]
+//! This module is pure, and computing a client's [`Decision`] never allocates. For a region set with its own table,
+//! [`crate::compile`] stores the result for every class. For the other sets, each query runs the same code. [`explain`]
 //! records the steps.
 
 pub mod blend;

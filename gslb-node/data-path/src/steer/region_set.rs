@@ -1,6 +1,6 @@
-//! Sets of the regions of a pool, by position.
+//! Sets of regions, identified by their position in a pool.
 
-/// A bit for each region; holds [`REGIONS_MAX`](gslb_model::limits::REGIONS_MAX) of them.
+/// A bit set of region positions, large enough for [`REGIONS_MAX`](gslb_model::limits::REGIONS_MAX) regions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RegionSet([u64; 4]);
 
@@ -45,7 +45,7 @@ impl RegionSet {
         })
     }
 
-    /// Returns the positions of the items that are wanted.
+    /// Returns the set of the positions of the items that satisfy `is_wanted`.
     pub fn filter<T>(items: &[T], is_wanted: impl Fn(&T) -> bool) -> Self {
         items.iter().enumerate().filter(|(_, item)| is_wanted(item)).map(|(at, _)| at).collect()
     }

@@ -1,4 +1,4 @@
-//! Failover tiers that share traffic: how much each keeps, and where the rest goes.
+//! Splits traffic between failover tiers: how much each tier keeps, and where the rest goes.
 
 use super::blend::{Portion, Portions, WHOLE};
 use super::choice::{Basis, Health, RegionStatus, Selection, choose};
@@ -6,31 +6,32 @@ use super::region_set::RegionSet;
 use super::tiers::Tiers;
 use gslb_model::{Failover, Region, Spill};
 
-/// The parts of a class add up to this.
+/// Fixed-point value that the portions of one client class add up to.
 pub(super) const UNIT: u64 = 1_000_000;
 
-/// A declared tier as it counts in a pool.
+/// A declared failover tier, applied to the regions of one pool.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stage {
-    /// Its regions, by position among those of the pool.
+    /// The tier's regions, by their position in the pool.
     pub regions: RegionSet,
-    /// How many of its endpoints must be up.
+    /// Number of the tier's endpoints that must be up.
     pub needs: usize,
 }
 
-/// The declared tiers of a policy over the regions of a pool.
+/// The declared failover tiers of a policy, applied to the regions of one pool.
 #[derive(Clone, Debug)]
 pub struct Stages {
-    /// First choice first.
+    /// The tiers, in order of preference.
     pub stages: Vec<Stage>,
-    /// Whether a region that was left waits for an operator.
+    /// Whether failback is manual, so that a region gets traffic back only when an operator resumes it.
     is_manual: bool,
     spill: Spill,
     trickle: u16,
 }
 
 impl Stages {
-    /// Those of a filter; none if one tier at a time has all of the answers.
+    /// Builds the tiers of a failover filter. Returns `None` for a plain order, in which one tier at a time gets all
+    /// traffic.
     pub fn of(
         failover: Option<&Failover>,
         regions: &[&Region],
@@ -50,17 +51,17 @@ impl Stages {
         })
     }
 
-    /// Returns the regions that wait for an operator.
+    /// Returns the regions that await manual failback.
     pub(super) fn waiting(&self, status: &[RegionStatus]) -> RegionSet {
         RegionSet::filter(status, |region| self.is_manual && region.left)
     }
 
-    /// Returns how many endpoints of a tier are up, in regions that are up.
+    /// Returns the number of a tier's endpoints that are up, counting only regions that are up.
     pub fn up(&self, stage: &Stage, status: &[RegionStatus]) -> usize {
         self.up_with(stage, Health::new(status))
     }
 
-    /// Returns what a tier keeps of its traffic, per mille; the rest goes to the next one.
+    /// Returns the share of its traffic that a tier keeps, in per mille. The rest goes to the next tier.
     pub fn kept(&self, stage: &Stage, status: &[RegionStatus]) -> u16 {
         self.kept_with(stage, Health::new(status))
     }
@@ -84,10 +85,9 @@ impl Stages {
 
     /// Fills the empty `portions` with the choices of a class, whose parts add up to [`UNIT`].
     ///
-    /// Each tier in the order of the class keeps its part of what the ones before left. What the last
-    /// one leaves, and what would lead to regions of weight 0, goes back to those that keep some. If no
-    /// tier keeps any, none is healthy enough or all that is up waits for an operator, and the order alone
-    /// counts.
+    /// Each tier, in the class's order, keeps its share of the traffic that earlier tiers passed on. Traffic that the
+    /// last tier passes on, or that would go to regions with weight 0, returns to the tiers that keep some. If no tier
+    /// keeps any, because none is healthy enough or all healthy regions await manual failback, only the order matters.
     pub(super) fn share(&self, tiers: &Tiers, health: Health<'_>, portions: &mut Portions) {
         let whole = choose(tiers, self.without_left(tiers, health));
         if whole.basis == Basis::Up {
@@ -106,8 +106,8 @@ impl Stages {
         }
     }
 
-    /// Takes out the regions that wait for an operator. They stay out even if no tier has enough endpoints, as long as
-    /// another region that the client may get is up.
+    /// Marks the regions that await manual failback as down. They stay down even if no tier has enough endpoints, as
+    /// long as another region that the client may use is up.
     pub(super) fn without_left<'s>(&self, tiers: &Tiers, health: Health<'s>) -> Health<'s> {
         let others = health.with_down(self.waiting(health.status));
         if tiers.regions().intersection(others.up).is_empty() { health } else { others }
@@ -153,7 +153,7 @@ mod tests {
     use gslb_model::{FailoverTier, Filter, Return, Share};
     use proptest::prelude::*;
 
-    /// The regions in the order of a filter, and its tiers.
+    /// Returns the region order and the stages of a failover filter.
     fn world(failover: &Failover, status: &[RegionStatus]) -> (Tiers, Stages) {
         let all = regions(status.len());
         let all: Vec<&Region> = all.iter().collect();
@@ -171,7 +171,7 @@ mod tests {
             .collect()
     }
 
-    /// Regions of which so many of ten endpoints are up.
+    /// Returns the status of regions with ten endpoints each, of which `up` gives the number that are up.
     fn status(up: &[usize], weights: &[u16]) -> Vec<RegionStatus> {
         let of = |(up, weight): (&usize, &u16)| RegionStatus {
             up: *up > 0,
@@ -182,7 +182,7 @@ mod tests {
         up.iter().zip(weights).map(of).collect()
     }
 
-    /// A tier of these regions that needs a share of its endpoints, in percent.
+    /// Returns a tier of these regions that needs `percent` of its endpoints up.
     fn tier(ids: &str, percent: u8) -> FailoverTier {
         let regions = ids.split(' ').map(|id| id.parse().unwrap()).collect();
         FailoverTier { min_share: Share::try_from(percent).unwrap(), ..FailoverTier::of(regions) }
@@ -192,7 +192,7 @@ mod tests {
         Failover { tiers, spill, trickle, ..Failover::default() }
     }
 
-    /// The share of each region, in percent.
+    /// Returns the share of each region, in percent.
     fn told(failover: &Failover, regions: &[RegionStatus]) -> Vec<f64> {
         let (tiers, stages) = world(failover, regions);
         percent(&blend(&tiers, regions, Some(&stages)), regions.len())
@@ -209,19 +209,19 @@ mod tests {
             (two(all), vec![10, 0, 10], vec![100.0, 0.0, 0.0]),
             (two(all), vec![9, 0, 10], vec![0.0, 0.0, 100.0]),
             (two(all), vec![9, 0, 0], vec![100.0, 0.0, 0.0]),
-            // Ten are needed.
+            // The first tier needs ten endpoints up.
             (two(part), vec![9, 0, 10], vec![90.0, 0.0, 10.0]),
             (two(part), vec![3, 2, 10], vec![25.0, 25.0, 50.0]),
             (two(part), vec![3, 2, 0], vec![50.0, 50.0, 0.0]),
             (three(part), vec![5, 8, 1], vec![50.0, 40.0, 10.0]),
             (three(part), vec![5, 0, 1], vec![50.0, 0.0, 50.0]),
             (three(all), vec![5, 8, 1], vec![0.0, 0.0, 100.0]),
-            // The last one has nobody to give it to: it is shared by what they keep.
+            // The last tier cannot pass traffic on, so the remainder is split in proportion to what the tiers keep.
             (strict(part), vec![5, 5], vec![66.67, 33.33]),
             (strict(part), vec![1, 0], vec![100.0, 0.0]),
-            // None is healthy enough: the order alone counts.
+            // No tier is healthy enough, so only the order matters.
             (strict(all), vec![5, 8], vec![100.0, 0.0]),
-            // Nothing is up at all.
+            // No region is up.
             (strict(part), vec![0, 0], vec![100.0, 0.0]),
         ] {
             let told = told(&failover, &status(&up, &[100; 3]));
@@ -245,11 +245,11 @@ mod tests {
             let told = told(&order(trickle), &status(&up, &weights));
             assert_eq!(told, expected, "{trickle} {up:?} {weights:?}");
         }
-        // What a tier lacks is enough of a trickle.
+        // Traffic that a short tier spills counts towards the trickle.
         let both = failover(vec![tier("a", 100), tier("b", 0)], Spill::Proportion, 20);
         assert_eq!(told(&both, &status(&[9, 10], &[5, 5])), [90.0, 10.0]);
         assert_eq!(told(&both, &status(&[10, 10], &[5, 5])), [98.0, 2.0]);
-        // A tier that lacks some is better than one that has no weight.
+        // A tier with too few endpoints up is preferred to a tier with weight 0.
         let short = failover(vec![tier("a", 60), tier("b", 0)], Spill::All, 0);
         assert_eq!(told(&short, &status(&[2, 10], &[5, 0])), [100.0, 0.0]);
     }
@@ -266,7 +266,7 @@ mod tests {
             (&manual, [1, 1, 1], [true, false, false], vec![(1, 1.0)]),
             (&manual, [1, 0, 1], [true, false, false], vec![(2, 1.0)]),
             (&manual, [1, 0, 0], [true, false, true], vec![(0, 1.0)]),
-            // It is said of the pool; where the policy does not wait it means nothing.
+            // The failback flag belongs to the pool, and has no effect under a policy with automatic failback.
             (&auto, [1, 0, 1], [true, false, false], vec![(0, 0.5), (2, 0.5)]),
         ] {
             let mut regions = status(&up, &[5; 3]);
@@ -280,7 +280,7 @@ mod tests {
     #[test]
     fn a_drill_of_a_region_takes_its_endpoints_from_the_tier_too() {
         let two = failover(vec![tier("a b", 100), tier("c", 0)], Spill::Proportion, 0);
-        // While b keeps 40 %: a part with both, the rest with half of the tier.
+        // Region b keeps 40 %. That part is steered with both regions up, and the rest with half of the tier up.
         let mut regions = status(&[10; 3], &[5; 3]);
         regions[1].kept = 400;
         assert_eq!(told(&two, &regions), [50.0, 20.0, 30.0]);
@@ -318,7 +318,7 @@ mod tests {
                 prop_assert!(!part.choice.candidates.is_empty());
                 prop_assert_eq!(part.choice.basis == Basis::Up, any_up);
             }
-            // Nobody without weight has a part while somebody with weight is up.
+            // A region with weight 0 gets no share while a region with a nonzero weight is up.
             let weighs = |region: usize| weights[region] > 0;
             if (0..5).any(|region| weighs(region) && up[region] > 0) {
                 let mut given = shares(&parts).into_iter();

@@ -1,4 +1,4 @@
-//! Regions and policies for the tests of steering.
+//! Regions and policies for the steering tests.
 
 use super::blend::{WHOLE, portions};
 use super::{Part, RegionStatus, Stages, Tiers, shares};
@@ -21,7 +21,7 @@ pub(super) fn policy(filters: Vec<Filter>) -> Policy {
     Policy { id: "p".parse().unwrap(), filters, max_answers: 8, all_down: AllDown::All }
 }
 
-/// Regions `a`, `b` and so on.
+/// Returns `count` regions named `a`, `b` and so on.
 pub(super) fn regions(count: usize) -> Vec<Region> {
     let region = |id: char| Region::new(id.to_string().parse().unwrap(), None);
     ('a'..).take(count).map(region).collect()
@@ -35,7 +35,7 @@ pub(super) fn blend(tiers: &Tiers, status: &[RegionStatus], stages: Option<&Stag
     parts
 }
 
-/// The share of each region in percent, to a hundredth.
+/// Returns the share of each region in percent, rounded to two decimals.
 pub(super) fn percent(parts: &[Part], regions: usize) -> Vec<f64> {
     let shares = shares(parts);
     let share = |region| shares.get(&region).copied().unwrap_or_default();

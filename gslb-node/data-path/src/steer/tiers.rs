@@ -1,4 +1,4 @@
-//! The order of regions for one class: tiers, best first.
+//! Orders the regions for one client class into tiers, best first.
 
 use super::choice::{Choice, RegionStatus, Selection};
 use super::classifier::RankRows;
@@ -9,7 +9,7 @@ use gslb_state::Dial;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Candidate {
-    /// Position among the regions of the pool.
+    /// The region's position in the pool.
     pub region: usize,
     pub weight: u16,
 }
@@ -17,11 +17,11 @@ pub struct Candidate {
 /// The regions of a pool in tiers, best first. A tier holds the regions that no filter distinguished.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tiers {
-    /// Sorted by tier, then by region.
+    /// The regions, sorted by tier and then by position.
     order: PerRegion<Member>,
-    /// By region.
+    /// The weight of each region, by position.
     weights: PerRegion<u16>,
-    /// Whether a `weighted` filter closed the tiers, so that later filters leave them whole.
+    /// Whether a `weighted` filter has closed the tiers, so that later filters do not split them.
     is_closed: bool,
 }
 
@@ -31,7 +31,7 @@ struct Member {
     region: u8,
 }
 
-/// Returns the tiers of a class: each filter splits what the ones before it left tied.
+/// Returns the tiers of a client class. Each filter splits the regions that the previous filters left tied.
 pub fn tiers(
     policy: Option<&Policy>,
     regions: &[&Region],
@@ -48,7 +48,7 @@ pub fn tiers(
 }
 
 impl Tiers {
-    /// Creates one tier of all regions.
+    /// Creates a single tier that contains all regions.
     pub(super) fn new(status: &[RegionStatus]) -> Self {
         let member = |(region, _)| Member { tier: 0, region };
         let order = (0..=u8::MAX).zip(status).map(member).collect();
@@ -59,7 +59,7 @@ impl Tiers {
         }
     }
 
-    /// Applies one filter; `by_place` yields the ranks of the next location-dependent one.
+    /// Applies one filter. If the filter is location-dependent, its ranks are the next item of `location_ranks`.
     pub(super) fn apply<'r>(
         &mut self,
         filter: &Filter,
@@ -90,7 +90,7 @@ impl Tiers {
         }
     }
 
-    /// Moves the regions of weight 0 behind all others: they are used only if nothing else is left.
+    /// Moves the regions with weight 0 after all others, so that they are used only if no other region is left.
     pub(super) fn finish(&mut self) {
         let zero = self.unweighted();
         if !zero.is_empty() {
@@ -100,7 +100,7 @@ impl Tiers {
         }
     }
 
-    /// Removes all regions but these.
+    /// Removes all regions that are not in `regions`.
     pub(super) fn retain(&mut self, regions: RegionSet) {
         self.order.retain(|member| regions.contains(member.region.into()));
     }
@@ -135,7 +135,7 @@ impl Tiers {
         RegionSet::filter(&self.weights, |weight| *weight == 0)
     }
 
-    /// Leaves each tier whole for later filters, apart from regions of weight 0.
+    /// Splits off the regions with weight 0, and prevents later filters from splitting the tiers further.
     fn close(&mut self) {
         let zero = self.unweighted();
         if !self.is_closed && !zero.is_empty() {
@@ -148,7 +148,7 @@ impl Tiers {
         self.reorder(|member| member.tier << 8 | u16::from(rank(member.region.into())));
     }
 
-    /// Sorts by a key and numbers the tiers from 0, so that a number fits into 8 bits.
+    /// Sorts the regions by `key` and renumbers the tiers from 0, so that each tier number fits in 8 bits.
     fn reorder(&mut self, key: impl Fn(&Member) -> u16) {
         self.order.iter_mut().for_each(|member| member.tier = key(member));
         self.order.sort_unstable();
@@ -158,10 +158,12 @@ impl Tiers {
     }
 }
 
-/// Weights are told in parts, so that what is left of a small one counts, too. The largest, 1000, fits.
+/// Scale factor for weights, so that a small weight that is turned down keeps some precision. The largest weight, 1000,
+/// still fits in `u16`.
 const PARTS: u16 = 60;
 
-/// The weight of a region for clients, in [`PARTS`]: that of a rule as far as it is not turned down, or its own.
+/// Returns a region's weight for a client class, scaled by [`WEIGHT_SCALE`]. This is the rule's weight multiplied by
+/// the dial, or the region's own weight if no rule sets one.
 fn weight_for(of: &Candidate, weights: &[u8], status: &[RegionStatus]) -> u16 {
     let declared = weights.get(of.region).copied().filter(|weight| *weight != OWN_WEIGHT);
     let Some(declared) = declared.filter(|_| of.weight > 0) else {

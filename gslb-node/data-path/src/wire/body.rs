@@ -1,33 +1,33 @@
-//! Encodes the part of an answer that follows the question, once, when it is compiled.
+//! Encodes the body of a response, which is the part after the question, once at compile time.
 //!
 //! ```text
 //! | header 12 | question: any.thing.BASE. type class | BODY ...                    | OPT |
 //!               ^ 12         ^ 12 + delta            ^ 16 + base + delta
 //! ```
 //!
-//! A body is written as if the question were `base` exactly. It may serve any question that ends in
-//! `base`: then each pointer moves by `delta`, the difference of the lengths, and `fixups` says
-//! where the pointers are. The owner that *is* the question is a pointer to 12 and never moves.
+//! A body is encoded as if the query name were exactly `base`, but it can serve any name that ends in `base`. Each
+//! compression pointer is then shifted by `delta`, the difference in length, and `fixups` lists the positions of those
+//! pointers. An owner that *is* the query name is a pointer to offset 12 and never shifts.
 
 use super::code::{class, rtype};
 use super::{header, name};
 use std::collections::HashMap;
 
-/// A pointer may not reach further (14 bits), even after it moved.
+/// Highest offset that a compression pointer can address (14 bits). The limit also applies after shifting.
 pub const FURTHEST: usize = 0x3fff;
 
-/// The most that a body may take: a TCP message less the header, the longest question and an OPT.
+/// Maximum length of a body: a TCP message minus the header, the longest question and an OPT record.
 pub const MAX_LENGTH: usize = 65_535 - 12 - 259 - 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner<'a> {
-    /// The name that was asked, however long it is.
+    /// The query name, whatever its length.
     Question,
-    /// A name in wire form.
+    /// A name in wire format.
     Name(&'a [u8]),
 }
 
-/// Which section comes next; sections are written in this order.
+/// A section of a DNS message. Sections must be written in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Section {
     Answer,
@@ -35,27 +35,27 @@ pub enum Section {
     Additional,
 }
 
-/// Records of equal size that may be given in any order.
+/// A run of equal-sized records whose order may be rotated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rotation {
-    /// Where the first one starts in the body.
+    /// Offset of the first record in the body.
     pub start: u16,
-    /// How many there are; 0 if there is nothing to rotate.
+    /// Number of records, or 0 if there is nothing to rotate.
     pub count: u16,
     pub size: u16,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Body {
-    /// Flags of the first flag byte of the header: AA or nothing.
+    /// The AA flag or 0, for the first flags byte of the DNS header.
     pub flags: u8,
     pub rcode: u8,
     /// Records in the answer, authority and additional sections.
     pub counts: [u16; 3],
-    /// The length of the name that stands for the question.
+    /// Length of the query name that the body was encoded for.
     pub base_length: u8,
     pub rotation: Rotation,
-    /// Positions of pointers that move with the question.
+    /// Positions of the compression pointers that shift with the length of the query name.
     pub fixups: Vec<u16>,
     pub bytes: Vec<u8>,
 }
@@ -67,26 +67,26 @@ pub struct BodyEncoder<'b> {
     fixups: Vec<u16>,
     counts: [u16; 3],
     rotation: Rotation,
-    /// Where each name that the body already holds stands, as if the question were `base`.
+    /// The message offset of each name already in the body, assuming that the query name is `base`.
     known: HashMap<Vec<u8>, usize>,
     too_large: bool,
-    /// Whether names within data are written whole.
+    /// Whether names in RDATA are written without compression.
     is_plain: bool,
 }
 
 impl<'b> BodyEncoder<'b> {
-    /// A body for any question, which holds no pointer but those to the asked name: its records can be signed as they
-    /// stand, and moved.
+    /// Creates an encoder for a body that fits any query name. Its only pointers refer to the query name, so its
+    /// records can be signed and moved unchanged.
     pub fn plain() -> Self {
         Self { base: &[0], is_plain: true, ..Self::default() }
     }
 
-    /// A body for questions that are `base` or end in it.
+    /// Creates an encoder for queries whose name is `base` or ends in `base`.
     pub fn new(base: &'b [u8]) -> Self {
         Self { base, ..Self::default() }
     }
 
-    /// Writes a whole RRset; one in the answer section whose records are of equal size can rotate.
+    /// Writes a whole RRset. An answer-section RRset with equal-sized records is marked as rotatable.
     pub fn rrset<D: AsRef<[u8]>>(
         &mut self,
         section: Section,
@@ -108,8 +108,8 @@ impl<'b> BodyEncoder<'b> {
             size = this;
             count = count.saturating_add(1);
         }
-        // A name that first stands inside the set may be pointed at: then the set must stay as it
-        // is.
+        // If a name first appears inside the RRset, compression pointers may refer to it, so the RRset must not be
+        // rotated.
         if section == Section::Answer && equal && count > 1 && self.known.len() == known {
             let fits = (u16::try_from(start), u16::try_from(size));
             if let (Ok(start), Ok(size)) = fits {
@@ -154,10 +154,10 @@ impl<'b> BodyEncoder<'b> {
         self.too_large |= self.bytes.len() > MAX_LENGTH;
     }
 
-    /// None: the records do not fit into one DNS message.
+    /// Returns the encoded body, or `None` if the records do not fit in one DNS message.
     pub fn finish(self, flags: u8, rcode: u8) -> Option<Body> {
-        // Without pointers a body fits every question: equal ones are then equal, whatever their
-        // base.
+        // A body without shifting pointers fits any query name. Use a base length of 0, so that such bodies compare
+        // equal regardless of their base.
         let base_length = if self.fixups.is_empty() { 0 } else { self.base.len() };
         let base_length = u8::try_from(base_length).ok()?;
         if self.too_large {
@@ -189,7 +189,7 @@ impl<'b> BodyEncoder<'b> {
         self.bytes.extend(rest);
     }
 
-    /// Where a name stands already: in the question, or in the body.
+    /// Returns the message offset of an earlier occurrence of `suffix`, in the question or in the body.
     fn target(&self, suffix: &[u8]) -> Option<usize> {
         if name::is_at_or_under(self.base, suffix) {
             return Some(header::LENGTH + self.base.len() - suffix.len());
@@ -197,7 +197,7 @@ impl<'b> BodyEncoder<'b> {
         if self.known.is_empty() { None } else { self.known.get(suffix).copied() }
     }
 
-    /// Writes a name, by pointer as soon as the rest of it is known.
+    /// Writes a name, compressing its longest known suffix.
     fn name(&mut self, name: &[u8]) {
         let body_at = header::LENGTH + self.base.len() + 4;
         for suffix in name::ancestry(name) {
@@ -221,8 +221,8 @@ impl<'b> BodyEncoder<'b> {
     }
 }
 
-/// How many bytes stand before the names in the data of a type that are compressed, and how many names these are (RFC
-/// 3597 4).
+/// Returns the layout of the compressible names in a type's RDATA: the number of bytes before them, and their count
+/// (RFC 3597 4).
 pub fn compressed_names(rtype: u16) -> (usize, usize) {
     match rtype {
         rtype::NS | rtype::CNAME | rtype::PTR => (0, 1),

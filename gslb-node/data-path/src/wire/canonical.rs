@@ -1,15 +1,15 @@
-//! RDATA in the form that signatures cover (RFC 4034 6.2, RFC 6840 5.1).
+//! The canonical form of RDATA, which DNSSEC signatures cover (RFC 4034 6.2, RFC 6840 5.1).
 
 use super::code::rtype;
 use super::name;
 use std::borrow::Cow;
 
-/// Types with names in their RDATA that are written in lower case before they are signed, and have no constant: the
-/// number, the bytes before the first name, and how many names there are.
+/// Rare types whose RDATA names are lowercased for signing. Each entry has the type number, the offset of the first
+/// name, and the number of names.
 const RARE: [(u16, usize, usize); 5] = [(17, 0, 2), (18, 2, 1), (21, 2, 1), (26, 2, 2), (36, 2, 1)];
 const NAPTR: u16 = 35;
 
-/// RDATA with the names in it in lower case, in the types that want it.
+/// Returns the RDATA with its embedded names in lowercase, for the types that require this.
 pub fn rdata(rtype: u16, rdata: &[u8]) -> Cow<'_, [u8]> {
     let (mut at, names) = match rtype {
         rtype::NS | rtype::CNAME | rtype::PTR | rtype::DNAME => (0, 1),
@@ -26,14 +26,14 @@ pub fn rdata(rtype: u16, rdata: &[u8]) -> Cow<'_, [u8]> {
     for _ in 0..names {
         let Some(rest) = lower.get_mut(at..) else { break };
         let Some((length, _)) = name::length_at_start(rest) else { break };
-        // Length bytes are below `A`.
+        // Lowercasing leaves label lengths unchanged, because they are smaller than ASCII `A`.
         rest.iter_mut().take(length).for_each(u8::make_ascii_lowercase);
         at += length;
     }
     Cow::Owned(lower)
 }
 
-/// Where the name of a NAPTR record begins: behind two numbers and three texts.
+/// Returns the offset of the replacement name in NAPTR RDATA, which follows two numbers and three strings.
 fn naptr_name(rdata: &[u8]) -> usize {
     (0..3).fold(4, |at, _| at + 1 + rdata.get(at).copied().map_or(0, usize::from))
 }

@@ -1,4 +1,4 @@
-//! DNS cookies (RFC 7873) in the form that servers of all makers share (RFC 9018).
+//! DNS cookies (RFC 7873), in the interoperable server cookie format of RFC 9018.
 //!
 //! ```text
 //! client cookie (8) | version 1, reserved (3), time (4), SipHash-2-4 of all of it and the client's address (8)
@@ -8,48 +8,50 @@ use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher24;
 use std::net::IpAddr;
 
-/// Bytes of what a client is given: its own cookie and ours.
+/// Length of the cookie in a response: the client cookie plus the server cookie.
 pub const LENGTH: usize = 24;
 
-/// Bytes of a client's own cookie.
+/// Length of a client cookie.
 const CLIENT: usize = 8;
 
-/// How long one secret makes cookies, s.
+/// Period for which one secret is used to create cookies, in seconds.
 pub const PERIOD_S: u32 = 86_400;
 
-/// How old a cookie may be, and how far ahead of this clock, s (RFC 9018 4.3).
+/// Accepted age of a server cookie, in seconds. A negative age allows for clock skew (RFC 9018 4.3).
 const AGE_S: std::ops::RangeInclusive<i32> = -300..=3_600;
 
-/// The age at which the client is given a new one, s.
+/// Age after which the client gets a new server cookie, in seconds.
 const RENEWED_S: i32 = 1_800;
 
-/// The secrets of yesterday, today and tomorrow: a cookie was made with that of its time.
+/// The cookie secrets for yesterday, today and tomorrow. A cookie's timestamp determines which secret it was created
+/// with.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CookieSecrets {
-    /// Yesterday, in periods since 1970.
+    /// The period of the first secret (yesterday), counted from the Unix epoch.
     first: u32,
     secrets: [[u8; 16]; 3],
 }
 
-/// What a client's cookie says of it.
+/// The result of verifying a client's cookie.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sender {
-    /// It has only its own: it may be anybody.
+    /// The query has only a client cookie, so its source address is unverified.
     New,
-    /// It got one here, so its address is its own.
+    /// The query has a valid server cookie, so its source address is genuine.
     Known,
-    /// What it sends is too old, or nobody here gave it.
+    /// The server cookie has expired or was not issued by this cluster.
     Unverified,
 }
 
 impl CookieSecrets {
-    /// Those around a time; `secret` gives the one of a period.
+    /// Returns the secrets for the periods around `now_s`. `secret` returns the secret of a period.
     pub fn around(now_s: u64, secret: impl Fn(u32) -> [u8; 16]) -> Self {
         let first = (now_s as u32 / PERIOD_S).saturating_sub(1);
         Self { first, secrets: [0, 1, 2].map(|after| secret(first + after)) }
     }
 
-    /// What a client gets that sent this cookie, and what that says of it; none: it is no cookie.
+    /// Returns the response cookie for the cookie that a client `sent`, and the result of verifying it. Returns `None`
+    /// if `sent` is too short.
     pub fn answer(
         &self,
         sent: &[u8],
@@ -76,7 +78,7 @@ impl CookieSecrets {
         Some((given, sender))
     }
 
-    /// The age of a cookie that was made here, s; none: it was not, or is too old.
+    /// Returns the age of a server cookie in seconds, or `None` if the cookie is invalid or has expired.
     fn age_of(
         &self,
         server: &[u8; LENGTH - CLIENT],
@@ -91,7 +93,7 @@ impl CookieSecrets {
         is_good.then_some(age_s)
     }
 
-    /// The cookie of a client at a time; `head` is the version and what is reserved.
+    /// Computes the server cookie for a client and timestamp. `head` holds the version and reserved bytes.
     fn make(
         &self,
         own: &[u8; CLIENT],
@@ -99,7 +101,7 @@ impl CookieSecrets {
         at_s: u32,
         client: IpAddr,
     ) -> [u8; LENGTH - CLIENT] {
-        // A node that was told of no new ones for days stays with the last.
+        // A node that has received no new secrets for days keeps using the last secret.
         let number = (at_s / PERIOD_S).saturating_sub(self.first).min(2);
         let secret = self.secrets.get(number as usize).unwrap_or(&[0; 16]);
         let mut text = [0; 32];
@@ -138,7 +140,7 @@ mod tests {
         HEXLOWER.decode(hex.as_bytes()).unwrap().try_into().unwrap()
     }
 
-    /// RFC 9018 appendix A: secret, client, its cookie, the time, and what it gets.
+    /// Test vectors from RFC 9018 appendix A: secret, client address, client cookie, time and server cookie.
     const GIVEN: [(&str, &str, &str, u64, &str); 2] = [
         (
             "e5e973e5a6b2a43f48e7dc849e37bfcf",
@@ -164,7 +166,7 @@ mod tests {
             let (given, sender) = secrets.answer(&bytes::<8>(own), client, at_s).unwrap();
             assert_eq!(HEXLOWER.encode(&given), format!("{own}{server}"));
             assert_eq!(sender, Sender::New);
-            // Ages at which it is the same, a new one, and good for nothing.
+            // Check the ages at which the cookie is kept, renewed and rejected.
             let at = |now_s| secrets.answer(&given, client, now_s).unwrap();
             for now_s in [at_s - 300, at_s, at_s + 1_800] {
                 assert_eq!(at(now_s), (given, Sender::Known));
@@ -198,7 +200,7 @@ mod tests {
             (CookieSecrets::around(before, secret), CookieSecrets::around(after, secret));
         let (given, _) = yesterday.answer(&[1; 8], client, before).unwrap();
         assert_eq!(today.answer(&given, client, after), Some((given, Sender::Known)));
-        // Another node is in the next day already.
+        // A cookie from a node whose clock is already in the next day is also accepted.
         let (given, _) = today.answer(&[1; 8], client, after).unwrap();
         assert_eq!(yesterday.answer(&given, client, before), Some((given, Sender::Known)));
         assert_eq!(today.answer(&[1; 7], client, after), None);

@@ -7,35 +7,35 @@ use std::num::NonZero;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Edns {
-    /// The largest UDP answer that the client takes.
+    /// The largest UDP response that the client accepts, in bytes.
     pub payload: u16,
-    /// The EDNS version; options of a version above 0 are not read.
+    /// The EDNS version. Options are parsed only for version 0.
     pub version: u8,
     pub dnssec_ok: bool,
-    /// There are options, known or not.
+    /// Whether the record has any options, including unknown ones.
     pub has_options: bool,
     pub nsid: bool,
     pub subnet: Option<ClientSubnet>,
-    /// Where the data of the client's cookie begins in the additional section; its length is before it.
+    /// Offset of the cookie option's data within the additional section. Its length is in the two preceding bytes.
     pub cookie: Option<NonZero<u16>>,
-    /// An option is malformed: the answer is FORMERR, with an OPT record.
+    /// Whether an option is malformed, in which case the response is FORMERR with an OPT record.
     pub malformed: bool,
 }
 
-/// Why the additional section is no single OPT record that the fast path answers.
+/// The reason why an additional section is not a single OPT record that the fast path can handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotEdns {
-    /// A well-formed start of some other record, such as TSIG, or an option that only the slow path answers.
+    /// The section starts with another record, such as TSIG, or has an option that only the slow path handles.
     OtherRecord,
-    /// Cut short, trailing bytes, or an OPT whose owner is not the root.
+    /// The record is truncated or is followed by trailing bytes.
     Malformed,
 }
 
-/// Bytes of the record before its options.
+/// Length of an OPT record without its options.
 const FIXED: usize = 11;
 
 impl Edns {
-    /// Reads the one record of the additional section.
+    /// Parses an additional section that consists of a single OPT record.
     #[inline]
     pub fn read(additional: &[u8]) -> Result<Self, NotEdns> {
         let (fixed, options) = additional.split_first_chunk::<FIXED>().ok_or(NotEdns::Malformed)?;
@@ -63,8 +63,8 @@ impl Edns {
         Ok(edns)
     }
 
-    /// Reads the options that matter here; unknown ones are passed over (RFC 6891 6.1.2). None: one is
-    /// malformed, or asks for the version of the zone.
+    /// Parses the supported options and ignores unknown ones (RFC 6891 6.1.2). Returns `None` if an option is malformed
+    /// or is ZONEVERSION.
     fn read_options(&mut self, options: &[u8]) -> Option<()> {
         let mut rest = options;
         while !rest.is_empty() {
@@ -77,7 +77,7 @@ impl Edns {
                 option::SUBNET => self.subnet = Some(ClientSubnet::read(data)?),
                 option::NSID => self.nsid = true,
                 option::ZONE_VERSION => return None,
-                // The first one counts (RFC 7873 5.2).
+                // Only the first cookie option is used (RFC 7873 5.2).
                 option::COOKIE if self.cookie.is_none() => {
                     let at = FIXED + options.len() - after.len() - data.len();
                     let is_one = matches!(data.len(), 8 | 16..=40);

@@ -1,4 +1,4 @@
-//! The twelve bytes that open every message (RFC 1035 4.1.1).
+//! The 12-byte header of a DNS message (RFC 1035 4.1.1).
 
 pub const LENGTH: usize = 12;
 
@@ -8,26 +8,26 @@ pub const AA: u8 = 0x04;
 pub const TC: u8 = 0x02;
 pub const RD: u8 = 0x01;
 pub const OPCODE: u8 = 0x78;
-/// Opcodes, where they stand in the flags (RFC 1996 3.2, RFC 2136 1.3).
+/// Opcodes, shifted to their position in the first flags byte (RFC 1996 3.2, RFC 2136 1.3).
 pub const NOTIFY: u8 = 4 << 3;
 pub const UPDATE: u8 = 5 << 3;
 
-/// The header of a query, as far as an answer depends on it.
+/// The header fields of a query that affect the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
     /// The first flag byte: QR, opcode, AA, TC, RD.
     pub flags: u8,
-    /// The four counts: questions in the highest sixteen bits, additional records in the lowest.
+    /// The four section counts, from questions in the highest 16 bits to additional records in the lowest.
     counts: u64,
 }
 
-/// One question, and nothing in the other sections.
+/// The section counts of a message with one question and no records.
 const ONE_QUESTION: u64 = 1 << 48;
-/// One additional record, and nothing in the other sections.
+/// The section counts of a message with one additional record and nothing else.
 const ONE_ADDITIONAL: u64 = 1;
 
 impl Header {
-    /// Reads the header; `None` if the message is shorter than one.
+    /// Parses the header, or returns `None` if the message is too short.
     #[inline]
     pub fn read(message: &[u8]) -> Option<Self> {
         let bytes: &[u8; LENGTH] = message.first_chunk()?;
@@ -35,28 +35,28 @@ impl Header {
         Some(Self { flags, counts: u64::from_be_bytes(counts) })
     }
 
-    /// Whether this is a standard query (RFC 1035 4.1.1) with one question and at most one
-    /// additional record.
+    /// Returns whether this is a standard query (RFC 1035 4.1.1) with one question and at most one additional record.
     #[inline]
     pub fn is_plain(self) -> bool {
         self.flags & (QR | OPCODE) == 0 && self.counts & !1 == ONE_QUESTION
     }
 
-    /// Whether this is a standard query that asks for nothing but may have an OPT record: for a cookie (RFC 7873 5.4).
+    /// Returns whether this is a standard query with no question and one additional record, as used to request a cookie
+    /// (RFC 7873 5.4).
     pub fn asks_nothing(self) -> bool {
         self.flags & (QR | OPCODE) == 0 && self.counts == ONE_ADDITIONAL
     }
 
-    /// Whether a plain query has an additional record.
+    /// Returns whether a standard query has an additional record.
     #[inline]
     pub fn has_additional(self) -> bool {
         self.counts & 1 != 0
     }
 }
 
-/// Writes flags and counts of an answer over those of its query; the id stays as it came.
+/// Overwrites the flags and section counts of a query with those of its response. The message ID is unchanged.
 ///
-/// Opcode and RD are kept. RA, Z and AD are clear, and so is CD (RFC 4035 3.1.6).
+/// The opcode and RD are kept. RA, Z, AD and CD are cleared (RFC 4035 3.1.6).
 #[inline]
 pub fn write_answer(message: &mut [u8], flags: u8, rcode: u16, counts: [u16; 4]) {
     let Some(bytes) = message.first_chunk_mut::<LENGTH>() else { return };

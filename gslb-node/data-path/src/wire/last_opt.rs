@@ -1,4 +1,4 @@
-//! The OPT record that ends a whole message, for those who look at it or add to it off the fast path.
+//! Reads and extends the OPT record at the end of a complete message, outside the fast path.
 
 use super::code::rtype;
 use super::header::LENGTH;
@@ -6,14 +6,15 @@ use super::name;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastOpt {
-    /// The largest UDP message that its sender takes.
+    /// The largest UDP message that the sender accepts, in bytes.
     pub payload: u16,
-    /// Where its options begin; their length is in the two bytes before.
+    /// Offset of the options in the message. Their total length is in the two preceding bytes.
     options_at: usize,
 }
 
 impl LastOpt {
-    /// None: the message ends with something else, such as a signature, or is of a later version of EDNS.
+    /// Finds the OPT record at the end of a message. Returns `None` if the message ends with another record, such as
+    /// TSIG, or uses a later EDNS version.
     pub fn of(message: &[u8]) -> Option<Self> {
         let (counts, _) = message.get(4..LENGTH)?.as_chunks::<2>();
         let [questions, others @ ..] = counts else { return None };
@@ -33,16 +34,18 @@ impl LastOpt {
         last.filter(|_| rest.is_empty())
     }
 
-    /// Code and data of each option, up to the first that is cut short; `message` is the one that this is of.
+    /// Returns the code and data of each option, stopping at the first truncated option. `message` must be the message
+    /// in which this record was found.
     pub fn options(self, message: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
         each_option(message.get(self.options_at..).unwrap_or_default())
     }
 
-    /// Adds an option to a message, if that ends with an OPT record and does not get too long for DNS.
+    /// Appends an option to a message. Does nothing if the message does not end with an OPT record or would exceed
+    /// 65,535 bytes.
     pub fn append(message: &mut Vec<u8>, code: u16, data: &[u8]) {
         let Some(Self { options_at, .. }) = Self::of(message) else { return };
         let Ok(total) = u16::try_from(message.len() + 4 + data.len()) else { return };
-        // Both are less than the total.
+        // Both lengths are less than `total`, so the casts are lossless.
         let (options, length) = (total - options_at as u16, data.len() as u16);
         if let Some(stated) = message.get_mut(..options_at).and_then(<[u8]>::last_chunk_mut) {
             *stated = options.to_be_bytes();
@@ -67,7 +70,7 @@ mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
 
-    /// A question, an address, and an OPT record without options.
+    /// A message with a question, an A record and an OPT record without options.
     const MESSAGE: &[u8] = b"\0\x07\x84\0\0\x01\0\x01\0\0\0\x01\x01a\0\0\x01\0\x01\
         \xc0\x0c\0\x01\0\x01\0\0\0\x3c\0\x04\xc0\0\x02\x01\0\0\x29\x04\xd0\0\0\0\0\0\0";
 

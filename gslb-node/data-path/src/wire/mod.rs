@@ -1,12 +1,12 @@
-//! DNS bytes: reading a query, writing an answer.
+//! The DNS wire format: parsing queries and writing responses.
 //!
 //! ```text
 //! packet -> header -> question (lower-cased + hashed) -> edns (subnet) -> ... -> opt
 //!                                             body (compile time only: compression)
 //! ```
 //!
-//! Everything here is a pure function over slices. Reading never allocates; only [`body`], which
-//! runs when a zone or a decision is compiled, does.
+//! All functions in this module are pure and work on slices. Parsing a query never allocates. [`body`] does allocate,
+//! but it runs only when a zone or decision table is compiled.
 
 pub mod body;
 pub mod canonical;

@@ -1,21 +1,21 @@
-//! Lower-cased names in wire form, and the hash that finds them.
+//! Lowercase names in wire format, and the hash used to look them up.
 //!
-//! A length byte is at most 63 and so below `A`: a whole name, length bytes included, can be
-//! lower-cased eight bytes at a time without looking at its labels.
+//! A label length is at most 63, which is below ASCII `A`. A whole name, including its length bytes, can therefore be
+//! lowercased eight bytes at a time without parsing its labels.
 
 pub use gslb_model::wire_name::{compare as canonical_cmp, is_in as is_at_or_under};
 
-/// The longest name, its root byte included (RFC 1035 2.3.4).
+/// Maximum length of a name in wire format, including the root label (RFC 1035 2.3.4).
 pub const MAX_LENGTH: usize = 255;
 
-/// Seed of hashes that must be equal on every node and after every restart.
+/// The seed for hashes that must be equal on every node and after every restart.
 pub const STABLE_SEED: u64 = 0x6773_6c62_5f6e_616d;
 
 const ONES: u64 = 0x0101_0101_0101_0101;
 const TOP: u64 = 0x8080_8080_8080_8080;
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// Lower-cases the ASCII letters of eight bytes.
+/// Lowercases the ASCII letters in eight bytes.
 #[inline]
 fn lower_word(word: u64) -> u64 {
     let seven = word & !TOP;
@@ -25,7 +25,7 @@ fn lower_word(word: u64) -> u64 {
     word | (upper >> 2)
 }
 
-/// Multiplies to 128 bits and folds them to 64: each input bit reaches all output bits.
+/// Multiplies two numbers to 128 bits and folds the product to 64 bits, so that each input bit affects all output bits.
 #[inline]
 pub fn fold(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
@@ -41,19 +41,19 @@ fn last_word(tail: &[u8]) -> u64 {
     u64::from_le_bytes(last)
 }
 
-/// Ends a hash. `last` holds at most seven bytes, so its top byte is free for the length.
+/// Finalizes a hash. `last` holds at most seven bytes, so its top byte is free for the length.
 #[inline]
 fn finish(hash: u64, last: u64, length: usize) -> u64 {
     fold(hash ^ last ^ (length as u64) << 56, MULTIPLIER)
 }
 
-/// Room for a lower-cased name, and zeroes up to the next multiple of eight bytes.
+/// A buffer for a lowercase name, zero-padded to the next multiple of eight bytes.
 pub type NameBuffer = [u8; 256];
 
-/// Copies the name of `length` bytes that starts at `start`, lower-cased, to the start of `to`,
-/// fills its last word with zeroes, and hashes it, in one pass.
+/// Lowercases and hashes the name of `length` bytes at offset `start`, in one pass. The name is copied to `to`,
+/// zero-padded to a multiple of eight bytes.
 ///
-/// `None` if the message ends before the name does, or begins less than eight bytes before it.
+/// Returns `None` if the name extends past the end of the message, or ends within the first eight bytes of the message.
 #[inline]
 pub fn lower_and_hash(
     message: &[u8],
@@ -73,7 +73,7 @@ pub fn lower_and_hash(
     }
     let mut last = 0;
     if !tail.is_empty() {
-        // The eight bytes that end with the name, without those before the tail.
+        // Load the eight bytes that end with the name, and shift out the bytes before the tail.
         let eight = u64::from_le_bytes(*whole.last_chunk()?);
         last = lower_word(eight >> (64 - 8 * tail.len()));
         *targets.get_mut(words.len())? = last.to_le_bytes();
@@ -81,7 +81,7 @@ pub fn lower_and_hash(
     Some(finish(hash, last, length))
 }
 
-/// The hash of a name that is lower-cased already: what [`lower_and_hash`] gives for it.
+/// Returns the hash of a name that is already lowercase. It equals the result of [`lower_and_hash`].
 #[inline]
 pub fn hash(name: &[u8], seed: u64) -> u64 {
     let (words, tail) = name.as_chunks::<8>();
@@ -94,10 +94,10 @@ pub fn hash(name: &[u8], seed: u64) -> u64 {
 
 pub const SORT_KEY: usize = 2 * MAX_LENGTH;
 
-/// A key of a lower-cased name: keys compare byte by byte as names do in canonical order.
+/// Returns a sort key for a lowercase name. The byte order of the keys equals the canonical order of the names.
 ///
-/// The labels from the last on, each ended by 0; the bytes 0 and 1 in a label are written as 1 1 and 1 2.
-/// It is written from its end, so that the name is read once from its start.
+/// The key holds the labels in reverse order, each terminated by 0. The bytes 0 and 1 within a label are escaped as 1 1
+/// and 1 2. The key is written backwards, so that the name is read only once.
 pub fn sort_key<'k>(name: &[u8], key: &'k mut [u8; SORT_KEY]) -> &'k [u8] {
     let mut begin = SORT_KEY;
     let mut put = |byte: u8| {
@@ -124,7 +124,7 @@ pub fn sort_key<'k>(name: &[u8], key: &'k mut [u8; SORT_KEY]) -> &'k [u8] {
     key.get(begin..).unwrap_or_default()
 }
 
-/// The name without its first label; `None` for the root.
+/// Returns the name without its first label, or `None` for the root.
 #[inline]
 pub fn parent(name: &[u8]) -> Option<&[u8]> {
     let (length, _) = name.split_first()?;
@@ -134,19 +134,19 @@ pub fn parent(name: &[u8]) -> Option<&[u8]> {
     name.get(1 + usize::from(*length)..)
 }
 
-/// The name and all its ancestors, itself first, the root last.
+/// Returns the name and all its ancestors, ending with the root.
 pub fn ancestry(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::successors(Some(name), |name| parent(name))
 }
 
-/// How many labels the name has, the root not counted.
+/// Returns the number of labels in a name, excluding the root.
 pub fn labels(name: &[u8]) -> usize {
     ancestry(name).count().saturating_sub(1)
 }
 
-/// The length of the uncompressed name at the start of `bytes`, its root byte included.
+/// Returns the length, including the root label, and the label count of the uncompressed name at the start of `bytes`.
 ///
-/// `None` for a compression pointer, a label over 63, or a name over 255 or cut short.
+/// Returns `None` for a compression pointer, a label over 63 bytes, a name over 255 bytes, or a truncated name.
 #[inline]
 pub fn length_at_start(bytes: &[u8]) -> Option<(usize, u8)> {
     let mut at = 0;
@@ -167,7 +167,7 @@ pub fn length_at_start(bytes: &[u8]) -> Option<(usize, u8)> {
     }
 }
 
-/// How many bytes a name at the start of a part of a message takes, perhaps with a pointer at its end.
+/// Returns the encoded length of the name at the start of `bytes`, which may end with a compression pointer.
 pub fn encoded_length(bytes: &[u8]) -> Option<usize> {
     let mut at = 0;
     loop {
@@ -179,7 +179,7 @@ pub fn encoded_length(bytes: &[u8]) -> Option<usize> {
     }
 }
 
-/// The name that stands there in a message, without pointers; none: it is none, or does not end.
+/// Decompresses the name at offset `start` of a message. Returns `None` if the name is malformed or has a pointer loop.
 pub fn uncompressed(message: &[u8], start: usize) -> Option<Vec<u8>> {
     let (mut whole, mut at, mut first) = (Vec::new(), start, start);
     while whole.len() <= MAX_LENGTH {
@@ -190,7 +190,7 @@ pub fn uncompressed(message: &[u8], start: usize) -> Option<Vec<u8>> {
             }
             high @ 0xc0.. => {
                 at = usize::from(u16::from_be_bytes([high & 0x3f, *message.get(at + 1)?]));
-                // Each leads further back, or it would never end.
+                // Each pointer must point further back than the previous one, which rules out loops.
                 if at >= first {
                     return None;
                 }
@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn canonical_order_is_that_of_the_rfc() {
-        // The example of RFC 4034 6.1.
+        // The example from RFC 4034 6.1.
         let sorted = [
             "example",
             "a.example",

@@ -1,37 +1,37 @@
-//! The OPT record of an answer: one writer for every transport (RFC 6891).
+//! Writes the OPT record of a response, for all transports (RFC 6891).
 
 use super::code::{option, rcode, rtype};
 use super::cookie;
 use super::ede::Ede;
 use super::subnet::ClientSubnet;
 
-/// The UDP payload that we advertise and the most that we send (DNS flag day 2020).
+/// The advertised UDP payload size, which is also the largest UDP response that is sent (DNS Flag Day 2020).
 pub const PAYLOAD: u16 = 1232;
 
-/// The largest UDP answer to a client without EDNS (RFC 1035 4.2.1).
+/// The largest UDP response to a client without EDNS (RFC 1035 4.2.1).
 pub const PLAIN_UDP: u16 = 512;
 
 #[derive(Clone, Copy, Debug)]
 pub struct OptReply<'a> {
-    /// The full response code; its upper bits travel here.
+    /// The full response code. Its upper bits are stored in the OPT record.
     pub rcode: u16,
-    /// Echoed from the query (RFC 3225 3).
+    /// The DO bit, copied from the query (RFC 3225 3).
     pub dnssec_ok: bool,
-    /// Most answers have none.
+    /// The EDNS options. Most responses have none.
     pub options: Option<Options<'a>>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options<'a> {
-    /// The subnet of the query, echoed with the scope of the answer: present iff the query had one.
+    /// The query's client subnet and the scope of the answer. Present if and only if the query had ECS.
     pub subnet: Option<(ClientSubnet, u8)>,
-    /// Why the answer is as it is (RFC 8914).
+    /// The Extended DNS Error that explains the response (RFC 8914).
     pub ede: Option<&'static Ede>,
-    /// Beside it, that the answer is old: an answer may have several reasons (RFC 8914 2).
+    /// Whether to add a "Stale Answer" EDE as well. A response may carry several EDE options (RFC 8914 2).
     pub stale: bool,
-    /// What the client will send back (RFC 7873): present if it sent a cookie.
+    /// The cookie for the client to send back (RFC 7873). Present if the query had a cookie.
     pub cookie: Option<&'a [u8; cookie::LENGTH]>,
-    /// Who answers, if the query asked and the operator said (RFC 5001).
+    /// The name server identifier, if the query requested it and the operator configured one (RFC 5001).
     pub nsid: Option<&'a [u8]>,
 }
 
@@ -67,19 +67,19 @@ impl Options<'_> {
     }
 }
 
-/// Bytes of the record without options.
+/// Length of an OPT record without its options.
 const FIXED: usize = 11;
 
 impl OptReply<'_> {
-    /// How many bytes [`write`](Self::write) takes.
+    /// Returns the number of bytes that [`write`](Self::write) needs.
     #[inline]
     pub fn length(&self) -> usize {
         FIXED + self.options.as_ref().map_or(0, Options::length)
     }
 
-    /// Writes the record to the start of `out`; `None` if it does not fit.
+    /// Writes the record to the start of `out` and returns its length, or `None` if it does not fit.
     ///
-    /// May write a few bytes more than it says, up to the end of `out`.
+    /// A few bytes of `out` beyond the returned length may be overwritten.
     #[inline]
     pub fn write(&self, out: &mut [u8]) -> Option<usize> {
         let (fixed, rest) = out.split_first_chunk_mut::<FIXED>()?;
@@ -99,14 +99,14 @@ impl OptReply<'_> {
         Some(FIXED + length)
     }
 
-    /// The smallest reply: for errors found before the options could be read.
+    /// Creates an OPT record without flags or options, for errors found before the options could be parsed.
     pub fn bare(rcode: u16) -> Self {
         debug_assert!(rcode <= rcode::BADCOOKIE, "codes above it need a reason to be sent");
         Self { rcode, dnssec_ok: false, options: None }
     }
 }
 
-/// Writes one option; returns what is left of the room.
+/// Writes one option and returns the remainder of `out`.
 #[inline(never)]
 fn put<'o>(out: &'o mut [u8], code: u16, data: &[u8]) -> Option<&'o mut [u8]> {
     let (head, rest) = out.split_first_chunk_mut::<4>()?;
@@ -117,7 +117,7 @@ fn put<'o>(out: &'o mut [u8], code: u16, data: &[u8]) -> Option<&'o mut [u8]> {
     Some(rest)
 }
 
-/// Writes an extended error; returns what is left of the room.
+/// Writes an Extended DNS Error option and returns the remainder of `out`.
 #[cold]
 fn put_ede<'o>(out: &'o mut [u8], ede: &Ede) -> Option<&'o mut [u8]> {
     let (head, rest) = out.split_first_chunk_mut::<6>()?;
@@ -129,7 +129,7 @@ fn put_ede<'o>(out: &'o mut [u8], ede: &Ede) -> Option<&'o mut [u8]> {
     Some(rest)
 }
 
-/// Writes the echo of a client subnet; returns what is left of the room.
+/// Writes the ECS option of a response and returns the remainder of `out`.
 #[inline]
 fn put_subnet<'o>(out: &'o mut [u8], subnet: &ClientSubnet, scope: u8) -> Option<&'o mut [u8]> {
     let length = subnet.length();
@@ -138,7 +138,7 @@ fn put_subnet<'o>(out: &'o mut [u8], subnet: &ClientSubnet, scope: u8) -> Option
     let [f0, f1, source, scope] = subnet.echo(scope);
     *head = [c0, c1, l0, l1, f0, f1, source, scope];
     match rest.first_chunk_mut::<16>() {
-        // All sixteen bytes, since their number is known; what follows writes over the padding.
+        // Copy all 16 bytes, because a fixed-size copy is faster. Later options overwrite the padding.
         Some(to) => *to = *subnet.padded_address(),
         None => rest.get_mut(..length - 4)?.copy_from_slice(subnet.address_bytes()),
     }

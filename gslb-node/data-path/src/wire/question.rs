@@ -1,25 +1,25 @@
-//! The question of a query, read once: measured, lower-cased and hashed in one pass.
+//! Parses the question of a query, and lowercases and hashes its name in one pass.
 
 use super::header;
 use super::name::{self, NameBuffer};
 
-/// What a query asks; its lower-cased name is in the caller's [`NameBuffer`].
+/// The question of a query. Its lowercase name is stored in the caller's [`NameBuffer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Question {
-    /// The hash of the lower-cased name, under the seed that was given.
+    /// The hash of the lowercase name, with the seed that was passed to the parser.
     pub hash: u64,
     pub qtype: u16,
     pub qclass: u16,
-    /// The length of the name, its root byte included.
+    /// The length of the name in wire format, including the root label.
     pub name_length: u8,
-    /// The labels of the name, the root not counted.
+    /// The number of labels in the name, excluding the root.
     pub labels: u8,
 }
 
 impl Question {
-    /// Reads the question after the header; `None` if it is malformed.
+    /// Parses the question that follows the header. Returns `None` if it is malformed.
     ///
-    /// A compression pointer is malformed here: nothing stands before it that it could mean.
+    /// A compression pointer counts as malformed, because no earlier name exists for it to point to.
     #[inline]
     pub fn read(message: &[u8], seed: u64, lowered: &mut NameBuffer) -> Option<Self> {
         let bytes = message.get(header::LENGTH..)?;
@@ -34,7 +34,7 @@ impl Question {
         })
     }
 
-    /// Where the question ends in the message.
+    /// Returns the offset of the end of the question in the message.
     #[inline]
     pub fn end(&self) -> usize {
         header::LENGTH + usize::from(self.name_length) + 4

@@ -1,4 +1,4 @@
-//! Reads the records of a message, one after the other (RFC 1035 4.1).
+//! Reads the records of a DNS message sequentially (RFC 1035 4.1).
 
 use super::header::LENGTH;
 use super::name;
@@ -6,12 +6,12 @@ use gslb_model::digest::hex;
 use gslb_model::zone::data_of;
 use gslb_model::{DnsName, RecordRef};
 
-/// Each method gives none where the message is malformed.
+/// A sequential reader for a DNS message. Each method returns `None` if the message is malformed.
 #[derive(Debug)]
 pub struct Reader<'m> {
     message: &'m [u8],
     at: usize,
-    /// How many questions, answers, authorities and additionals the header announces.
+    /// The header's counts of questions, answer records, authority records and additional records.
     pub counts: [u16; 4],
 }
 
@@ -28,7 +28,7 @@ pub struct Record<'m> {
     pub rtype: u16,
     pub class: u16,
     pub ttl: u32,
-    /// The message up to its end.
+    /// The message, truncated at the end of this record.
     message: &'m [u8],
     data_at: usize,
 }
@@ -54,7 +54,7 @@ impl<'m> Reader<'m> {
         Some(Record { name, rtype, class, ttl, message: self.message.get(..self.at)?, data_at })
     }
 
-    /// Where the next question or record begins.
+    /// Returns the offset of the next question or record.
     pub fn position(&self) -> usize {
         self.at
     }
@@ -71,7 +71,7 @@ impl Record<'_> {
         self.data_at == self.message.len()
     }
 
-    /// Its data as a zone file would give it: checked, with whole names in lower case.
+    /// Returns the validated RDATA, with its names decompressed and in lowercase, as if read from a zone file.
     pub fn data(&self) -> Result<Vec<u8>, String> {
         let data = self.uncompressed().ok_or("its data is cut short")?;
         data_of(self.rtype, &format!("\\# {} {}", data.len(), hex(&data)))
@@ -80,7 +80,8 @@ impl Record<'_> {
     fn uncompressed(&self) -> Option<Vec<u8>> {
         let behind_text =
             |at: usize, _| Some(at + 1 + usize::from(*self.message.get(self.data_at + at)?));
-        // What stands before the names, and how many they are, for the types that may have pointers there (RFC 3597 4).
+        // For types whose RDATA may contain compressed names, find the offset of the first name and the number of names
+        // (RFC 3597 4).
         let (before, names) = match self.rtype {
             2..=5 | 7..=9 | 12 | 39 => (0, 1),
             6 | 14 | 17 => (0, 2),
@@ -101,24 +102,24 @@ impl Record<'_> {
     }
 }
 
-/// Whether a type is one of questions or of the transport (RFC 6895 3.1).
+/// Returns whether a type is a query type or a meta type, and so cannot be zone data (RFC 6895 3.1).
 pub fn is_no_data(rtype: u16) -> bool {
     matches!(rtype, 0 | 41 | 128..=255)
 }
 
-/// A message with one question of class IN; `flags` is the first byte of these in the header.
+/// Builds a message with one question of class IN. `flags` is the first flags byte of the header.
 pub fn request(id: u16, flags: u8, name: &DnsName, rtype: u16) -> Vec<u8> {
     let head = [&id.to_be_bytes()[..], &[flags, 0, 0, 1, 0, 0, 0, 0, 0, 0]].concat();
     [&head, name.wire(), &rtype.to_be_bytes(), &super::code::class::IN.to_be_bytes()].concat()
 }
 
-/// Appends a record of class IN; its owner is a whole name, or ends in a pointer.
+/// Appends a record of class IN. Its owner may be uncompressed or end in a compression pointer.
 pub fn put(message: &mut Vec<u8>, record: RecordRef<'_>) {
     message.extend(record.owner);
     message.extend(record.rtype.to_be_bytes());
     message.extend(super::code::class::IN.to_be_bytes());
     message.extend(record.ttl.to_be_bytes());
-    // A record has at most 65,535 bytes of data.
+    // RDATA has at most 65,535 bytes, so the cast is lossless.
     message.extend((record.rdata.len() as u16).to_be_bytes());
     message.extend(record.rdata);
 }

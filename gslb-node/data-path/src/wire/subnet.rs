@@ -1,8 +1,8 @@
-//! EDNS Client Subnet (RFC 7871), read with the strictness of its section 7.2.1.
+//! EDNS Client Subnet (ECS, RFC 7871), with the strict validation of section 7.2.1.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The subnet that a query names, kept exactly as it must be echoed.
+/// The client subnet of a query, stored exactly as it must be echoed in the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientSubnet {
     family: u16,
@@ -11,11 +11,11 @@ pub struct ClientSubnet {
 }
 
 impl ClientSubnet {
-    /// Reads the data of the option; none: it is not as RFC 7871 demands, and the query gets FORMERR.
+    /// Parses the data of an ECS option. Returns `None` if it violates RFC 7871, in which case the query gets FORMERR.
     ///
-    /// Refused: an unknown family, a prefix longer than the family's addresses, an address of
-    /// another length than the prefix needs, bits past the prefix, and a scope in a query. Family 0
-    /// with /0 and no address says "do not use my address" and is let through.
+    /// The option is rejected for an unknown family, a prefix longer than the family's addresses, an address length
+    /// that does not match the prefix, bits set beyond the prefix, or a nonzero scope. Family 0 with /0 and no address
+    /// is accepted, and means that the client's address must not be used.
     #[inline]
     pub fn read(data: &[u8]) -> Option<Self> {
         let (fixed, bytes) = data.split_first_chunk::<4>()?;
@@ -39,7 +39,7 @@ impl ClientSubnet {
         }
         let mut address = [0; 16];
         match bytes.len() {
-            // What resolvers send: /24, /32 and /56 are copied without a call.
+            // Resolvers usually send /24, /32 or /56, so copy those lengths without a call to `memcpy`.
             3 => copy::<3>(&mut address, bytes),
             4 => copy::<4>(&mut address, bytes),
             7 => copy::<7>(&mut address, bytes),
@@ -48,7 +48,7 @@ impl ClientSubnet {
         Some(Self { family, source, address })
     }
 
-    /// The address and its prefix length; `None` if the client hides it (/0).
+    /// Returns the address and prefix length, or `None` if the client hides its address with /0.
     #[inline]
     pub fn prefix(&self) -> Option<(IpAddr, u8)> {
         if self.source == 0 {
@@ -62,21 +62,21 @@ impl ClientSubnet {
         Some((address, self.source))
     }
 
-    /// The length of the option's data when echoed.
+    /// Returns the length of the option's data in a response.
     #[inline]
     pub fn length(&self) -> usize {
         4 + usize::from(self.source.div_ceil(8))
     }
 
-    /// The fixed part of the echo, with the scope of the answer; the address bytes follow it.
+    /// Returns the fixed fields of the response option, with the answer's scope. The address bytes follow them.
     #[inline]
     pub fn echo(&self, scope: u8) -> [u8; 4] {
         let [f0, f1] = self.family.to_be_bytes();
-        // RFC 7871 7.2.1: a /0 source gets scope 0.
+        // A source prefix of /0 always gets scope 0 (RFC 7871 7.2.1).
         [f0, f1, self.source, if self.source == 0 { 0 } else { scope }]
     }
 
-    /// The address, with zeroes behind its significant bytes.
+    /// Returns the address, zero-padded to 16 bytes.
     #[inline]
     pub fn padded_address(&self) -> &[u8; 16] {
         &self.address
@@ -88,7 +88,7 @@ impl ClientSubnet {
     }
 }
 
-/// Copies the first `N` bytes, a length that the compiler knows.
+/// Copies the first `N` bytes. The constant length lets the compiler inline the copy.
 #[inline]
 fn copy<const N: usize>(to: &mut [u8; 16], from: &[u8]) {
     if let (Some(to), Some(from)) = (to.first_chunk_mut::<N>(), from.first_chunk::<N>()) {

@@ -1,47 +1,47 @@
-//! The record by which a message is signed with a shared key (TSIG, RFC 8945).
+//! TSIG records, which authenticate a message with a shared secret (RFC 8945).
 
 use super::code::{class, rtype};
 use super::header::LENGTH;
 use super::name;
 
-/// What is wrong with a signature (RFC 8945 5.2).
+/// TSIG error codes (RFC 8945 5.2).
 pub mod error {
     pub const NONE: u16 = 0;
     pub const BADSIG: u16 = 16;
     pub const BADKEY: u16 = 17;
     pub const BADTIME: u16 = 18;
-    /// The signature was cut.
+    /// The MAC was truncated too much.
     pub const BADTRUNC: u16 = 22;
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tsig {
-    /// The name of the key in wire form, as it came.
+    /// The key name in wire format, in its original case.
     pub key: Vec<u8>,
-    /// That of the algorithm.
+    /// The algorithm name in wire format.
     pub algorithm: Vec<u8>,
-    /// When the message was signed, seconds since 1970.
+    /// The signing time, in seconds since the Unix epoch.
     pub time_s: u64,
-    /// By how much that may differ from the time here.
+    /// The permitted difference between the signing time and the receiver's clock, in seconds.
     pub fudge_s: u16,
     pub mac: Vec<u8>,
     original_id: [u8; 2],
     error: u16,
     other: Vec<u8>,
-    /// Whether it can be read, and is the last record of the message as it must be (RFC 8945 5.1).
+    /// Whether the record is well-formed and is the last record of the message, as RFC 8945 5.1 requires.
     pub is_sound: bool,
-    /// Where the record begins.
+    /// Offset of the record in the message.
     start: usize,
 }
 
-/// By how much the clock of a server may differ, seconds (RFC 8945 10).
+/// The clock skew that signed requests permit, in seconds (RFC 8945 10).
 const FUDGE_S: u16 = 300;
 
-/// Signs bytes with the secret of a key.
+/// A function that computes the MAC of some bytes with a key's secret.
 pub type Sign<'a> = &'a dyn Fn(&[u8]) -> Vec<u8>;
 
 impl Tsig {
-    /// That of a message, if it has one.
+    /// Returns the TSIG record of a message, if it has one.
     pub fn of(message: &[u8]) -> Option<Self> {
         let (counts, _) = message.get(4..LENGTH)?.as_chunks::<2>();
         let [questions, others @ ..] = counts else { return None };
@@ -61,7 +61,7 @@ impl Tsig {
                 let key = name::uncompressed(message, start)?;
                 let read = Self::read(data);
                 let is_last = after == 0 && next.is_empty() && others.last() != Some(&[0, 0]);
-                // Class ANY and no TTL (RFC 8945 4.2).
+                // The class must be ANY and the TTL must be 0 (RFC 8945 4.2).
                 let is_plain = matches!(head, [_, _, 0, 255, 0, 0, 0, 0, _, _]);
                 let is_sound = read.is_some() && is_last && is_plain;
                 return Some(Self { key, is_sound, start, ..read.unwrap_or_default() });
@@ -93,7 +93,8 @@ impl Tsig {
         })
     }
 
-    /// What the signature of a request covers: the message without it, and the fields beside it (RFC 8945 4.3.3).
+    /// Returns the data that a request's MAC covers: the message without the TSIG record, and the TSIG variables (RFC
+    /// 8945 4.3.3).
     pub fn signed(&self, message: &[u8]) -> Vec<u8> {
         let mut bytes = self.without(message);
         if let Some([i0, i1]) = bytes.first_chunk_mut() {
@@ -103,7 +104,7 @@ impl Tsig {
         bytes
     }
 
-    /// Signs a request, and gives the signature.
+    /// Signs a request and returns its MAC.
     pub fn sign_request(
         message: &mut Vec<u8>,
         key: &[u8],
@@ -117,22 +118,23 @@ impl Tsig {
         own.append(message, usize::MAX)
     }
 
-    /// What the signature of an answer covers; `request` is the signature of what it answers (RFC 8945 4.3.1).
+    /// Returns the data that a response's MAC covers. `request` is the MAC of the request (RFC 8945 4.3.1).
     pub fn signed_answer(&self, message: &[u8], request: &[u8]) -> Vec<u8> {
         [with_length(request), self.signed(message)].concat()
     }
 
-    /// The same of a further message; `between` are those since the `last` signature (RFC 8945 5.3.1).
+    /// Returns the data that the MAC of a subsequent response message covers. `between` holds the unsigned messages
+    /// since the `last` MAC (RFC 8945 5.3.1).
     pub fn signed_next(&self, message: &[u8], last: &[u8], between: &[u8]) -> Vec<u8> {
         [&with_length(last), between, &self.without(message), &self.times()].concat()
     }
 
-    /// What the other side found wrong with a signature.
+    /// Returns the TSIG error code that the peer reported.
     pub fn error(&self) -> u16 {
         self.error
     }
 
-    /// The message without this record.
+    /// Returns the message without this TSIG record.
     pub fn without(&self, message: &[u8]) -> Vec<u8> {
         let mut bytes = message.get(..self.start).unwrap_or_default().to_vec();
         if let Some([.., high, low]) = bytes.first_chunk_mut::<LENGTH>() {
@@ -157,10 +159,10 @@ impl Tsig {
         [names.concat(), self.times(), self.end()].concat()
     }
 
-    /// Signs the answer to a request that had this record, and gives the signature; without `sign` the answer only tells the
-    /// error (RFC 8945 5.3).
+    /// Appends a TSIG record to the response to this record's request, and returns the MAC. Without `sign`, the record
+    /// is unsigned and only reports the error (RFC 8945 5.3).
     ///
-    /// The record is left out if the answer would take more than `limit`.
+    /// If the response would exceed `limit` bytes, the record is omitted and `None` is returned.
     pub fn answer(
         &self,
         answer: &mut Vec<u8>,
@@ -171,7 +173,7 @@ impl Tsig {
     ) -> Option<Vec<u8>> {
         let mut own = Self { error, other: Vec::new(), ..self.clone() };
         if error == error::BADTIME {
-            // The time of the request stays, and that of the server stands beside (RFC 8945 5.2.3).
+            // Keep the request's time, and put the server's time in the Other Data field (RFC 8945 5.2.3).
             let [_, _, now @ ..] = now_s.to_be_bytes();
             own.other = now.into();
         } else if sign.is_some() {
@@ -183,7 +185,8 @@ impl Tsig {
         own.append(answer, limit)
     }
 
-    /// Signs a further message of an answer that takes several; `last` is the signature of the one before (RFC 8945 5.3.1).
+    /// Signs a subsequent message of a multi-message response. `last` is the MAC of the previous message (RFC 8945
+    /// 5.3.1).
     pub fn answer_next(
         &self,
         message: &mut Vec<u8>,
@@ -214,7 +217,7 @@ impl Tsig {
     }
 }
 
-/// Bytes of which the first two say how many follow.
+/// Returns `bytes` with a two-byte length prefix.
 fn with_length(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u16).to_be_bytes()[..], bytes].concat()
 }
@@ -226,7 +229,7 @@ mod tests {
     use proptest::sample::Index;
     use proptest::test_runner::RngSeed;
 
-    /// A made-up signature that depends on each byte.
+    /// Returns a fake MAC that depends on every byte.
     fn sign(bytes: &[u8]) -> Vec<u8> {
         name::hash(bytes, 7).to_be_bytes().into()
     }
@@ -241,7 +244,8 @@ mod tests {
             ..Tsig::default()
         };
         let mut message = head;
-        // An answer to nothing is signed as a request, but for the empty signature in front.
+        // Sign it as a response to an empty request MAC. Without the leading two-byte MAC length, that equals a request
+        // signature.
         let signed = |bytes: &[u8]| sign(&bytes[2..]);
         tsig.answer(&mut message, 0, 1_000, Some(&signed), 512).unwrap();
         message
@@ -280,7 +284,7 @@ mod tests {
         let mut longer = request.clone();
         longer.push(0);
         assert!(!Tsig::of(&longer).unwrap().is_sound);
-        // A name that points to itself ends.
+        // Parsing must terminate for a name that points to itself.
         let at = 19;
         let mut endless = [&request[..at], &[0xc0, at as u8], &request[at + 5..]].concat();
         assert_eq!(Tsig::of(&endless), None);

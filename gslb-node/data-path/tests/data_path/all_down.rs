@@ -1,4 +1,4 @@
-//! What is answered when no region of a pool is up, by policy, and what the answers say of it.
+//! Tests the answers and Extended DNS Errors of each all-down policy, which applies when no region of a pool is up.
 
 use crate::ask::{Engine, Reply, ask};
 use crate::signed_world::{Signed, keys};
@@ -81,7 +81,7 @@ id = "servfail"
 all_down = "servfail"
 "#;
 
-/// Names under both zones, for every policy and one without.
+/// Returns a traffic file in which both zones have a name for each policy, and a name without a policy.
 fn document() -> String {
     let mut file = TrafficFile::extending(DOCUMENT);
     for zone in ["g.example", "other.example"] {
@@ -94,7 +94,7 @@ fn document() -> String {
     file.finish()
 }
 
-/// A cluster's state in which endpoints fall at their moments, and what is answered by it.
+/// A cluster state in which endpoints can fail at chosen times, and an engine that answers from it.
 struct World {
     state: State,
     compiler: Compiler,
@@ -130,7 +130,7 @@ impl World {
         self.compile();
     }
 
-    /// The answer to a query with EDNS, and the code and text of its extended error.
+    /// Returns the response to an EDNS query, and the code and text of its Extended DNS Error.
     fn ask(&mut self, name: &str, rtype: u16) -> (Reply, Option<(u16, String)>) {
         let reply = self.engine.ask(&ask(name, rtype).opt(1232, 0, 0));
         let ede = reply.option(15).map(|data| {
@@ -144,7 +144,7 @@ impl World {
         (reply, ede)
     }
 
-    /// The addresses that a name has of both families, and what is told of them.
+    /// Asserts the A and AAAA addresses of a name and its Extended DNS Error, and that `explain` agrees.
     #[track_caller]
     fn assert_gives(&mut self, name: &str, addresses: &[&str], told: Option<(u16, &str)>) {
         let mut given = Vec::new();
@@ -190,7 +190,8 @@ fn while_a_region_is_up_every_policy_answers_from_the_pool_and_tells_nothing() {
     world.fall(8, &["i1", "i2"]);
     assert_eq!(world.ask("servfail.g.example", rtype::A).0.code(), ServFail);
     world.rise("f1");
-    // One family is up: of the other what is down stands in, for types never vary.
+    // Only the IPv4 endpoint is up. The failed IPv6 endpoint is served too, because the types of a name must not depend
+    // on health.
     for policy in NAMES {
         world.assert_gives(&format!("{policy}.g.example"), &FRA, None);
     }
@@ -221,7 +222,8 @@ fn nodata_has_the_soa_of_the_zone_of_each_name_and_servfail_has_nothing() {
     for (zone, ttl) in [("g.example", 60), ("other.example", 300)] {
         for rtype in [rtype::A, rtype::AAAA, rtype::ANY, rtype::TXT] {
             let (reply, ede) = world.ask(&format!("nodata.{zone}"), rtype);
-            // That a name has no TXT records is so whatever is up. Addresses come back, and have a TTL of 30 s.
+            // The name never has TXT records, so that denial keeps the zone's TTL. Addresses can return, so their
+            // denial has their TTL of 30 s.
             let ttl = if rtype == rtype::TXT { ttl } else { 30 };
             reply.assert_negative(NoError, &format!("{zone}."), ttl);
             let told = Some((0, "all endpoints down: no data".to_owned()));
@@ -258,9 +260,9 @@ fn nobody_keeps_that_there_are_no_addresses_for_longer_than_addresses() {
                 ttls
             })
         };
-        // The last name has no records whatever is up.
+        // The last name never has records, so it keeps the zone's negative TTL.
         assert_eq!(kept(&[]), [[30], [30], [30], [300]]);
-        // A node finds endpoints up again.
+        // One node finds the endpoints up again, so the minimum TTL applies.
         assert_eq!(kept(&["f1", "a1"]), [[10], [10], [10], [300]]);
     }
 }

@@ -1,4 +1,4 @@
-//! Asks the pure engine, and reads its answers with hickory.
+//! Sends queries to the answer engine without sockets, and parses the responses with hickory.
 
 use crate::world;
 use gslb_data_path::answer::{Identity, Meta, Staleness, Verdict, Worker, answer};
@@ -8,7 +8,7 @@ use hickory_proto::rr::{Record, RecordType};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// An engine with what it answers from.
+/// A worker with the serving set and query context that it answers from.
 pub(crate) struct Engine {
     pub worker: Worker,
     pub published: Published,
@@ -22,13 +22,13 @@ pub(crate) struct Ask {
     opt: Option<Vec<u8>>,
 }
 
-/// An answer, as bytes and as hickory reads them.
+/// A response, both as bytes and as parsed by hickory.
 pub(crate) struct Reply {
     pub bytes: Vec<u8>,
     pub message: Message,
 }
 
-/// A query of class IN for `name`, in its own case.
+/// Builds a query of class IN for `name`, preserving its case.
 pub(crate) fn ask(name: &str, qtype: u16) -> Ask {
     let mut bytes = vec![0xab, 0xcd, 0x01, 0, 0, 1, 0, 0, 0, 0, 0, 0];
     for label in name.split('.').filter(|label| !label.is_empty()) {
@@ -41,7 +41,7 @@ pub(crate) fn ask(name: &str, qtype: u16) -> Ask {
     Ask { bytes, opt: None }
 }
 
-/// The data of a client-subnet option.
+/// Encodes the data of an ECS option.
 pub(crate) fn subnet(prefix: &str) -> Vec<u8> {
     let (address, length) = prefix.split_once('/').unwrap();
     let length: u8 = length.parse().unwrap();
@@ -55,26 +55,26 @@ pub(crate) fn subnet(prefix: &str) -> Vec<u8> {
 }
 
 impl Ask {
-    /// Sets byte `at` of the message.
+    /// Sets the byte at offset `at` of the message.
     pub(crate) fn byte(mut self, at: usize, value: u8) -> Self {
         self.bytes[at] = value;
         self
     }
 
-    /// Sets the class.
+    /// Sets the query class.
     pub(crate) fn class(mut self, class: u8) -> Self {
         *self.bytes.last_mut().unwrap() = class;
         self
     }
 
-    /// Adds an OPT record of this size, version and flags.
+    /// Adds an OPT record with this payload size, version and flags.
     pub(crate) fn opt(mut self, payload: u16, version: u8, flags: u8) -> Self {
         let [high, low] = payload.to_be_bytes();
         self.opt = Some(vec![0, 0, 41, high, low, 0, version, flags, 0, 0, 0]);
         self
     }
 
-    /// Adds an option, with an OPT record of 1,232 bytes if there is none yet.
+    /// Adds an EDNS option. If there is no OPT record yet, adds one with a payload size of 1,232 bytes.
     pub(crate) fn option(mut self, code: u8, data: &[u8]) -> Self {
         if self.opt.is_none() {
             self = self.opt(1232, 0, 0);
@@ -87,12 +87,12 @@ impl Ask {
         self
     }
 
-    /// Adds a client subnet.
+    /// Adds an ECS option.
     pub(crate) fn subnet(self, prefix: &str) -> Self {
         self.option(8, &subnet(prefix))
     }
 
-    /// Adds bytes after all else.
+    /// Appends raw bytes to the end of the message.
     pub(crate) fn tail(mut self, bytes: &[u8]) -> Self {
         self.bytes = self.bytes();
         self.opt = None;
@@ -100,7 +100,7 @@ impl Ask {
         self
     }
 
-    /// The message.
+    /// Returns the encoded query.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let mut bytes = self.bytes.clone();
         if let Some(opt) = &self.opt {
@@ -112,7 +112,7 @@ impl Ask {
 }
 
 impl Engine {
-    /// An engine over the world of the tests, asked over UDP from a place that is nowhere.
+    /// Creates an engine for the test zones. Queries arrive over UDP from an address with no known location.
     pub(crate) fn new() -> Self {
         let identity = Identity::new(Some("node-1"), Some("gslb-node"));
         Self {
@@ -128,7 +128,7 @@ impl Engine {
         }
     }
 
-    /// What becomes of these bytes, and the buffer afterwards.
+    /// Runs the engine on a raw query, and returns its result and the buffer contents.
     pub(crate) fn run(&mut self, query: &[u8]) -> (Verdict, Vec<u8>) {
         let size = if self.meta.tcp { 65_535 } else { 2048 };
         let mut buffer = vec![0xee; size];
@@ -138,7 +138,7 @@ impl Engine {
         (verdict, buffer)
     }
 
-    /// The answer to a query that is answered at once.
+    /// Returns the response to a query that the fast path must answer.
     pub(crate) fn ask(&mut self, ask: &Ask) -> Reply {
         let query = ask.bytes();
         let (verdict, buffer) = self.run(&query);
@@ -146,14 +146,14 @@ impl Engine {
         Reply::read(&query, &buffer[..length])
     }
 
-    /// The answer to `name` and type, without EDNS.
+    /// Returns the response to a query without EDNS.
     pub(crate) fn plain(&mut self, name: &str, qtype: u16) -> Reply {
         self.ask(&ask(name, qtype))
     }
 }
 
 impl Reply {
-    /// Reads an answer, and checks what holds for every one.
+    /// Parses a response, and asserts the header invariants that hold for every response.
     pub(crate) fn read(query: &[u8], bytes: &[u8]) -> Self {
         let message = Message::from_vec(bytes)
             .unwrap_or_else(|error| panic!("{error}: {bytes:?} to {query:?}"));
@@ -175,22 +175,22 @@ impl Reply {
         self.message.metadata.truncation
     }
 
-    /// `owner ttl type rdata` of each answer, sorted.
+    /// Returns the records of the answer section as sorted `owner ttl type rdata` strings.
     pub(crate) fn answers(&self) -> Vec<String> {
         texts(&self.message.answers)
     }
 
-    /// The same of the authority section.
+    /// Like `answers`, but for the authority section.
     pub(crate) fn authorities(&self) -> Vec<String> {
         texts(&self.message.authorities)
     }
 
-    /// The same of the additional section, without OPT.
+    /// Like `answers`, but for the additional section, excluding OPT.
     pub(crate) fn additionals(&self) -> Vec<String> {
         texts(&self.message.additionals)
     }
 
-    /// Asserts NOERROR or NXDOMAIN without an answer, and the SOA with the negative TTL.
+    /// Asserts a negative response with this RCODE, an empty answer section, and the zone's SOA with the negative TTL.
     pub(crate) fn assert_negative(&self, code: ResponseCode, apex: &str, ttl: u32) {
         assert_eq!((self.code(), self.authoritative()), (code, true));
         assert_eq!(self.answers(), [""; 0]);
@@ -199,7 +199,7 @@ impl Reply {
         assert_eq!(soa.name.to_string(), apex);
     }
 
-    /// The option of that code in the OPT record; `None` if there is no such option.
+    /// Returns the data of the EDNS option with this code, or `None` if the response has no such option.
     pub(crate) fn option(&self, code: u8) -> Option<Vec<u8>> {
         let at = self.bytes.len() - self.opt_length()?;
         let mut rest = &self.bytes[at + 11..];
@@ -213,14 +213,14 @@ impl Reply {
         None
     }
 
-    /// The length of the OPT record that ends the message.
+    /// Returns the length of the OPT record at the end of the message.
     pub(crate) fn opt_length(&self) -> Option<usize> {
         self.message.edns.as_ref()?;
         let start = [0, 0, 41, 0x04, 0xd0];
         self.bytes.windows(5).rposition(|window| window == start).map(|at| self.bytes.len() - at)
     }
 
-    /// The scope of the echoed subnet.
+    /// Returns the scope prefix length of the response's ECS option.
     pub(crate) fn scope(&self) -> u8 {
         self.option(8).expect("a subnet")[3]
     }

@@ -1,4 +1,5 @@
-//! After any changes of records, the names that were compiled step by step answer as those compiled from nothing.
+//! Tests that incremental compilation gives the same answers as a full compilation, after any sequence of record
+//! changes.
 
 use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, keys};
@@ -57,12 +58,12 @@ name = "child.e.z"
 records = "@ 60 SOA ns.z. host 1 7200 900 86400 60\n@ 60 NS ns.z.\nto-a 60 CNAME a"
 "#;
 
-/// Few, so that changes meet.
+/// The owner names that the test changes. The list is short, so that changes often interact.
 const NAMES: &str = "z a.z b.z *.z a.a.z b.a.z *.a.z a.b.a.z *.b.a.z a.*.a.z b.b.z *.b.z zz.z \
     www.z _x.www.z down.z a.down.z w.z *.w.z a.w.z _x.w.z _x.a.w.z _y._x.a.w.z _x.b.a.w.z \
     sub.z a.sub.z e.z a.e.z child.e.z a.child.e.z *.child.e.z moved.z *.moved.z";
 
-/// Names that are only asked.
+/// Further names that are queried but never changed.
 const OTHERS: &str =
     "ns.z to-a.z to-b.z to-w.z to-down.z to-apex.z to.z to-a.child.e.z b.a.w.z a.moved.z b.moved.z";
 
@@ -84,14 +85,14 @@ const ASKED: [u16; 9] = [
 #[derive(Clone, Debug)]
 enum Step {
     Add(Record),
-    /// An RRset of one of the names that have single ones.
+    /// Removes an RRset from one of the names that have dynamic records.
     Remove(usize),
-    /// As a file or a primary does it, but with next to no checks.
+    /// Adds a declared record, as a zone file or a transfer would, but with almost no validation.
     Declare(Record),
     Undeclare(usize),
     Serial(&'static str),
     Compile,
-    /// Begins to compile all names beside the others, or takes them over.
+    /// Starts a full compilation on a clone of the compiler, or adopts the result of one.
     AllNames,
 }
 
@@ -120,7 +121,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// None: not signed.
+/// Generates a signing mode, where `None` means unsigned.
 pub(crate) fn signing() -> impl Strategy<Value = Option<Signed>> {
     let often = [Some(Signed::Plainly), Some(Signed::ByHash)];
     select([&often[..], &often, &[None, None, Some(Signed::Twice)]].concat())
@@ -160,7 +161,7 @@ impl Bench {
         answer(&mut engine, &ask(name, rtype::TXT).bytes())[3] & 0xf == 0
     }
 
-    /// What the state refuses changes nothing.
+    /// Applies a dynamic update. An update that the state rejects is ignored.
     fn update(&mut self, edit: Edit) {
         let zone = self.state.config.zone_of(edit.name()).unwrap().name.clone();
         let (conditions, edits, reason) = (Vec::new(), vec![edit], String::new());
@@ -170,7 +171,7 @@ impl Bench {
         }
     }
 
-    /// Gives the zone of a name other declared records.
+    /// Changes the declared records of the zone that contains `owner`.
     fn declare(&mut self, of: &DnsName, change: impl FnOnce(&mut Vec<Record>)) {
         let apex = self.state.config.zone_of(of).unwrap().name.clone();
         let zone =
@@ -199,7 +200,7 @@ impl Bench {
                     self.update(Edit::Remove { name: name.clone(), rtype, data: None });
                 }
             }
-            // No steered name has one.
+            // Skip this step, because a steered name cannot have a CNAME record.
             Step::Declare(Record { owner, rtype: rtype::CNAME, .. })
                 if self.state.config.names.contains_key(&owner) => {}
             Step::Declare(record) => self.declare(&record.owner.clone(), |all| all.push(record)),
@@ -224,7 +225,8 @@ impl Bench {
         }
     }
 
-    /// Asks for the names and for some below each; gives the set that was compiled step by step.
+    /// Asserts that incremental and full compilation answer identically for these names and some names below each.
+    /// Returns the incrementally compiled serving set.
     pub(crate) fn compare<'n>(&mut self, names: impl Iterator<Item = &'n str>) -> Published {
         let mut anew = Compiler::new(2);
         anew.set_keys(Arc::clone(&self.keys));
@@ -283,7 +285,7 @@ proptest! {
     }
 }
 
-/// A zone with so many addresses, and an alias for each.
+/// Returns a traffic file whose zone has `names` more A records, and a CNAME for each.
 fn large(names: usize) -> String {
     let mut records = String::new();
     for number in 0..names {
@@ -298,7 +300,8 @@ fn text(owner: &str) -> Record {
 
 #[test]
 fn a_change_compiles_the_names_that_it_touches_and_no_others() {
-    // With the serial, and in a signed zone with the name before a new one and what leads to that.
+    // The counts include the serial. In a signed zone they also include the new name's predecessor and the names that
+    // depend on it.
     for (how, new_name) in [(None, 2), (Some(Signed::Plainly), 3), (Some(Signed::ByHash), 4)] {
         let mut bench = Bench::new(&large(200), &[("z", how)]);
         let mut size = 0;
@@ -312,7 +315,7 @@ fn a_change_compiles_the_names_that_it_touches_and_no_others() {
         ] {
             bench.take(step.clone());
             let now = bench.compare(["c7.z", "c7x.z", "b.w.z"].into_iter()).names.overlay_size();
-            // Each 4 KiB of answers count as a name, too.
+            // Allow some slack, because every 4 KiB of encoded answers also counts as a name.
             assert!(
                 (size + most.min(1)..=size + most + 2).contains(&now),
                 "{step:?}: {size}, {now}"

@@ -1,4 +1,4 @@
-//! Names, types and sections: RFC 1034, 2308, 4592, 6604, 6895, 8482, 8906, 9471.
+//! Conformance tests for names, types and message sections (RFC 1034, 2308, 4592, 6604, 6895, 8482, 8906, 9471).
 
 use crate::ask::{Engine, ask};
 use crate::world::WEST;
@@ -68,7 +68,8 @@ fn empty_non_terminals_are_nodata() {
 #[test]
 fn ns_at_a_wildcard_is_no_cut() {
     let mut engine = Engine::new();
-    // Checked configurations have none. A body that were encoded for `*` would spoil longer names.
+    // Validation rejects NS at a wildcard. A referral encoded for the label `*` would be corrupt for longer query
+    // names.
     for name in ["a.nocut.example.org", "longer-label.nocut.example.org", "a.b.nocut.example.org"] {
         let reply = engine.plain(name, rtype::NS);
         assert_eq!(reply.answers(), [format!("{name}. 3600 NS ns.example.net.")]);

@@ -1,4 +1,4 @@
-//! EDNS and client subnets: RFC 6891, 7871, 8914, 5001.
+//! Tests of EDNS, ECS, Extended DNS Errors and NSID (RFC 6891, 7871, 8914, 5001).
 
 use crate::ask::{Engine, ask, subnet};
 use gslb_data_path::answer::{Staleness, Verdict, answer};
@@ -118,7 +118,7 @@ fn a_hidden_subnet_is_answered_by_the_source_with_scope_0() {
         assert_eq!(reply.option(8), Some(data.to_vec()));
         assert_eq!(reply.answers(), ["www.example.org. 30 A 10.0.1.1"]);
     }
-    // Family 0 is let through; hickory would not read it.
+    // Family 0 is accepted too. Check the raw bytes, because hickory cannot parse it.
     let query = ask("www.example.org", rtype::A).option(8, &[0; 4]).bytes();
     let (verdict, buffer) = engine.run(&query);
     let Verdict::Send(length) = verdict else { panic!("{verdict:?}") };
@@ -146,7 +146,7 @@ fn a_stale_node_says_so() {
 #[test]
 fn who_asks_for_a_cookie_alone_gets_one() {
     let mut engine = Engine::new();
-    // No question: the header, and an OPT record.
+    // The query has only a header and an OPT record, and no question.
     let mut ask = |cookie: &[u8], secrets: Option<CookieSecrets>| {
         engine.worker.set_cookie_secrets(secrets, 1);
         let length = cookie.len() as u8;

@@ -1,4 +1,4 @@
-//! What clients get by the filters that do not only order regions.
+//! Tests of the filters that do more than order regions, such as `sticky`, `all` and `fence`.
 
 use crate::ask::{Engine, ask};
 use geo::PlaceTable;
@@ -58,7 +58,7 @@ struct World {
 }
 
 impl World {
-    /// A name `www` that is steered by a policy.
+    /// Creates a state in which the name `www` is steered by `policy`.
     fn new(policy: &str) -> Self {
         let text = format!(
             "{DOCUMENT}[[policies]]\nid = \"p\"\n{policy}\n\
@@ -87,7 +87,7 @@ impl World {
         self.compile();
     }
 
-    /// The addresses that a client gets, and the scope.
+    /// Returns the addresses that a client gets, and the ECS scope.
     fn ask(&mut self, client: &str, rtype: u16) -> (BTreeSet<String>, u8) {
         let reply = self.engine.ask(&ask("www.g.example", rtype).subnet(client));
         assert_eq!(reply.code(), NoError);
@@ -118,7 +118,7 @@ fn sticky_clients_keep_their_endpoint_until_it_fails_and_then_only_they_move() {
         all.values().filter(|address| address.starts_with(start)).count()
     };
     for region in ["192.0.2.1", "192.0.2.2", "192.0.2.3"] {
-        // Six standard deviations about a third.
+        // Each region gets a third of the clients, within six standard deviations.
         assert!(of(&before, region).abs_diff(333) < 90, "{region}: {}", of(&before, region));
     }
     for (client, v6) in all(&mut world, rtype::AAAA) {
@@ -181,7 +181,7 @@ fn clients_behind_a_fence_get_nothing_from_elsewhere() {
     world.fall(&["f1", "f2", "f6"]);
     let reply = world.engine.ask(&ask("www.g.example", rtype::A).subnet(german));
     assert_eq!(reply.code(), ServFail);
-    // Only its IPv6 endpoint fails: there is no other that these clients may get.
+    // Only the IPv6 endpoint of fra fails. The fenced clients still get it, because they may use no other.
     let mut world = World::new(fence);
     world.fall(&["f6"]);
     assert_eq!(world.ask(german, rtype::AAAA).0, set(&["2001:db8::1"]));

@@ -1,4 +1,4 @@
-//! Every kind of query that the data path meets: for tests and benches that go through all.
+//! Every kind of query that the data path handles, for tests and benchmarks that cover all kinds.
 
 use crate::ask::{Ask, ask};
 use crate::signed_world::{Signed, signed_after};
@@ -8,7 +8,7 @@ use gslb_data_path::wire::code::rtype;
 use gslb_state::records::{Edit, UpdateRecords};
 use gslb_state::{Command, Generation, State};
 
-/// Each kind by its name.
+/// Returns a named example of each kind of query.
 pub(crate) fn kinds() -> Vec<(&'static str, Ask)> {
     let plain = |name: &str| ask(name, rtype::A);
     let option = |ask: Ask, _| ask.option(200, &[1, 2, 3, 4]);
@@ -44,7 +44,7 @@ pub(crate) fn kinds() -> Vec<(&'static str, Ask)> {
     ]
 }
 
-/// The signed zone with an overlay, as it is right after an update.
+/// Returns the signed test zone with an overlay, as it is right after a dynamic update.
 pub(crate) fn updated() -> Published {
     let data = vec![192, 0, 2, 7];
     let edits = vec![Edit::Add { name: name("bb.z.example"), rtype: rtype::A, ttl: 300, data }];
@@ -59,7 +59,7 @@ pub(crate) fn updated() -> Published {
     published
 }
 
-/// The kinds that take another way there.
+/// Returns the kinds of query that take a different code path when there is an overlay.
 pub(crate) fn kinds_after_update() -> Vec<(&'static str, Ask)> {
     let plain = |name: &str| ask(name, rtype::A);
     vec![

@@ -1,4 +1,4 @@
-//! The data path as a whole: the pure engine by RFC, and what may break it.
+//! Integration tests of the data path, covering RFC conformance and robustness without sockets.
 
 #![allow(
     clippy::unwrap_used,

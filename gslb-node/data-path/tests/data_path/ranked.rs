@@ -1,4 +1,4 @@
-//! Whole answers for region sets without their own table.
+//! Tests complete responses for region sets that are ranked at query time.
 
 use crate::ask::{Engine, Reply, ask};
 use crate::ranked_world::{RANKED, published};

@@ -1,4 +1,4 @@
-//! A signed zone with more region sets than get own tables.
+//! A signed test zone with more region sets than can get their own class table.
 
 use crate::signed_world::{Signed, keys};
 use geo::PlaceTable;
@@ -8,7 +8,7 @@ use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, State};
 use std::sync::Arc;
 
-/// The names `NAME.z.example` without own tables, and their filters.
+/// The first label and the filters of each name under `z.example` that is ranked at query time.
 pub(crate) const RANKED: [(&str, &str); 4] = [
     ("near", r#"{ kind = "proximity" }"#),
     (
@@ -22,8 +22,8 @@ pub(crate) const RANKED: [(&str, &str); 4] = [
     ),
 ];
 
-/// Region `rN` has the address 192.0.2.N and lies at longitude N / 2. Clients in 10.1.0.0/16 are at `r7`, and
-/// 10.2.0.0/24 holds two locations. `r0` has a dial and `r1` a drill.
+/// Returns the serving set. Region `rN` has the address 192.0.2.N and the longitude N / 2. Clients in 10.1.0.0/16 are
+/// located at `r7`, and 10.2.0.0/24 spans two locations. `r0` has a dial and `r1` has a drill.
 pub(crate) fn published(regions: u8) -> Published {
     let mut text = r#"
         zones = [{ name = "z.example", records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.253" }]

@@ -1,4 +1,5 @@
-//! Records that a steered name has by region: SRV, HTTPS and others follow the same decision as its addresses.
+//! Tests that per-region records of a steered name, such as SRV and HTTPS, follow the same steering decision as its
+//! addresses.
 
 use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, keys};
@@ -116,7 +117,7 @@ fn they_are_signed_and_named_where_other_types_are_denied() {
         assert_eq!(u16::from(answers[1].record_type()), 46);
         assert_eq!(asked("al.z.example", qtype).answers.len(), 4);
     }
-    // A, TXT, AAAA, SRV, RRSIG, NSEC and HTTPS as a bitmap (RFC 4034 4.1.2).
+    // The NSEC type bitmap for A, TXT, AAAA, SRV, RRSIG, NSEC and HTTPS (RFC 4034 4.1.2).
     let types = [0, 9, 0x40, 0, 0x80, 0x08, 0x40, 0x03, 0, 0, 0x40];
     let denied = engine.ask(&ask("www.z.example", 15).opt(1232, 0, 0x80)).bytes;
     assert!(denied.windows(types.len()).any(|part| part == types), "{denied:?}");

@@ -1,4 +1,4 @@
-//! DNAME records that lead into their own zone. `tests/dialogues/dname.txt` has those that lead out of it.
+//! Tests DNAME records whose target is in the same zone. `tests/dialogues/dname.txt` covers targets outside the zone.
 
 use crate::ask::{Engine, Reply, ask};
 use crate::signed_world::{Signed, signed};
@@ -31,7 +31,7 @@ fn section_2_2_a_star_is_a_label_like_any_other() {
 
 #[test]
 fn section_3_2_the_new_name_is_answered_as_if_it_had_been_asked() {
-    // Records can come in any order, and an owner has the letter case of what it points to.
+    // Normalize the records. Their order may vary, and a compressed owner has the case of the name that it points to.
     let texts = |records: &[Record]| {
         let mut texts: Vec<_> = records.iter().map(|of| of.to_string().to_lowercase()).collect();
         texts.sort();
@@ -66,10 +66,10 @@ fn section_3_2_a_chain_is_followed_as_far_as_the_zone_answers() {
     for (name, qtype, expected) in [
         ("x.again", 1, &[DNAME, CNAME, DNAME, CNAME, 1][..]),
         ("x.again.top", 1, &[DNAME, CNAME, DNAME, CNAME, DNAME, CNAME, 1]),
-        // The alias is the answer.
+        // For CNAME and ANY queries, the synthesized CNAME is the final answer.
         ("b.top", CNAME, &[DNAME, CNAME]),
         ("b.top", 255, &[DNAME, CNAME]),
-        // A loop, a delegation, another zone, and more records than there is room for.
+        // The chain stops at a loop, a delegation, another zone, or records that do not fit.
         ("x.deeper", 1, &[DNAME, CNAME]),
         ("x.sub.top", 1, &[DNAME, CNAME]),
         ("www.out", 1, &[DNAME, CNAME]),

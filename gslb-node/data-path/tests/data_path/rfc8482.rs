@@ -1,4 +1,4 @@
-//! Minimal answers to queries for ANY.
+//! Tests of minimal responses to ANY queries (RFC 8482).
 
 use crate::ask::{Engine, Reply, ask};
 use crate::signed_world::{Signed, signed};

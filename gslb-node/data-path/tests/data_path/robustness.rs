@@ -1,4 +1,4 @@
-//! No bytes make the engine panic, and every answer is a message.
+//! Checks that no input makes the engine panic, and that every response is a valid DNS message.
 
 use crate::ask::{Engine, ask};
 use gslb_data_path::answer::{Verdict, answer};
@@ -25,7 +25,7 @@ const NAMES: [&str; 5] = [
     "nothing.wild.example",
 ];
 
-/// An EDNS option: a small code, often that of a client subnet, and any data.
+/// Generates an EDNS option with random data and a small code, which is often that of ECS.
 fn option() -> impl Strategy<Value = (u8, Vec<u8>)> {
     (0_u8..20, prop::collection::vec(any::<u8>(), 0..24))
 }

@@ -1,4 +1,4 @@
-//! Answers with signatures (RFC 4035 3.1).
+//! Tests of DNSSEC-signed responses (RFC 4035 3.1).
 
 use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, signed};
@@ -20,7 +20,7 @@ fn engine(how: Signed) -> Engine {
     Engine { published: signed(how), ..Engine::new() }
 }
 
-/// Records of each section: all, and those that are signatures and denials.
+/// Returns the numbers of answer records, authority records, RRSIG records and denial records in a response.
 fn counts(engine: &mut Engine, name: &str, qtype: u16, flags: u8) -> [usize; 4] {
     let reply = engine.ask(&ask(name, qtype).opt(1232, 0, flags));
     let (answers, authorities) = (&reply.message.answers, &reply.message.authorities);
@@ -39,7 +39,7 @@ fn who_asks_for_signatures_gets_them_and_nobody_else() {
         ("www.z.example", 1, [1, 0, 0, 0], [2, 0, 1, 0]),
         ("www.z.example", 28, [0, 1, 0, 0], [0, 4, 2, 1]),
         ("x.wild.z.example", 1, [1, 0, 0, 0], [2, 2, 2, 1]),
-        // The wildcard's own record says both that the name does not exist and what the wildcard has.
+        // The wildcard's own NSEC record proves both that the name does not exist and which types the wildcard has.
         ("a.wild.z.example", 28, [0, 1, 0, 0], [0, 4, 2, 1]),
         ("x.wild.z.example", 28, [0, 1, 0, 0], [0, 6, 3, 2]),
         ("ent.z.example", 1, [0, 1, 0, 0], [0, 4, 2, 1]),
@@ -59,14 +59,14 @@ fn a_zone_whose_names_are_hidden_proves_by_hashes_what_does_not_exist() {
         ("z.example", 51, [2, 0, 1, 0]),
         ("b.z.example", 46, [1, 0, 1, 0]),
         ("www.z.example", 28, [0, 4, 2, 1]),
-        // That the asked name does not exist; the signature tells the rest.
+        // Only the nonexistence of the query name needs a proof, because the RRSIG identifies the closest encloser.
         ("x.wild.z.example", 1, [2, 2, 2, 1]),
         ("ent.z.example", 1, [0, 4, 2, 1]),
         ("x.sub.z.example", 1, [0, 3, 1, 1]),
     ] {
         assert_eq!(counts(&mut engine, name, qtype, 0x80), signed, "{name} {qtype}");
     }
-    // The closest name above, what is missing below it, and the wildcard: some records prove two of them.
+    // The proofs cover the closest encloser, the next closer name and the wildcard. One record may prove two of them.
     for name in ["c.z.example", "x.y.z.example", "0.b.z.example"] {
         let [answers, authorities, signatures, denials] = counts(&mut engine, name, 1, 0x80);
         assert!(answers == 0 && (1..=3).contains(&denials), "{name} {denials}");
@@ -136,7 +136,7 @@ fn a_proof_beyond_the_reach_of_pointers_has_its_owner_in_each_record() {
 
 #[test]
 fn the_parent_is_asked_to_delete_its_ds_record() {
-    // RFC 8078 4: CDS 0 0 0 00, and CDNSKEY 0 3 0 AA==.
+    // The delete records are `CDS 0 0 0 00` and `CDNSKEY 0 3 0 AA==` (RFC 8078 4).
     for (qtype, rdata) in [(59, [0, 0, 0, 0, 0]), (60, [0, 0, 3, 0, 0])] {
         let reply = engine(Signed::Plainly).plain("z.example", qtype);
         let record = [[0, 5].as_slice(), &rdata].concat();
@@ -179,7 +179,7 @@ fn with_signatures_that_ended_only_who_asks_for_none_gets_an_answer() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
-    /// A denial stands before or at the name, and the next one behind it.
+    /// The owner of the NSEC proof sorts at or before the query name, and its next name sorts after it.
     #[test]
     fn every_name_without_data_lies_between_two_names(labels in prop::collection::vec("[a-x0-9*]{1,3}", 1..4)) {
         let text = format!("{}.z.example", labels.join("."));

@@ -1,4 +1,4 @@
-//! Failover in a signed zone before all new answers are signed.
+//! Tests failover in a signed zone before all new answers are signed.
 
 use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, keys};
@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 
 const NAMES: usize = 20;
 
-/// Records all signed data. A signature is the index of its data.
+/// A signer that records all signed data. Each signature encodes the index of its data.
 #[derive(Debug, Default)]
 struct Recorder {
     signed: Mutex<Vec<Vec<u8>>>,
@@ -33,7 +33,7 @@ impl Sign for Recorder {
     }
 }
 
-/// Names that fail over from `fra` (10.0.1.x) to `iad` (10.0.2.x).
+/// A signed zone whose names fail over from `fra` (10.0.1.x) to `iad` (10.0.2.x).
 struct Zone {
     state: State,
     compiler: Compiler,
@@ -91,7 +91,7 @@ impl Zone {
         self.recorder.signed.lock().unwrap().len()
     }
 
-    /// Returns the network and host of all addresses in many signed answers, and checks each signature.
+    /// Sends many signed queries, verifies each signature, and returns the last two octets of all addresses received.
     fn answered(&mut self, label: &str) -> BTreeSet<(u8, u8)> {
         let mut all = BTreeSet::new();
         for client in 0..=255 {
@@ -154,7 +154,7 @@ fn second_failure_during_signing_needs_no_signature_either() {
 #[test]
 fn spare_answers_serve_when_the_previous_answers_run_out() {
     let mut zone = Zone::new(120);
-    // The subsets take every 15th endpoint, so only one of them survives.
+    // Each subset has every 15th endpoint, so only one subset avoids all the failed endpoints.
     zone.set_health("fra", 1..=14, false);
     assert_eq!(zone.sign(SigningLimit::SomeOutdated(100)), 0);
     assert_eq!(zone.sign(SigningLimit::Signatures(NAMES)), NAMES);
@@ -181,7 +181,7 @@ fn failed_region_needs_one_signature_per_name() {
 #[test]
 fn further_failures_need_signatures_only_for_the_names_that_they_affect() {
     let mut zone = Zone::new(40);
-    // Every signed subset has one of these endpoints.
+    // Every signed subset contains one of these endpoints.
     zone.set_health("fra", 1..=9, false);
     assert_eq!(zone.sign(SigningLimit::Outdated), NAMES);
     let (net, host) = zone.answered("n0").pop_first().unwrap();

@@ -1,4 +1,4 @@
-//! A signed zone whose signatures are only marks: real ones are judged by resolvers, in the end-to-end tests.
+//! A signed test zone with fake signatures. Real signatures are validated by resolvers in the end-to-end tests.
 
 use geo::PlaceTable;
 use gslb_data_path::compile::signing::{Cds, OtherKey, SecondKey};
@@ -62,27 +62,27 @@ impl Sign for Marks {
     }
 }
 
-/// How the zone is signed.
+/// The signing mode of the test zone.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Signed {
-    /// With NSEC records.
+    /// Signed with NSEC records.
     Plainly,
-    /// With NSEC3 records.
+    /// Signed with NSEC3 records.
     ByHash,
-    /// By keys of two algorithms.
+    /// Signed with NSEC records, by keys of two algorithms.
     Twice,
-    /// The same with NSEC3 records.
+    /// Signed with NSEC3 records, by keys of two algorithms.
     TwiceByHash,
-    /// Not, since there is no key: it is not answered.
+    /// The zone's key is unavailable, so the zone cannot be served.
     WithoutKey,
 }
 
-/// What is answered for the zone.
+/// Returns the serving set of the signed test zone.
 pub(crate) fn signed(how: Signed) -> Published {
     signed_after(how, |state| state)
 }
 
-/// The same after a change of the state.
+/// Like `signed`, but compiles again after applying `change` to the state.
 pub(crate) fn signed_after(how: Signed, change: impl FnOnce(State) -> State) -> Published {
     let config = document::read(FILE, None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
@@ -94,7 +94,7 @@ pub(crate) fn signed_after(how: Signed, change: impl FnOnce(State) -> State) -> 
     compiler.compile(&change(state), &places).unwrap()
 }
 
-/// The keys by which one zone is signed.
+/// Returns the signing keys for one zone.
 pub(crate) fn keys(zone: &str, how: Signed) -> Arc<ZoneKeys> {
     let key = (how != Signed::WithoutKey).then(|| ZoneKey {
         hashes_names: matches!(how, Signed::ByHash | Signed::TwiceByHash),

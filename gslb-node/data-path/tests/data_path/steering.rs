@@ -1,4 +1,4 @@
-//! Steered names: place, scope, weight, and types that never vary.
+//! Tests of steered names: location, ECS scope, weights, and record types.
 
 use crate::ask::{Engine, ask};
 use crate::world::WEIGHTS;

@@ -1,4 +1,5 @@
-//! Transfers and expiry compile only the affected secondary zone, and give the same answers as a full compilation.
+//! Tests that a transfer or an expiry recompiles only the affected secondary zone, with the same answers as a full
+//! compilation.
 
 use crate::changes::{Bench, signing};
 use crate::world::name;
@@ -20,7 +21,7 @@ pools = [{ id = "web", endpoints = [{ id = "f1", region = "fra", address = "198.
 names = [{ name = "www.z", pool = "web" }, { name = "*.w.c.e.z", pool = "web" }]
 "#;
 
-/// Three nested zones.
+/// The apexes of three nested zones.
 const ZONES: [&str; 3] = ["z", "c.e.z", "c.e.c.e.z"];
 
 const LINES: [&str; 8] = [
@@ -137,7 +138,8 @@ fn a_first_transfer_and_an_expiry_compile_one_zone_and_a_failed_refresh_compiles
     let others = (0..200).map(|number| format!("z{number}.example"));
     declare(&mut bench, &secondary_zones(others.chain(ZONES.map(String::from))));
     bench.compile();
-    // The apex, one host and the serial. The answers stay below the 4 KiB that count as another name.
+    // Each zone adds its apex, one host and its serial to the overlay. The answers stay below the 4 KiB that would
+    // count as another name.
     const PER_ZONE: usize = 3;
     for number in 0..5 {
         transfer(&mut bench, &zone(&format!("z{number}.example"), LINES[0], 60));

@@ -1,4 +1,4 @@
-//! What the tests are answered from: three zones, and names that are steered by place and weight.
+//! The serving set for the tests: three zones, and names that are steered by location and by weight.
 
 use geo::{ClassTable, Country, PlacePatch, PlaceTable};
 use gslb_data_path::compile::{
@@ -71,10 +71,10 @@ sub   IN NS  ns.sub
 ns.sub IN A  192.0.2.53
 ";
 
-/// Addresses that the maps of the tests place in the second class.
+/// The prefix that the test class map puts in class 1.
 pub(crate) const WEST: &str = "198.51.100.0/24";
 
-/// The ids of the steered names.
+/// The IDs of the steered names.
 const BY_PLACE: SteeredId = SteeredId(0);
 const BY_WEIGHT: SteeredId = SteeredId(1);
 const ALIAS: SteeredId = SteeredId(2);
@@ -83,7 +83,7 @@ const DOWN: SteeredId = SteeredId(3);
 /// Weights of the regions of `weighted.example.org`.
 pub(crate) const WEIGHTS: [u32; 3] = [70, 20, 10];
 
-/// The set that the tests are answered from.
+/// Returns the serving set for the tests.
 pub(crate) fn published() -> Published {
     static PUBLISHED: LazyLock<Published> = LazyLock::new(build);
     PUBLISHED.clone()
@@ -128,7 +128,7 @@ fn build() -> Published {
     }
 }
 
-/// A set in which `www.example.org` has one other address.
+/// Returns a serving set in which `www.example.org` has a different address.
 pub(crate) fn changed() -> Published {
     let mut published = published();
     let mut bodies = AnswerBodiesBuilder::default();
@@ -147,7 +147,7 @@ fn read(apex: &str, text: &str) -> Zone {
     zone::read::read(&name(apex), text).unwrap_or_else(|faults| panic!("{apex}: {faults:?}"))
 }
 
-/// A name with more addresses than 1,232 bytes hold, and one with more than 512.
+/// Returns zone file lines for a name whose addresses exceed 1,232 bytes, and a name whose addresses exceed 512 bytes.
 fn many(apex: &str) -> String {
     if apex != "example.org." {
         return String::new();
@@ -163,7 +163,7 @@ fn source(zone: &Zone) -> ZoneSource<'_> {
     ZoneSource { apex, records, steered: Vec::new(), signing: Signing::Unsigned }
 }
 
-/// A table, and the answers that it leads to.
+/// A decision table and the encoded answers that it refers to.
 type Decided = (Table, AnswerBodies);
 
 fn entry(map: Option<u16>, (table, bodies): Decided, owner: &str) -> Steered {
@@ -171,14 +171,14 @@ fn entry(map: Option<u16>, (table, bodies): Decided, owner: &str) -> Steered {
     Steered { map, table, bodies, key: Steered::key_of(name(owner).wire()), signed: None }
 }
 
-/// One row a class.
+/// Builds a decision table with one row per client class.
 fn decided(rows: &[&[WeightedAnswer]], bodies: AnswerBodiesBuilder) -> Decided {
     let mut table = TableBuilder::default();
     rows.iter().for_each(|row| table.push_row(row).unwrap());
     (table.finish(), bodies.finish())
 }
 
-/// Class 1 for [`WEST`] and for 2001:db8:100::/40, class 0 for all else.
+/// Returns a class map with class 1 for [`WEST`] and 2001:db8:100::/40, and class 0 for all other addresses.
 fn map() -> ClassTable {
     let west = || PlacePatch { country: "US".parse::<Country>().ok(), ..PlacePatch::default() };
     let overlay = [WEST, "2001:db8:100::/40"].map(|prefix| (prefix.parse().unwrap(), west()));
@@ -186,7 +186,7 @@ fn map() -> ClassTable {
     ClassTable::build(&places, |place| u16::from(place.country.is_some()))
 }
 
-/// One answer: region `n` with the addresses 10.0.n.1 and 2001:db8:n::1.
+/// Returns an answer for region `n`, with the addresses 10.0.n.1 and 2001:db8:n::1.
 fn answer(bodies: &mut AnswerBodiesBuilder, n: u8, weight: u32) -> WeightedAnswer {
     let a = bodies.add(rtype::A, 30, &[[10, 0, n, 1]]).unwrap();
     let v6 = [0x20, 1, 0xd, 0xb8, 0, n, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1];

@@ -1,4 +1,4 @@
-//! `gslbctl user add`.
+//! The `gslbctl user add` command.
 
 use super::grant::{GrantArgs, known_everywhere};
 use crate::change::{SettingArgs, tell, tell_wait};
@@ -22,14 +22,14 @@ Examples:
   gslbctl user add bo --role operator --region fra --out bo
   gslbctl user add cy --role operator --zone shop.example --reason \"CHG-7\"")]
 pub struct Add {
-    /// The name: lower-case letters, digits and hyphens.
+    /// The user's name: lower-case letters, digits and hyphens.
     name: String,
     #[command(flatten)]
     grant: GrantArgs,
-    /// Create this folder for the user, with certificate, key and context.
+    /// Create this directory for the user, with certificate, key and context file.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
 }
@@ -45,7 +45,7 @@ impl Add {
             return session.plan(&change).await;
         }
         let (context, client) = session.connect()?;
-        // First what may fail here: a role without a certificate would be of no use.
+        // Issue the certificate first, because that can fail locally and a role without a certificate is useless.
         let issued = match &out {
             Some(out) => {
                 let instead = by_token(&name, &grant, out);
@@ -81,14 +81,14 @@ impl Add {
     }
 }
 
-/// Says what to do with the folder of a user.
+/// Prints instructions for handing the new directory to the user.
 pub(super) fn tell_folder(out: &Path, o: Output) {
     let (shown, context) = (out.display(), out.join(FILE_NAME));
     o.line(&format!("give the folder {shown} to the user; it contains the user's private key"));
     o.line(&format!("  gslbctl --context {} whoami", context.display()));
 }
 
-/// How a user is let in with the same rights by an admin who cannot sign a certificate.
+/// Returns a hint for an admin who cannot sign certificates: the command that creates a token with the same rights.
 pub(super) fn by_token(name: &str, grant: &GrantShape, out: &Path) -> String {
     let mut line = format!("gslbctl token add {name} --role {}", grant.role);
     for (option, values) in [("--zone", &grant.zones), ("--region", &grant.regions)] {

@@ -1,4 +1,4 @@
-//! A role and what it is limited to, for users and tokens alike.
+//! Roles and their zone and region limits, shared by the user and token commands.
 
 use crate::change::{Preview, SettingArgs, Wait, tell, tell_wait};
 use crate::client::Client;
@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use gslb_api::{Applied, ChangeRequest, GrantShape, WaitReply};
 
-/// The roles, in any letter case.
+/// Returns a case-insensitive parser for role names.
 fn role() -> impl TypedValueParser<Value = String> {
     PossibleValuesParser::new(["reporter", "viewer", "operator", "admin"])
         .map(|role| role.to_lowercase())
@@ -16,7 +16,7 @@ fn role() -> impl TypedValueParser<Value = String> {
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct GrantArgs {
-    /// What the user or token may do; `reporter`: only `latency report`.
+    /// The role of the user or token; `reporter` may only run `latency report`.
     #[arg(long, ignore_case = true, value_parser = role())]
     pub role: String,
     /// Limit an operator to this zone; repeatable.
@@ -30,14 +30,14 @@ pub(super) struct GrantArgs {
 }
 
 impl GrantArgs {
-    /// What was typed as the API takes it, and the rest.
+    /// Splits the arguments into the grant for the API request and the common settings arguments.
     pub(super) fn shape(self) -> (GrantShape, SettingArgs) {
         let Self { role, zone: zones, region: regions, setting } = self;
         (GrantShape { role, zones, regions }, setting)
     }
 }
 
-/// A role in words.
+/// Formats a grant for display, such as "operator of region fra".
 pub(super) fn words(grant: &GrantShape) -> String {
     let zones = grant.zones.iter().map(|zone| format!("zone {zone}"));
     let parts: Vec<String> =
@@ -48,7 +48,7 @@ pub(super) fn words(grant: &GrantShape) -> String {
     format!("{} of {}", grant.role, parts.join(", "))
 }
 
-/// Changes what somebody may do, or only previews it, and waits until the nodes know it.
+/// Applies a change of permissions and waits until the nodes have applied it. With `--plan`, only previews the change.
 pub(super) async fn set_rights(
     session: &Session,
     change: &ChangeRequest,
@@ -66,7 +66,7 @@ pub(super) async fn set_rights(
     })
 }
 
-/// Waits until the nodes know it: whoever was just given a role or a token may ask any of them.
+/// Waits until all reachable nodes serve the change, because a new user or token may be used on any node.
 pub(super) async fn known_everywhere(
     client: &Client,
     applied: &Applied,

@@ -1,4 +1,4 @@
-//! Users and tokens: roles that the cluster agrees on, and what their holders are given.
+//! Commands for users and tokens: their replicated roles, and the credentials that are issued to them.
 
 mod add_user;
 mod grant;

@@ -1,4 +1,4 @@
-//! `gslbctl user renew`.
+//! The `gslbctl user renew` command.
 
 use super::add_user::{by_token, tell_folder};
 use super::grant::words;
@@ -18,12 +18,12 @@ expire: if one was stolen, use `user remove`, and add the user anew under anothe
 Examples:
   gslbctl user renew ann --out ann-new")]
 pub struct Renew {
-    /// The name.
+    /// The user's name.
     name: String,
-    /// Create this folder for the user, with certificate, key and context.
+    /// Create this directory for the user, with certificate, key and context file.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! `gslbctl token`.
+//! The `gslbctl token` commands.
 
 use super::grant::{GrantArgs, known_everywhere, set_rights, words};
 use crate::change::{SettingArgs, tell, tell_wait};
@@ -35,14 +35,14 @@ Examples:
   curl --cacert prod/ca.pem -H \"authorization: Bearer $TOKEN\" \\
     https://10.0.0.1:8053/v1/status")]
 pub struct Add {
-    /// Its name: lower-case letters, digits and hyphens.
+    /// The token's name: lower-case letters, digits and hyphens.
     name: String,
     #[command(flatten)]
     grant: GrantArgs,
     /// Lifetime, such as 12h or 90d [default: until removed].
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     lasts: Option<String>,
-    /// Create this folder, with the token, ca.pem and a context file.
+    /// Create this directory, with the token, ca.pem and a context file.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -59,13 +59,13 @@ impl Add {
             return session.plan(&change).await;
         }
         let (context, client) = session.connect()?;
-        // The folder first: a secret that could not be kept would be lost.
+        // Write the directory before registering the token, so that a failed write cannot lose a valid secret.
         if let Some(out) = &self.out {
             context.for_token(out, &secret)?;
         }
         let applied: Applied = client.change(&change).await?;
         let shown = if self.out.is_none() { Some(&secret) } else { None };
-        // The secret is shown whatever comes of the waiting.
+        // Ignore errors while waiting: the secret must be printed in any case.
         let waited = known_everywhere(&client, &applied).await.unwrap_or_default();
         let told = serde_json::json!({ "applied": applied, "token": shown, "out": self.out });
         session.output.show(&told, |o| {
@@ -90,7 +90,7 @@ impl Add {
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  gslbctl token remove ci --reason \"leaked, INC-9\"")]
 pub struct Remove {
-    /// Its name.
+    /// The token's name.
     name: String,
     #[command(flatten)]
     setting: SettingArgs,

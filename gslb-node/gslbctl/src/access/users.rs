@@ -1,4 +1,4 @@
-//! `gslbctl user set`, `list` and `remove`.
+//! The `gslbctl user set`, `list` and `remove` commands.
 
 use super::grant::{GrantArgs, set_rights, words};
 use crate::change::SettingArgs;
@@ -16,7 +16,7 @@ Examples:
   gslbctl user set bo --role operator --region fra --region iad
   gslbctl user set bo --role viewer --expect 42  if last changed at 42")]
 pub struct Set {
-    /// The name.
+    /// The user's name.
     name: String,
     #[command(flatten)]
     grant: GrantArgs,
@@ -34,13 +34,13 @@ impl Set {
     }
 }
 
-/// Revoke all rights of a user, whatever certificate it has.
+/// Revoke all rights of a user, regardless of the user's certificates.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   gslbctl user remove bo --reason \"left the team\"")]
 pub struct Remove {
-    /// Its name.
+    /// The user's name.
     name: String,
     /// Refuse unless the user last changed at this index (see `list`).
     #[arg(long, value_name = "INDEX")]
@@ -63,7 +63,7 @@ impl Remove {
     }
 }
 
-/// Says that a user who was removed had no role: only admins by certificate are not listed.
+/// Warns if the removed user was not listed. The name may be a typo, since only admins by certificate are unlisted.
 fn tell_unknown(name: &str, known: &UsersReply, output: Output) {
     if output.json || known.users.iter().any(|user| user.name == name) {
         return;

@@ -1,4 +1,4 @@
-//! `gslbctl whoami`.
+//! The `gslbctl whoami` command.
 
 use super::grant::words;
 use crate::{Result, Session};

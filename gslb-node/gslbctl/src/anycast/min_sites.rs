@@ -1,4 +1,4 @@
-//! `gslbctl anycast min-sites`.
+//! The `gslbctl anycast min-sites` command.
 
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
@@ -14,7 +14,7 @@ Examples:
   gslbctl anycast min-sites 2 --reason \"capacity\"
   gslbctl anycast min-sites --reason \"the default again\"")]
 pub struct MinSites {
-    /// So many sites.
+    /// The minimum number of announced sites.
     #[arg(value_parser = clap::value_parser!(u16).range(1..))]
     sites: Option<u16>,
     /// Reason, for the audit trail.

@@ -1,4 +1,4 @@
-//! Sites that announce anycast addresses.
+//! Commands for the sites that announce anycast addresses.
 
 mod min_sites;
 mod route;

@@ -1,4 +1,4 @@
-//! `gslbctl anycast drain`, `withdraw`, `drill` and `announce`: what a site does with its routes.
+//! The `gslbctl anycast drain`, `withdraw`, `drill` and `announce` commands, which control the routes of a site.
 
 use crate::change::PlanOrWait;
 use crate::values::duration;
@@ -39,7 +39,7 @@ The drill starts only while all other sites are announced, and ends at once if o
 Examples:
   gslbctl anycast drill fra --for 30m --reason \"Q4 site loss\"")]
 pub struct Drill {
-    /// For how long, such as 30m; 1s to 72h.
+    /// Duration of the drill, such as 30m; 1s to 72h.
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     lasts: String,
     #[command(flatten)]
@@ -59,7 +59,7 @@ pub struct Announce {
 #[derive(Debug, Args)]
 #[group(skip)]
 struct Leave {
-    /// For how long, such as 30m; at most 72h [default: until you announce it again].
+    /// Duration, such as 30m; at most 72h [default: until you announce the site again].
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     lasts: Option<String>,
     #[command(flatten)]
@@ -69,7 +69,7 @@ struct Leave {
 #[derive(Debug, Args)]
 #[group(skip)]
 struct Site {
-    /// The site: `site` in node.toml; without that, the node's name.
+    /// The site, as set by `site` in node.toml (the node's name if that is not set).
     site: String,
     /// Reason, for the audit trail.
     #[arg(long)]

@@ -1,4 +1,4 @@
-//! `gslbctl anycast status`.
+//! The `gslbctl anycast status` command.
 
 use crate::print::{Cell, Table, Tone, ago, utc};
 use crate::read::{Read, tell_age};
@@ -58,7 +58,7 @@ impl Status {
     }
 }
 
-/// What a node announces now.
+/// Formats the current route state of a node, per address family if the families differ.
 pub(crate) fn routes_now(node: &SiteNode) -> String {
     let Some(report) = &node.report else {
         let since = node.unknown_since_ms.map(|at| format!(" since {}", utc(at)));
@@ -79,7 +79,7 @@ fn is_announced(node: &SiteNode) -> bool {
     })
 }
 
-/// A row for each router of each node.
+/// Returns the table rows of a site: one row for each router of each node.
 fn rows(site: &SiteLine, now_ms: u64) -> Vec<[Cell; 7]> {
     let end = site.ends_ms.map_or_else(String::new, |at| format!(" (until {})", utc(at)));
     let kept =

@@ -1,4 +1,5 @@
-//! What is filled in to change a region, as a request to the API and as a command: in the console and in `top`.
+//! The form for changing a region, shared by the console and `top`. It converts to an API request or a `gslbctl`
+//! command line.
 
 use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
@@ -7,7 +8,7 @@ use gslb_api::{
 use gslb_model::RegionId;
 use serde::Deserialize;
 
-/// The fields, as the browser sends them.
+/// The fields of the change form, as the browser submits them.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct ChangeForm {
     #[serde(default)]
@@ -18,19 +19,19 @@ pub(crate) struct ChangeForm {
     pub(crate) weight: String,
     #[serde(rename = "for", default)]
     pub(crate) lasts: String,
-    /// How long the traffic of a drill takes to leave; empty: at once.
+    /// Ramp time over which a drill moves traffic away. Empty means immediately.
     #[serde(default)]
     pub(crate) ramp: String,
     #[serde(default)]
     pub(crate) abort_if: String,
     #[serde(default)]
     pub(crate) reason: String,
-    /// Sent only if it is ticked.
+    /// The "override safety rules" checkbox. Browsers send the field only if the box is checked.
     #[serde(default)]
     pub(crate) override_safety: Option<String>,
 }
 
-/// What can be done to a region: the word in the address, and what people read.
+/// The actions on a region, as pairs of URL parameter value and label.
 pub(crate) const ACTIONS: [(&str, &str); 7] = [
     ("drain", "Drain"),
     ("weight", "Set weight"),
@@ -41,11 +42,11 @@ pub(crate) const ACTIONS: [(&str, &str); 7] = [
     ("drill", "Drill"),
 ];
 
-/// How long the traffic of a drill takes to leave, and to return.
+/// The choices for a drill's ramp time, as pairs of form value and label.
 pub(crate) const RAMPS: [(&str, &str); 5] =
     [("", "at once"), ("1m", "1m"), ("5m", "5m"), ("15m", "15m"), ("1h", "1h")];
 
-/// How long a drain or a forced state lasts.
+/// The choices for the duration of a drain or a forced state.
 pub(crate) const TIMES: [&str; 6] = ["30m", "1h", "2h", "4h", "24h", "72h"];
 
 impl ChangeForm {
@@ -102,7 +103,7 @@ impl ChangeForm {
         })
     }
 
-    /// The same for a preview, which needs no reason yet.
+    /// Builds the request for a preview. Unlike `request`, fills in a placeholder if the reason is empty.
     pub(crate) fn preview(&self) -> Result<ChangeRequest, String> {
         let reason = match self.reason.trim() {
             "" => "preview",
@@ -111,7 +112,7 @@ impl ChangeForm {
         Self { reason: reason.to_owned(), ..self.clone() }.request()
     }
 
-    /// What the button says.
+    /// Returns the label of the submit button.
     pub(crate) fn title(&self) -> String {
         let action = ACTIONS.iter().find(|(word, _)| *word == self.action);
         let (region, action) = (&self.region, action.map_or("Change", |(_, title)| title));
@@ -124,7 +125,7 @@ impl ChangeForm {
         }
     }
 
-    /// What it would do, in one sentence.
+    /// Summarizes the predicted effect of the change in one sentence.
     pub(crate) fn outcome(&self, plan: &PlanReply, is_refused: bool) -> String {
         let title = self.title();
         let (all, moved) = (plan.forecast.queries, plan.forecast.moved.values().sum::<f64>());
@@ -162,12 +163,12 @@ impl ChangeForm {
     }
 }
 
-/// What was filled in, if anything was.
+/// Returns the trimmed text of a form field, or `None` if the field is blank.
 fn said(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
-/// A word as a shell takes it.
+/// Quotes a word for a POSIX shell, unless it is safe without quotes.
 pub(crate) fn quoted(text: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
     if !text.is_empty() && text.chars().all(is_plain) {

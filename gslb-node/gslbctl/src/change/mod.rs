@@ -1,4 +1,4 @@
-//! Every change that an operator asks for goes this way.
+//! The common path for all changes that an operator requests.
 //!
 //! ```text
 //! arguments --> ChangeRequest --+-- --plan: what it would do (plan)
@@ -23,7 +23,7 @@ use clap::Args;
 use gslb_api::{Applied, ChangeRequest, PlanReply, WaitReply};
 use serde::Serialize;
 
-/// Whether only to preview a change of what clients get, or to wait until it is served.
+/// Options for a change that affects DNS answers: preview the change, or wait until it is served.
 #[derive(Debug, Args)]
 #[group(skip)]
 pub struct PlanOrWait {
@@ -34,7 +34,7 @@ pub struct PlanOrWait {
     pub wait: Wait,
 }
 
-/// Whether only to preview a change of settings.
+/// The option to preview a change of settings.
 #[derive(Clone, Copy, Debug, Args)]
 #[group(skip)]
 pub(crate) struct Preview {
@@ -43,7 +43,7 @@ pub(crate) struct Preview {
     pub plan: bool,
 }
 
-/// What every change of settings takes.
+/// Options shared by all changes of settings.
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(crate) struct SettingArgs {
@@ -54,17 +54,17 @@ pub(crate) struct SettingArgs {
     pub preview: Preview,
 }
 
-/// Only if nothing changed since.
+/// The option that makes a change conditional on the revision of the previous change.
 #[derive(Debug, Args)]
 #[group(skip)]
 pub struct Expect {
-    /// Refuse unless last set at this revision (`changed` in the list with --json), or `none`: not set
-    /// at all.
+    /// Refuse unless the value was last set at this revision (`changed` in the list with --json); `none` requires that
+    /// it is not set.
     #[arg(long, value_name = "REV")]
     pub expect: Option<String>,
 }
 
-/// What a change prints for programs.
+/// The JSON output of a change.
 #[derive(Serialize)]
 struct Changed<'a, T> {
     #[serde(flatten)]
@@ -73,7 +73,7 @@ struct Changed<'a, T> {
 }
 
 impl Session {
-    /// Makes a change and waits for it, or only previews it.
+    /// Applies a change, with optional waiting. With `--plan`, only previews the change.
     pub(crate) async fn change(&self, change: &ChangeRequest, how: &PlanOrWait) -> Result<()> {
         if how.plan {
             return self.plan(change).await;
@@ -81,7 +81,7 @@ impl Session {
         self.make(change, &how.wait).await
     }
 
-    /// Changes a setting and says what to do next, or only previews it.
+    /// Changes a setting and prints the hint `next`. With `--plan`, only previews the change.
     pub(crate) async fn set(
         &self,
         change: &ChangeRequest,
@@ -98,7 +98,7 @@ impl Session {
         Ok(())
     }
 
-    /// Makes a change, and waits for it if that is wanted.
+    /// Applies a change. With `--wait`, also waits until the nodes serve it.
     pub(crate) async fn make(&self, change: &ChangeRequest, wait: &Wait) -> Result<()> {
         let client = self.client()?;
         let applied: Applied = client.change(change).await?;
@@ -109,7 +109,8 @@ impl Session {
         self.ended(&applied, waited.as_ref())
     }
 
-    /// Prints how the wait for a change ended, for programs with what was applied.
+    /// Prints the result of waiting for a change; JSON output also includes `applied`. Returns an error if the wait
+    /// timed out.
     pub(crate) fn ended(&self, applied: &impl Serialize, wait: Option<&WaitReply>) -> Result<()> {
         self.output.show(&Changed { applied, wait }, |o| tell_wait(wait, o))?;
         verdict(wait)

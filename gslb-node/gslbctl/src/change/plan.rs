@@ -1,11 +1,11 @@
-//! What a change would do: which region would be asked how much, and who would move.
+//! Prints the preview of a change: the query rate of each region before and after, and the clients that would move.
 
 use crate::print::{Cell, Output, Table, Tone, dated, span};
 use gslb_api::{Forecast, PlanReply, RegionLoad, Settings};
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
-/// Most countries that are named; the rest are added up.
+/// Maximum number of countries that are listed by name. The remaining countries are summed up.
 const COUNTRIES: usize = 6;
 
 pub(crate) fn tell(reply: &PlanReply, o: Output) {
@@ -83,7 +83,7 @@ pub(crate) fn regions(forecast: &Forecast, capacities: &BTreeMap<RegionId, f64>)
     table
 }
 
-/// Queries a second, to three digits.
+/// Formats a rate in queries per second, with three digits.
 fn rate(queries: f64) -> String {
     let digits = if queries < 9.995 { 2 } else { usize::from(queries < 99.95) };
     format!("{queries:.digits$}/s")

@@ -1,11 +1,13 @@
-//! Where a change is sent: nodes of the first release know no `POST /v1/changes`, which takes all of them.
+//! Chooses the API route for a change. Nodes of the first release lack the generic `POST /v1/changes`, so a specific
+//! route is preferred.
 
 use crate::{CtlError, Result};
 use gslb_api::{ChangeRequest, ROUTES};
 use reqwest::Method;
 use serde_json::Value;
 
-/// The method, the path, and what is sent along: as parameters if it is a removal, else as the body.
+/// Returns the method, path and fields of the request for a change. The fields are sent as query parameters for
+/// `DELETE`, and as the body otherwise.
 pub(crate) fn route(change: &ChangeRequest) -> Result<(Method, String, Value)> {
     let change =
         serde_json::to_value(change).map_err(|error| CtlError::Answer(error.to_string()))?;
@@ -16,7 +18,7 @@ pub(crate) fn route(change: &ChangeRequest) -> Result<(Method, String, Value)> {
             && let Some((field, tail)) = rest.split_once('}')
         {
             let name = match fields.as_object_mut()?.remove(field)? {
-                // It would be taken for two parts of the path.
+                // A slash would split the name into two path segments.
                 Value::String(text) if text.contains('/') => return None,
                 Value::String(text) => text,
                 number => number.to_string(),

@@ -12,10 +12,10 @@ use gslb_state::Revision;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The pause between two requests while no node answers.
+/// The delay between retries while no node responds.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
-/// Whether to wait until the nodes serve a change.
+/// Options for waiting until the nodes serve a change.
 #[derive(Debug, Default, Args)]
 #[group(skip)]
 pub struct Wait {
@@ -28,7 +28,7 @@ pub struct Wait {
 }
 
 impl Wait {
-    /// Waits until the nodes serve a revision, if that is asked for.
+    /// Waits until the nodes serve `revision`. Returns `None` immediately if `--wait` was not given.
     pub(crate) async fn served(
         &self,
         client: &Client,
@@ -51,8 +51,8 @@ impl Wait {
     }
 }
 
-/// Repeats a request about a committed change for up to `timeout` while no node answers: the change may have killed
-/// the node.
+/// Repeats a request about a committed change for up to `timeout` while no node responds, because the change may have
+/// crashed the node.
 pub(crate) async fn retry_until<T, F: Future<Output = Result<T>>>(
     revision: Revision,
     timeout: Duration,
@@ -72,7 +72,7 @@ pub(crate) async fn retry_until<T, F: Future<Output = Result<T>>>(
     }
 }
 
-/// Says how the wait ended, for people.
+/// Prints the result of the wait as text.
 pub(crate) fn tell(reply: Option<&WaitReply>, output: Output) {
     let Some(reply) = reply else { return };
     for line in lines(reply) {
@@ -107,7 +107,7 @@ fn lines(reply: &WaitReply) -> Vec<String> {
     lines
 }
 
-/// A wait that ended too early makes the run fail.
+/// Returns an error if the wait timed out before all nodes served the change.
 pub(crate) fn verdict(reply: Option<&WaitReply>) -> Result<()> {
     if reply.is_none_or(|r| r.done) { Ok(()) } else { Err(CtlError::Told) }
 }

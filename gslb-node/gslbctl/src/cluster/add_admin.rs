@@ -1,4 +1,4 @@
-//! `gslbctl cluster add-admin`, and the folders of operators.
+//! The `gslbctl cluster add-admin` command, and helpers that create an operator's directory.
 
 use super::authority;
 use crate::context::{Context, FILE_NAME};
@@ -18,10 +18,10 @@ Examples:
 pub struct AddAdmin {
     /// The admin's name: lower-case letters, digits and hyphens.
     name: String,
-    /// The folder to create for that admin.
+    /// The directory to create for the admin.
     #[arg(long)]
     out: PathBuf,
-    /// The cluster's folder [default: the folder of the context file].
+    /// The cluster directory [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
 }
@@ -39,7 +39,7 @@ impl AddAdmin {
     }
 }
 
-/// Issues the folder of another admin: certificate and context file.
+/// Creates the directory of another admin, with a certificate and a context file.
 pub fn add_admin(dir: &Path, name: &str, out: &Path) -> Result<()> {
     let instead = format!(
         "Without it, create a token for {name} instead:\n  gslbctl token add {name} --role admin --for 90d --out {}",
@@ -53,14 +53,14 @@ pub fn add_admin(dir: &Path, name: &str, out: &Path) -> Result<()> {
     copy_context(&known, out)
 }
 
-/// Makes the certificate of a user, not yet in its folder, which must hold none; `instead` says how else
-/// the user can be let in.
+/// Issues a user certificate without saving it. Fails if `out` already contains a key. If the CA key is missing, the
+/// error includes `hint`.
 pub(crate) fn issue_user(dir: &Path, name: &str, out: &Path, instead: &str) -> Result<AdminFiles> {
     check_free(out)?;
     Ok(authority::load(dir, instead)?.issue_user(name)?)
 }
 
-/// Refuses a folder that holds a key already.
+/// Returns an error if the directory already contains an operator's key.
 fn check_free(out: &Path) -> Result<()> {
     if out.join("admin.key").exists() {
         let what = "already contains an operator's key: choose another --out";
@@ -69,7 +69,7 @@ fn check_free(out: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Writes a context into the folder of a certificate that names the same nodes.
+/// Writes a context file to `out` that lists the same servers as `source`.
 pub(crate) fn copy_context(known: &Context, out: &Path) -> Result<()> {
     let mut context = Context::create(out)?;
     let api =

@@ -1,12 +1,13 @@
-//! The cluster's certificate authority, for the commands that sign something.
+//! Loads the cluster's CA for the commands that sign certificates.
 
 use crate::{CtlError, Result};
 use gslb_identity::Authority;
 use std::path::Path;
 
-/// Reads the authority from the cluster's folder; `instead` says what can be done without its key.
+/// Loads the CA from the cluster directory. If the CA key is missing, the error includes `hint`, which describes an
+/// alternative.
 ///
-/// Only the folder that `cluster init` made has that key: other admins have folders of their own.
+/// Only the directory that `cluster init` created has the CA key; the directories of other admins do not.
 pub(crate) fn load(dir: &Path, instead: &str) -> Result<Authority> {
     if dir.join("ca.key").exists() {
         return Ok(Authority::load(dir)?);

@@ -1,4 +1,4 @@
-//! The nodes that a cluster begins with, made in one step.
+//! The initial nodes of a cluster, which `cluster init` creates in one step.
 
 use crate::node::NewNode;
 use crate::{CtlError, Result};
@@ -8,17 +8,17 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::path::Path;
 use std::str::FromStr;
 
-/// More voters make every change slower; the others are added later.
+/// Maximum number of initial nodes. More voters slow down every change; further nodes are added later.
 const FOUNDERS_MAX: usize = 7;
 
 const FORM: &str = "expected NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS], such as fra-1=192.0.2.53 or \
                     fra-1=192.0.2.53:9053,raft=9054,dns=5353";
 
-/// A node of the beginning, as it is typed: see [`FORM`].
+/// An initial node as given with `--node`. See [`FORM`] for the syntax.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FirstNode {
     name: String,
-    /// An IPv6 address in brackets.
+    /// Host name or IP address. An IPv6 address is in brackets.
     host: String,
     api: u16,
     raft: u16,
@@ -46,7 +46,7 @@ impl FromStr for FirstNode {
                 _ => return Err(format!("{part:?}: {FORM}")),
             }
         }
-        // The two stand side by side, as 8053 and 8054 do.
+        // The Raft port defaults to the API port plus one, as with 8053 and 8054.
         let next = || match api {
             Some(api) => {
                 api.checked_add(1).ok_or("set the port for the other nodes, such as raft=9054")
@@ -62,7 +62,7 @@ impl FromStr for FirstNode {
     }
 }
 
-/// A host, in brackets if it is an IPv6 address, and the port behind it.
+/// Splits `HOST[:PORT]` into the host and the optional port. An IPv6 address is returned in brackets.
 fn host_and_port(text: &str) -> Result<(String, Option<u16>), String> {
     if let Ok(address) = text.parse::<Ipv6Addr>() {
         return Ok((format!("[{address}]"), None));
@@ -84,7 +84,8 @@ impl FirstNode {
     }
 }
 
-/// The nodes as they were typed, each in a folder of its name within `dir`.
+/// Checks the `--node` arguments for duplicate names and ports, and returns the nodes to create. Each node gets a
+/// subdirectory of `dir` with its name.
 pub(super) fn named(dir: &Path, typed: &[FirstNode]) -> Result<Vec<NewNode>> {
     let usage = |what: String| Err(CtlError::Usage(what));
     if typed.len() > FOUNDERS_MAX {

@@ -1,4 +1,4 @@
-//! `gslbctl cluster init`.
+//! The `gslbctl cluster init` command.
 
 use super::first_nodes::{self, FirstNode};
 use crate::context::{Context, FILE_NAME};
@@ -8,7 +8,7 @@ use clap::Args;
 use gslb_identity::{Authority, ClusterKey};
 use std::path::{Path, PathBuf};
 
-/// Create the folder of a new cluster: certificate authority, your certificate, ctl.toml.
+/// Create the directory of a new cluster: CA, your certificate and ctl.toml.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The folder contains ca.key, the private key of the cluster's certificate authority. Keep it safe, \
@@ -28,7 +28,7 @@ Three nodes on one machine, on different ports:
   gslbctl cluster init --dir lab --name lab --node a=127.0.0.1:8101,dns=5301 \\
     --node b=127.0.0.1:8111,dns=5302 --node c=127.0.0.1:8121,dns=5303")]
 pub struct Init {
-    /// The folder to create.
+    /// The directory to create.
     #[arg(long)]
     dir: PathBuf,
     /// The cluster's name: lower-case letters, digits and hyphens.
@@ -37,10 +37,9 @@ pub struct Init {
     /// The first admin's name, as shown in the audit trail.
     #[arg(long, default_value = "admin")]
     admin: String,
-    /// A node to create, in a folder of its name; repeatable. The first one founds the cluster, the
-    /// others join it; start them in any order. PORT is the API port [8053], `raft` the port for the
-    /// other nodes [default: the one after PORT], `dns` the DNS port [53]. `listen` is the machine's own address, if
-    /// the network translates the one that others know.
+    /// A node to create, in a subdirectory with its name; repeatable. The first node founds the cluster and the others
+    /// join it; start them in any order. PORT is the API port [8053], `raft` the port for the other nodes [default:
+    /// PORT plus one], `dns` the DNS port [53]. `listen` is the machine's local address, if the machine is behind NAT.
     #[arg(long = "node", value_name = "NAME=HOST[:PORT][,raft=PORT][,dns=PORT][,listen=ADDRESS]")]
     nodes: Vec<FirstNode>,
 }
@@ -52,7 +51,7 @@ impl Init {
         init(dir, cluster, admin)?;
         add_founders(dir, &nodes)?;
         let context = dir.join(FILE_NAME);
-        // Absolute, so that the line that is printed works from any folder.
+        // Use an absolute path, so that the printed command works from any directory.
         let context = std::path::absolute(&context).unwrap_or(context);
         let told = serde_json::json!({ "cluster": cluster, "admin": admin, "dir": dir, "context": context,
             "nodes": nodes.iter().map(|node| &node.out).collect::<Vec<_>>() });
@@ -87,7 +86,7 @@ impl Init {
     }
 }
 
-/// Makes the folder of a new cluster: authority, the operator's certificate, context file.
+/// Creates the directory of a new cluster, with the CA, the cluster key, the admin's certificate and a context file.
 pub fn init(dir: &Path, cluster: &str, admin: &str) -> Result<()> {
     let authority = Authority::create(cluster)?;
     let identity = authority.issue_admin(admin)?;

@@ -1,4 +1,4 @@
-//! `gslbctl cluster issuer`: the key with which the nodes sign certificates.
+//! The `gslbctl cluster issuer` command, which replaces the key that the nodes use to sign certificates.
 
 use super::authority;
 use crate::client::Client;
@@ -19,7 +19,7 @@ encrypted with cluster.key. The first `node invite` creates the first one.
 Examples:
   gslbctl cluster issuer --dir prod")]
 pub struct Issuer {
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Reason, for the audit trail.
@@ -39,7 +39,7 @@ impl Issuer {
     }
 }
 
-/// Makes a key by which the nodes sign, and gives it to them, sealed.
+/// Creates an issuing key, encrypts it with the cluster key in `dir`, and sends it to the cluster.
 pub(crate) async fn give_issuer(client: &Client, dir: &Path, reason: String) -> Result<Applied> {
     let authority = authority::load(dir, "")?;
     let Some(key) = ClusterKey::load(dir)? else {
@@ -49,7 +49,7 @@ pub(crate) async fn give_issuer(client: &Client, dir: &Path, reason: String) -> 
     seal_issuer(client, &authority, &key, None, reason).await
 }
 
-/// The same, under a key that is given.
+/// Creates an issuing key, encrypts it with `key`, and sends it to the cluster.
 pub(super) async fn seal_issuer(
     client: &Client,
     authority: &Authority,

@@ -1,4 +1,4 @@
-//! A cluster's folder: its certificate authority, its keys, and the certificates of its operators.
+//! Commands for the cluster directory, which holds the CA, the cluster's keys and the operator's certificate.
 
 mod add_admin;
 mod authority;

@@ -1,4 +1,4 @@
-//! `gslbctl cluster rotate-ca`: one authority takes over from another.
+//! The `gslbctl cluster rotate-ca` command, which replaces the cluster's CA.
 
 use crate::print::Output;
 use crate::{Result, Session};
@@ -30,10 +30,10 @@ Examples:
   gslbctl --context prod/ctl.toml cluster rotate-ca --retire"
 )]
 pub struct RotateCa {
-    /// Last step: stop trusting the old authority.
+    /// Last step: stop trusting the old CA.
     #[arg(long)]
     retire: bool,
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
 }
@@ -61,7 +61,7 @@ fn succeed(dir: &Path, output: Output) -> Result<()> {
     })
 }
 
-/// Takes the old authority out, and makes the operator's own certificate anew before.
+/// Removes the old CA from `ca.pem`, and reissues the operator's own certificate with the new CA.
 fn retire(dir: &Path, output: Output) -> Result<()> {
     let own = AdminIdentity::load(dir)?.name;
     let authority = Authority::retire(dir)?;

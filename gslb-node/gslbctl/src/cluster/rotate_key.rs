@@ -1,4 +1,4 @@
-//! `gslbctl cluster rotate-key`.
+//! The `gslbctl cluster rotate-key` command.
 
 use super::authority;
 use super::issuer::seal_issuer;
@@ -21,7 +21,7 @@ Examples:
   gslbctl --context prod/ctl.toml cluster rotate-key --reason \"INC-9\""
 )]
 pub struct RotateKey {
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Reason, for the audit trail.
@@ -34,9 +34,10 @@ impl RotateKey {
         let dir = session.folder(self.dir)?;
         let client = session.client_in(&dir)?;
         let authority = authority::load(&dir, "")?;
-        // In the folder before anything is sealed under it: a key that got lost would open nothing.
+        // Save the new key before encrypting anything with it. If the key were lost, that data could not be decrypted.
         let key = ClusterKey::next(&dir)?;
-        // The nodes check what is sealed under it, and seal the keys of signed zones, before they have the file.
+        // Also send the new key, encrypted with the old key. The nodes need it to verify the issuing key and to
+        // re-encrypt DNSSEC keys before they receive the file.
         let last = ClusterKey::load(&dir)?;
         let next = last.map(|last| last.seal_next(&key)).transpose()?;
         let applied = seal_issuer(&client, &authority, &key, next, self.reason).await?;

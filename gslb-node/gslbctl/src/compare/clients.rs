@@ -1,4 +1,5 @@
-//! The clients in whose name the questions are asked: a network of each place, and subnets of it.
+//! The client networks that `compare` simulates with ECS: one network per location and address family, and the subnets
+//! of each network.
 
 use crate::geo::known_prefixes;
 use crate::{CtlError, Result};
@@ -9,15 +10,17 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// The largest of each continent, and those that providers count to different ones (RU, TR, CY).
+/// The default countries: the largest of each continent, and countries that DNS providers assign to different
+/// continents (RU, TR, CY).
 const COUNTRIES: &str = "US CA MX PA BR AR CL CO GB IE FR DE NL ES IT SE PL UA RU TR CY ZA NG KE EG MA \
                          AE SA IL IN PK SG ID VN HK CN KR JP AU NZ";
-/// One country is too wide for steering by distance. Only files with cities have these.
+/// The default US states, since the country is too large to count as one location for proximity steering. Only
+/// city-level GeoIP databases have states.
 const STATES: &str = "US-CA US-WA US-TX US-IL US-NY US-VA US-FL";
-/// Most prefixes of one `subnet` filter, and of `[[places]]`, that are asked from.
+/// Maximum number of prefixes to query from, for each `subnet` filter and for `[[places]]`.
 const PREFIXES_MAX: usize = 64;
 
-/// What `--from` takes.
+/// A value of `--from`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Wanted {
     Here,
@@ -57,20 +60,22 @@ impl From<Clients> for Wanted {
 pub(super) struct Network {
     pub(super) place: String,
     pub(super) prefix: Prefix,
-    /// It stands for this machine: the old servers are sent no subnet.
+    /// Whether the network represents this machine. If so, queries to the old servers carry no ECS option.
     pub(super) is_here: bool,
 }
 
 impl Network {
-    /// The nodes place private subnets by the source of the query, and still draw for each of them.
+    /// Returns the network that represents this machine. It uses shared address space: the nodes locate such subnets by
+    /// the query's source address, but still make a separate weighted choice for each subnet.
     pub(super) fn here() -> Self {
         let shared = IpAddr::from([100, 64, 0, 0]);
         let prefix = Prefix::containing(shared, 10).unwrap_or(Prefix::host(shared));
         Self { place: "this machine".to_owned(), prefix, is_here: true }
     }
 
-    /// Another subnet for each number: one of every /24 or /48 first, then, unless `sites_only`, narrower ones. A server
-    /// may pin a client to an answer, so a subnet is used once. Returns `None` if there are no more.
+    /// Returns a distinct subnet for each `number`: first one from every /24 or /48, then narrower subnets unless
+    /// `sites_only` is set. Each subnet is used once, because a server may pin a client to an answer. Returns `None`
+    /// when the subnets are exhausted.
     pub(super) fn subnet(&self, number: u32, sites_only: bool) -> Option<Prefix> {
         let (first, bits, site, usual, host) = match self.prefix.address() {
             IpAddr::V4(v4) => (u128::from(v4.to_bits()), 32, 24, 24, 32),
@@ -94,7 +99,7 @@ impl Network {
 
 pub(super) struct Networks {
     pub(super) found: Vec<Network>,
-    /// Places that policies name and the place data does not have.
+    /// Locations that policies refer to but the GeoIP database lacks.
     pub(super) missing: Vec<String>,
 }
 
@@ -145,7 +150,7 @@ pub(super) fn find(typed: &[Wanted], config: &Config, table: &PlaceTable) -> Res
         let network = |prefix| Network { place: place.clone(), prefix, is_here: false };
         networks.found.extend(prefixes.into_iter().map(network));
     }
-    // Two places may have one network, which must not count twice.
+    // Two locations may share a network, which must be counted only once.
     let mut seen = BTreeSet::new();
     networks.found.retain(|network| seen.insert(network.prefix) || network.is_here);
     if networks.found.is_empty() {
@@ -175,16 +180,16 @@ fn named_by(config: &Config) -> Vec<Wanted> {
             _ => {}
         }
     }
-    // The usual countries stand for these.
+    // Drop continents and catch-all selectors, which the default countries already cover.
     let is_wide =
         |of: &Wanted| matches!(of, Wanted::Area { places, asn: None } if places.narrowness() < 2);
     named.retain(|of| !is_wide(of));
     named
 }
 
-/// The widest prefix of each place in each family.
+/// Returns the widest prefix of each location in each address family.
 fn widest_prefixes(table: &PlaceTable) -> Vec<(&Place, Prefix)> {
-    // By where a place lies in the table: its fields take long to hash, millions of times.
+    // Key by the location's address in memory: hashing its fields millions of times is too slow.
     let mut families: BTreeMap<bool, HashMap<*const Place, (&Place, Prefix)>> = BTreeMap::new();
     for (place, prefix) in known_prefixes(table) {
         let family = families.entry(prefix.address().is_ipv4()).or_default();

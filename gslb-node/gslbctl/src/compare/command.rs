@@ -1,4 +1,4 @@
-//! What is typed, and the run over all questions.
+//! The arguments of `gslbctl compare`, and the loop that compares all questions.
 
 use super::clients::{self, Wanted};
 use super::judge::Judge;
@@ -21,11 +21,11 @@ use std::time::Duration;
 use tokio::net::lookup_host;
 use tokio::time::{Instant, interval_at};
 
-/// Questions that are being judged at a time.
+/// Number of questions that are compared concurrently.
 const AT_ONCE: usize = 64;
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
-/// Ask the old name servers and the cluster the same questions, and show every difference.
+/// Send the same queries to the old name servers and the cluster, and show every difference.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Asks for every name of the cluster, and for steered names from many places, by client subnet in IPv4 \
@@ -37,32 +37,33 @@ Examples:
   gslbctl compare --with ns1.example.net --names old-names.txt --ignore-ttl
   gslbctl compare --with 192.0.2.1 www.example.com --from DE,203.0.113.0/24")]
 pub struct Compare {
-    /// Only these names and those below them [default: all zones].
+    /// Compare only these names and their subdomains [default: all zones].
     #[arg(value_name = "NAME")]
     only: Vec<DnsName>,
-    /// An old server: a host name, ADDRESS or ADDRESS:PORT. Several take turns.
+    /// An old server: a host name, ADDRESS or ADDRESS:PORT. Several servers are queried in turn.
     #[arg(long, required = true, value_name = "SERVER", value_delimiter = ',')]
     with: Vec<String>,
-    /// Where the cluster answers queries [default: the addresses that its nodes listen on].
+    /// The DNS addresses of the cluster [default: the addresses that its nodes listen on].
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = server_address)]
     nodes: Vec<SocketAddr>,
-    /// More names, to find those that the cluster lacks: NAME [TYPE] on each line, or what `dig axfr` prints.
+    /// A file with more names, to find names that the cluster lacks: NAME [TYPE] on each line, or the output of `dig
+    /// axfr`.
     #[arg(long, value_name = "FILE")]
     names: Option<PathBuf>,
-    /// Where clients are: DE, US-CA, AS3320, a prefix, `all` countries, or `here` for this machine
-    /// [default: 40 countries, and the places that policies name].
+    /// Client locations: DE, US-CA, AS3320, a prefix, `all` countries, or `here` for this machine [default: 40
+    /// countries, and the locations that policies refer to].
     #[arg(long, value_name = "CLIENTS", value_delimiter = ',')]
     from: Vec<Wanted>,
-    /// A GeoIP file in which the subnets of places are looked up; repeatable [default: the built-in countries].
+    /// A GeoIP database for finding the subnets of each location; repeatable [default: the built-in countries].
     #[arg(long, value_name = "FILE")]
     places: Vec<PathBuf>,
-    /// Most queries a second, to the old servers together and to the cluster.
+    /// Maximum queries per second; applies separately to the old servers (in total) and to the cluster.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// Shares that differ by this much are found. Half of it takes four times the queries.
+    /// The smallest difference in shares to detect. Halving it takes four times as many queries.
     #[arg(long, value_name = "SHARE", default_value = "10%")]
     tolerance: Share,
-    /// A resolver for the targets of CNAME records, where the other side answers with addresses.
+    /// A resolver for looking up CNAME targets when the other side answers with addresses.
     #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
     resolver: Option<SocketAddr>,
     /// Do not compare TTLs.
@@ -95,7 +96,8 @@ impl Compare {
             }
         }
         let by_place = questions.iter().find(|of| of.steering.is_some_and(|of| of.is_by_place));
-        // With the nodes' own files, a place that these lack has no clients.
+        // With `--places`, assume the nodes use the same databases, so a location that is missing from them has no
+        // clients.
         if let Some(question) = by_place
             && self.places.is_empty()
             && !clients.missing.is_empty()
@@ -151,7 +153,7 @@ async fn old_servers(typed: &[String]) -> Result<Vec<SocketAddr>> {
             Ok(address) => address,
             Err(expected) => {
                 let found = lookup_host((text.trim(), 53)).await.ok();
-                // Many machines have an IPv6 address and no route.
+                // Prefer IPv4, because many machines have an IPv6 address but no IPv6 route.
                 let first = found.and_then(|found| found.min_by_key(SocketAddr::is_ipv6));
                 let what = format!("--with {text}: no such host; {expected}, or a host name");
                 first.ok_or(CtlError::Usage(what))?

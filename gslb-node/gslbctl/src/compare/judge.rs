@@ -1,4 +1,4 @@
-//! One question, asked as often as it takes.
+//! Compares the answers to one question, repeating the query until the result is statistically clear.
 //!
 //! ```text
 //! ask once -> the same, static, for all clients? -> done
@@ -6,7 +6,7 @@
 //!                       yes: ask from each; group those that disagree by what they got --+-> shares of each group
 //! ```
 //!
-//! Shares are counted by clients that have not been asked for before, so the way groups are made cannot raise an alarm.
+//! Shares are measured with fresh client subnets, so the grouping cannot bias the result into a false alarm.
 
 use super::clients::Network;
 use super::outcome::Outcome;
@@ -21,12 +21,14 @@ use gslb_model::{Config, DnsName};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Clients of each place that ask for a steered name, and those that do once the sides have disagreed there.
+/// Number of clients per location that query a steered name at first. The second constant applies once the two sides
+/// have disagreed at that location.
 const CLIENTS_AT_FIRST: u32 = 3;
 const CLIENTS_IN_DOUBT: u32 = 12;
-/// Of so few networks, as of one place in both families, the shares are counted even if the first clients agree.
+/// With at most this many networks (one location in both address families), shares are measured even if the first
+/// answers agree.
 const NETWORKS_COUNTED: usize = 2;
-/// Aliases that are followed in a row.
+/// Maximum length of a CNAME chain to follow.
 const ALIASES_MAX: usize = 8;
 
 pub(super) struct Judge<'a> {
@@ -37,15 +39,15 @@ pub(super) struct Judge<'a> {
     pub(super) ignores_ttl: bool,
 }
 
-/// A question while it is asked, with what all its answers have shown.
+/// The state of the comparison for one question, accumulated over all answers.
 struct Asking<'a> {
     judge: &'a Judge<'a>,
     question: &'a Question,
-    /// The longest TTL of each side: some servers shorten it while they expect a change.
+    /// The highest TTL seen on each side (old, new). Some servers lower the TTL while they expect a change.
     ttls: Cell<[Option<u32>; 2]>,
-    /// The narrowest scope of the old servers; none: they have told none.
+    /// The longest ECS scope prefix length that the old servers returned. `None` if they returned no ECS option.
     old_scope: Cell<Option<u8>>,
-    /// An alias on one side where the other has addresses.
+    /// The target of a CNAME that one side returns where the other side returns addresses.
     flattened: RefCell<Option<DnsName>>,
 }
 
@@ -122,7 +124,7 @@ impl Asking<'_> {
         Ok(())
     }
 
-    /// The places where the sides have disagreed, grouped by the records that each gave there.
+    /// Returns the networks where the two sides disagreed, grouped by the records that each side returned.
     async fn places_in_doubt(&self) -> Result<Vec<Vec<&Network>>, String> {
         let look = async |network| {
             let mut shares = Shares::default();
@@ -191,7 +193,8 @@ impl Asking<'_> {
         Ok(Some(if is_everywhere { finding } else { finding.at(group) }))
     }
 
-    /// Whether one side has only aliases that could not be followed, and the other records of its own.
+    /// Returns whether one side returned only CNAMEs that could not be followed, while the other side returned other
+    /// records.
     fn has_foreign_alias(&self, shares: &Shares) -> bool {
         let has_alias = [&shares.old, &shares.new]
             .map(|seen| seen.taken.keys().all(|item| item.starts_with("CNAME ")));
@@ -234,7 +237,8 @@ impl Asking<'_> {
         })
     }
 
-    /// What an alias leads to, as far as the side itself or the resolver knows.
+    /// Follows a CNAME chain and returns the final outcome. Targets in the cluster's zones are queried on `side`, and
+    /// other targets at the resolver, if one is set.
     async fn follow(
         &self,
         side: &Side,

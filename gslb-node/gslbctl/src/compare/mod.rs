@@ -1,4 +1,4 @@
-//! `gslbctl compare`: whether the servers that answer today and the cluster give the same answers.
+//! The `gslbctl compare` command, which checks that the current name servers and the cluster give the same answers.
 //!
 //! ```text
 //! questions: names and types --\                  /--> servers: within the rate, again if lost --> old, new

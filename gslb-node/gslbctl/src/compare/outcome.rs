@@ -1,4 +1,4 @@
-//! What a client makes of an answer, apart from how a server words it.
+//! Normalizes a DNS answer to the parts that matter to a client, so that different servers can be compared.
 
 use crate::message::{Answer, Record, without_records};
 use gslb_data_path::wire::code::rtype;
@@ -7,15 +7,16 @@ use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Outcome {
-    /// The data of each record, or why there is none; never empty.
+    /// The data of each record, or the reason why the answer has no records. Never empty.
     pub(super) items: BTreeSet<String>,
-    /// None: it has no records.
+    /// The highest TTL of the records, in seconds. `None` if the answer has no records.
     pub(super) ttl: Option<u32>,
     pub(super) alias: Option<DnsName>,
 }
 
 impl Outcome {
-    /// Only records of the name itself count: servers differ in how far they follow an alias.
+    /// Builds the outcome from the records owned by `name`, or from all records of a referral. Other records are
+    /// ignored, because servers differ in how far they follow CNAMEs.
     pub(super) fn of(answer: &Answer, name: &DnsName) -> Self {
         let is_own = |record: &&Record| answer.is_referral || record.owner == *name;
         let records = answer.records.iter().filter(is_own);

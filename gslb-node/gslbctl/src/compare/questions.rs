@@ -1,4 +1,4 @@
-//! Which names are asked for, and for which types.
+//! Chooses the names and record types that `compare` queries.
 
 use crate::{CtlError, Result};
 use gslb_api::RecordLine;
@@ -11,11 +11,12 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::Path;
 
 const CAA: u16 = 257;
-/// Asked of every name: the old servers may have records that were not carried over.
+/// The types that are queried for every name, because the old servers may have records that were not migrated.
 const COMMON: [u16; 7] = [A, AAAA, MX, TXT, SRV, HTTPS, CAA];
-/// RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS and CDNSKEY: each signer has its own.
+/// RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS and CDNSKEY. These types are not compared, because they differ between
+/// signers.
 const OF_SIGNERS: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
-/// A label that no zone has, so that wildcards answer it.
+/// A label that no zone is expected to contain, used to query wildcards.
 const UNUSED_LABEL: &[u8] = b"\x0cgslb-compare";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,9 +24,10 @@ pub(super) struct Question {
     pub(super) name: DnsName,
     pub(super) rtype: u16,
     pub(super) zone: DnsName,
-    /// None: the cluster gives everybody the same answer.
+    /// How the answer is steered. `None` if the cluster gives all clients the same answer.
     pub(super) steering: Option<Steering>,
-    /// The cluster has a CNAME, so it only matters whether the old servers have records of this type.
+    /// Whether the cluster has a CNAME at this name. If so, the only check is whether the old servers have records of
+    /// this type.
     pub(super) is_beside_alias: bool,
 }
 
@@ -35,7 +37,7 @@ pub(super) struct Steering {
     pub(super) is_sticky: bool,
 }
 
-/// Names with the types that they are known to have.
+/// The names to query, each with its known record types.
 #[derive(Default)]
 pub(super) struct Names(BTreeMap<DnsName, BTreeSet<u16>>);
 
@@ -78,7 +80,7 @@ impl Names {
                 continue;
             };
             let name: DnsName = word.parse().map_err(|why| format!("{number}: {word}: {why}"))?;
-            // Behind a TTL and a class at most.
+            // The type may be preceded by a TTL and a class.
             let rtype = words.take(3).find_map(type_number);
             if rtype.is_some_and(|rtype| OF_SIGNERS.contains(&rtype) || is_no_data(rtype)) {
                 continue;
@@ -92,7 +94,7 @@ impl Names {
         Ok(())
     }
 
-    /// The questions for the names at and below `only`; for all, if that is empty.
+    /// Returns the questions for the names at and below `only`, or for all names if `only` is empty.
     pub(super) fn questions(mut self, config: &Config, only: &[DnsName]) -> Result<Vec<Question>> {
         for name in only {
             if config.zone_of(name).is_none() {

@@ -1,4 +1,4 @@
-//! What was found, for people and as JSON.
+//! The findings of `compare`, as text and as JSON.
 
 use super::clients::{Network, Networks};
 use super::questions::Question;
@@ -10,34 +10,34 @@ use gslb_model::zone::type_word;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Most places of a finding, and names that share a note, that are printed without `--wide`.
+/// Without `--wide`, the maximum number of locations printed per finding, and of names printed per note.
 const LISTED: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Kind {
-    /// Other records, or another response code.
+    /// The records or the RCODE differ.
     Answer,
-    /// The same records, for other parts of the clients.
+    /// The records are the same, but their shares of the clients differ.
     Shares,
     Ttl,
     NotCompared,
-    /// A difference that a migration brings, and that leads no client elsewhere.
+    /// A difference that is normal in a migration and does not change where clients are sent.
     Expected,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(super) struct Finding {
     pub(super) name: DnsName,
-    /// None: the whole zone.
+    /// The affected record types. Empty if the finding applies to the whole zone.
     pub(super) types: Vec<String>,
     pub(super) kind: Kind,
-    /// None: everywhere.
+    /// The client networks that see the difference. Empty if all networks see it.
     pub(super) from: Vec<Client>,
-    /// The share of the clients that take each record, from 0 to 1.
+    /// For each record, the share of clients that use it, from 0 to 1.
     pub(super) old: BTreeMap<String, f64>,
     pub(super) new: BTreeMap<String, f64>,
-    /// How many clients the shares rest on; 0: no answer varied.
+    /// Number of clients from which the shares were measured. 0 if the answers never varied.
     pub(super) clients: usize,
     pub(super) old_ttl: Option<u32>,
     pub(super) new_ttl: Option<u32>,
@@ -126,14 +126,14 @@ fn listed(all: &[String], o: Output) -> String {
 
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
-    /// Everything was compared, and nothing differs but what is expected to.
+    /// Whether everything was compared and only expected differences were found.
     pub(super) same: bool,
     names: usize,
     questions: usize,
     networks: usize,
-    /// To the old servers.
+    /// Number of queries sent to the old servers.
     queries: usize,
-    /// Named by policies, and not in the place data.
+    /// Locations that policies refer to but the GeoIP database lacks.
     places_not_asked: Vec<String>,
     findings: Vec<Finding>,
 }
@@ -167,7 +167,7 @@ impl Report {
     }
 
     pub(super) fn print(&self, o: Output) {
-        // One cause may hold for thousands of names.
+        // Group names by note, because one cause may apply to thousands of names.
         let mut notes: BTreeMap<(Kind, &str), Vec<String>> = BTreeMap::new();
         for finding in &self.findings {
             if finding.old.is_empty() && finding.old_ttl.is_none() {

@@ -1,4 +1,4 @@
-//! The servers of both sides: asked in turn, within the rate, and again if a packet is lost.
+//! Sends queries to the old servers and to the cluster, with load spreading, rate limiting and retries.
 
 use super::questions::Question;
 use super::report::{Finding, Kind};
@@ -18,11 +18,12 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until};
 
-/// Tries of one query. The last goes over TCP, which rate limits of servers leave alone.
+/// Number of attempts per query. The last attempt uses TCP, to which servers do not apply response rate limiting.
 const TRIES: usize = 4;
-/// Queries to one side that wait for an answer: each has a socket, and some systems allow 256.
+/// Maximum number of outstanding queries per side. Each query uses a socket, and some systems allow only 256 open
+/// files.
 const IN_FLIGHT: usize = 64;
-/// After so many queries in a row without an answer a side is asked no more.
+/// Number of consecutive unanswered queries after which a side is no longer queried.
 const GIVEN_UP_AFTER: usize = 32;
 
 pub(super) struct Servers {
@@ -33,7 +34,7 @@ pub(super) struct Servers {
 
 pub(super) struct Side {
     addresses: Vec<SocketAddr>,
-    /// False: it fails queries with a client subnet.
+    /// Whether to send ECS. `false` if the servers fail queries that carry the option.
     takes_subnets: bool,
     pause: Duration,
     next_at: Cell<Instant>,
@@ -55,10 +56,10 @@ impl Servers {
         self.old.sent.get()
     }
 
-    /// Takes out the questions of zones that an old server does not have, and says so.
+    /// Removes the questions for zones that an old server does not serve, and returns a finding for each such zone.
     ///
     /// # Errors
-    /// An old server does not answer at all, or no node does.
+    /// Fails if any old server does not respond, or if no node responds.
     pub(super) async fn keep_served(&mut self, all: &mut Vec<Question>) -> Result<Vec<Finding>> {
         let zones: BTreeSet<DnsName> = all.iter().map(|of| of.zone.clone()).collect();
         let Some(first) = zones.first() else { return Ok(Vec::new()) };
@@ -99,7 +100,7 @@ impl Side {
         }
     }
 
-    /// Asks those no more that do not answer, and says why of each.
+    /// Removes the servers that do not respond, and returns the error for each of them.
     async fn drop_silent(&mut self, zone: &DnsName) -> Vec<String> {
         let answers = join_all(self.addresses.iter().map(|at| self.soa(*at, zone))).await;
         let mut answering = answers.iter().map(Result::is_ok);
@@ -107,7 +108,7 @@ impl Side {
         answers.into_iter().filter_map(Result::err).collect()
     }
 
-    /// Why a zone cannot be compared; none: every server has it.
+    /// Returns the reason why `zone` cannot be compared, or `None` if every server is authoritative for it.
     async fn lacks(&self, zone: &DnsName) -> Option<String> {
         for server in &self.addresses {
             let answer = match self.soa(*server, zone).await {
@@ -118,7 +119,7 @@ impl Side {
                 let code = code_word(answer.code);
                 return Some(format!("{server} answers {code} for this zone"));
             }
-            // Our zone may be a part of a larger one there: then it has no SOA record.
+            // Check the AA bit, not the SOA record: on the old server our zone may be part of a larger zone.
             if !answer.is_authoritative {
                 return Some(format!("{server} is not authoritative for this zone"));
             }
@@ -143,7 +144,7 @@ impl Side {
         self.send(*server.ok_or("there is no server")?, &query).await
     }
 
-    /// Asks a resolver, within the rate of this side.
+    /// Sends a recursive query to a resolver, within this side's rate limit.
     pub(super) async fn resolve(
         &self,
         resolver: SocketAddr,

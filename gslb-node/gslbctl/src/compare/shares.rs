@@ -1,25 +1,29 @@
-//! Whether answers that vary have the same shares on both sides.
+//! A statistical test of whether varying answers have the same shares on both sides.
 //!
-//! Each client asks both sides, and takes one record of each answer. If a record has the same share on both, then of the
-//! clients that got it on one side only, as many got it from the old as from the new (McNemar's test). That holds for
-//! any mix of places, and for a server that gives one of three addresses against one that gives all three.
+//! Each client queries both sides and picks one record from each answer. Consider the clients that got a record from
+//! only one side. If the record has the same share on both sides, then half of these clients got it from the old side
+//! and half from the new side (McNemar's test). This holds for any mix of locations, and also when one server returns
+//! one of three addresses and the other returns all three.
 
 use super::outcome::Outcome;
 use gslb_data_path::wire::name::fold;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Chance passes for a difference once in e^21.4 / 2 = 10^9 tests; ten thousand weighted names take fewer than 10^6.
+/// Log-likelihood threshold for reporting a difference. It gives one false alarm in e^21.4 / 2 = 10^9 tests; ten
+/// thousand weighted names need fewer than 10^6 tests.
 const EVIDENCE: f64 = 21.4;
-/// Standard deviations by which a difference must lie below the tolerance: 1 in 700 of that size is missed at a look.
+/// Number of standard deviations by which a difference must be below the tolerance to count as equal. Each evaluation
+/// misses 1 in 700 differences that are as large as the tolerance.
 const MARGIN: f64 = 3.0;
-/// Clients by which two answers that never vary are different beyond chance: 2^-31 is less than the above.
+/// Number of clients after which two constant but unequal answers count as different. The chance of a false alarm,
+/// 2^-31, is below the rate that `EVIDENCE` allows.
 pub(super) const CLIENTS_MIN: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Same,
     Different,
-    /// It takes more clients.
+    /// More clients are needed to decide.
     Open,
 }
 
@@ -28,15 +32,15 @@ pub(super) struct Shares {
     pub(super) clients: usize,
     pub(super) old: Seen,
     pub(super) new: Seen,
-    /// By record.
+    /// For each record, the number of clients that got it from only one side.
     one_side_only: BTreeMap<String, Split>,
     more_records: Split,
 }
 
-/// The answers of one side.
+/// Statistics about the answers of one side.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
-    /// How many clients take each record.
+    /// The number of clients that use each record.
     pub(super) taken: BTreeMap<String, f64>,
     pub(super) most_records: usize,
     first: Option<BTreeSet<String>>,
@@ -50,7 +54,7 @@ struct Split {
 }
 
 impl Split {
-    /// Chernoff's bound for a fair coin.
+    /// Returns whether the split is too uneven to be chance, by the Chernoff bound for a fair coin.
     fn is_beyond_chance(self) -> bool {
         let half = (self.old + self.new) / 2.0;
         let term = |count: f64| if count > 0.0 { count * (count / half).ln() } else { 0.0 };
@@ -80,7 +84,7 @@ impl Shares {
         self.new.add(new);
         self.more_records.old += f64::from(old.len() > new.len());
         self.more_records.new += f64::from(new.len() > old.len());
-        // By a hash: counting would fall in step with servers that rotate their records.
+        // Pick the record by a hash. A counter could run in step with servers that rotate their records.
         let luck = fold(self.clients as u64 ^ 0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db);
         let luck = fold(luck, 0x9e37_79b9_7f4a_7c15) as usize;
         let take = |items: &BTreeSet<String>| items.iter().nth(luck % items.len().max(1)).cloned();
@@ -96,7 +100,8 @@ impl Shares {
         self.one_side_only.is_empty() && self.old.taken.keys().eq(self.new.taken.keys())
     }
 
-    /// Whether they are too few to show: with 256 clients a share is right within 6 points.
+    /// Returns whether the sample is too small to print shares. With 256 clients, a share is accurate to 6 percentage
+    /// points.
     pub(super) fn are_rough(&self) -> bool {
         (self.old.varies || self.new.varies) && self.clients < 256
     }
@@ -105,7 +110,8 @@ impl Shares {
         self.more_records.is_beyond_chance()
     }
 
-    /// `tolerance`: the difference of two shares, from 0 to 1, that must not be missed.
+    /// Decides whether the two sides have the same shares. `tolerance` is the smallest difference, from 0 to 1, that
+    /// must be detected.
     pub(super) fn verdict(&self, tolerance: f64) -> Verdict {
         let clients = self.clients as f64;
         let is_fixed = !self.old.varies && !self.new.varies;
@@ -114,7 +120,7 @@ impl Shares {
         }
         let is_on_both =
             |item: &String| self.old.taken.contains_key(item) && self.new.taken.contains_key(item);
-        // Weights are rounded on both sides, which shows after enough clients.
+        // Ignore small gaps: both sides round weights, which becomes significant with enough clients.
         let counts =
             |item, split: Split| split.gap() > clients * tolerance / 4.0 || !is_on_both(item);
         let mut splits = self.one_side_only.iter();
@@ -124,9 +130,10 @@ impl Shares {
         let splits = self.one_side_only.values().copied().chain([Split::default()]);
         let at_most = |split: Split| split.gap() + MARGIN * (split.old + split.new + 4.0).sqrt();
         let is_close = splits.map(at_most).all(|gap| gap < clients * tolerance);
-        // A record that only one side has shown may be a canary of a few percent.
+        // A record that only one side has returned may be a canary with a share of a few percent.
         let is_complete = self.old.taken.keys().eq(self.new.taken.keys());
-        // By then a gap of the tolerance stands out between two shares of a half, which vary the most.
+        // With this many clients, a gap as large as the tolerance is detected even between shares near 50 %, which have
+        // the highest variance.
         let enough = ((2.0 * EVIDENCE).sqrt() + MARGIN).powi(2) / 2.0 / tolerance.powi(2);
         if (is_close && is_complete) || clients >= enough { Verdict::Same } else { Verdict::Open }
     }
@@ -136,7 +143,8 @@ impl Shares {
 mod tests {
     use super::*;
 
-    /// The verdict, and the clients that it took; an answer is a word of one letter for each record.
+    /// Simulates clients until there is a result, and returns the result and the statistics. Each side is a list of
+    /// weighted answers, with one letter per record.
     fn judged(old: &[(&str, u64)], new: &[(&str, u64)], seed: u64) -> (Verdict, Shares) {
         let mut state = seed;
         let mut draw = |answers: &[(&str, u64)]| {

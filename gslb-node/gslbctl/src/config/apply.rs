@@ -1,4 +1,4 @@
-//! `gslbctl apply`.
+//! The `gslbctl apply` command.
 
 use super::send::{Sending, Source};
 use super::traffic_file::TrafficFile;
@@ -25,10 +25,10 @@ Examples:
 On a terminal, asks before it removes zones or names that receive queries, or more than 30 % of all \
 names and more than 10 of them. Scripts confirm that with --confirm-removal.")]
 pub struct Apply {
-    /// The file; `-` reads standard input.
+    /// The traffic file; `-` reads standard input.
     #[arg(short, long, required_unless_present = "from_revision")]
     file: Option<PathBuf>,
-    /// The file has only this zone and its names: all else stays as it is.
+    /// The file contains only this zone and its names; everything else stays unchanged.
     #[arg(long, requires = "file", conflicts_with = "expect")]
     zone: Option<String>,
     /// Apply the configuration of this revision instead of a file (see `gslbctl history`).
@@ -42,7 +42,7 @@ pub struct Apply {
 }
 
 impl Apply {
-    /// The file is read and checked before a node is looked for.
+    /// Runs the command. Without `--zone`, the file is read and validated before any node is contacted.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let mut expect = self.expect;
         let source = match (&self.file, self.from_revision) {
@@ -53,7 +53,7 @@ impl Apply {
                     return self.sending.send(session, &Source::File(file), expect, false).await;
                 };
                 let (agreed, at) = agreed(&session.client()?).await?;
-                // What others apply meanwhile must not be taken back.
+                // Require the revision that was just read, so that concurrent changes are not reverted.
                 expect = at;
                 let apex = zone.trim().parse();
                 let apex = apex.map_err(|why| CtlError::Usage(format!("zone {zone}: {why}")))?;
@@ -67,7 +67,7 @@ impl Apply {
     }
 }
 
-/// The agreed configuration, and where it last changed.
+/// Fetches the committed configuration and the revision at which it last changed.
 pub(crate) async fn agreed(client: &Client) -> Result<(Config, Option<String>)> {
     let text = client.get_text("/v1/config", &ReadParams::default()).await?;
     let at = text.lines().find_map(|line| line.strip_prefix(EXPORTED));

@@ -1,4 +1,4 @@
-//! `gslbctl export`.
+//! The `gslbctl export` command.
 
 use crate::read::Read;
 use crate::{Result, Session};

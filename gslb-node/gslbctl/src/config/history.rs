@@ -1,4 +1,4 @@
-//! `gslbctl history`.
+//! The `gslbctl history` command.
 
 use super::send::tell_changes;
 use crate::print::{Cell, Output, Table, Tone, ago};

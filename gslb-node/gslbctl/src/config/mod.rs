@@ -1,4 +1,4 @@
-//! The traffic file: applying it, printing it, and going back.
+//! Commands for the traffic file: create, apply, export and roll back.
 
 pub(crate) mod apply;
 pub(crate) mod export;

@@ -1,4 +1,4 @@
-//! `gslbctl traffic new`.
+//! The `gslbctl traffic new` command.
 
 use crate::import::write_files;
 use crate::print::Tone;
@@ -31,7 +31,7 @@ pub struct New {
     /// The regions, separated by commas.
     #[arg(long)]
     regions: Option<String>,
-    /// Addresses or host names, separated by commas; once for each region, in their order.
+    /// Addresses or host names, separated by commas; give the option once per region, in the order of --regions.
     #[arg(long)]
     endpoints: Vec<String>,
     /// A path (checked over HTTPS), a URL such as http://:8080/up, tcp:PORT, ping or none.
@@ -46,10 +46,10 @@ pub struct New {
     /// A node for the NS records; can be repeated [default: the servers of the context].
     #[arg(long = "name-server", value_name = "NAME[=ADDRESS,..]")]
     name_servers: Vec<NameServer>,
-    /// The folder to write into.
+    /// The output directory.
     #[arg(long, short, default_value = ".", value_name = "FOLDER")]
     out: PathBuf,
-    /// Replace files that exist.
+    /// Overwrite existing files.
     #[arg(long)]
     force: bool,
 }
@@ -63,7 +63,7 @@ struct Region {
 
 impl New {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
-        // Nobody should answer five questions to learn this.
+        // Check for an existing file first, so that the user does not answer five questions in vain.
         crate::import::refuse_existing(&[self.out.join(gslb_import::TRAFFIC_FILE)], self.force)?;
         let zone = ask(
             "Zone that you will delegate to the nodes, such as gslb.example.com",
@@ -153,7 +153,8 @@ impl New {
     }
 }
 
-/// Takes the value of the option, or asks. On a terminal a wrong answer is asked for again.
+/// Parses the option's value if it was given, and otherwise prompts for it. On a terminal, prompts again after invalid
+/// input.
 fn ask<T>(
     question: &str,
     option: &str,
@@ -199,7 +200,7 @@ fn name_in(text: &str, zone: &DnsName) -> Answer<DnsName> {
 }
 
 fn regions_of(text: &str) -> Answer<Vec<Region>> {
-    // Some have spaces in their names: West Europe.
+    // Some region names contain spaces, such as West Europe.
     let place = text.split_once('=').filter(|(name, _)| !name.trim().contains(' '));
     let is_one = cloud::find(place.map_or(text, |(_, place)| place)).is_some();
     let has_commas = text.contains([',', ';']) || is_one;

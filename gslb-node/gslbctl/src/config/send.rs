@@ -1,4 +1,4 @@
-//! Sending a configuration, from a file or from the history.
+//! Sends a configuration to the cluster, from a traffic file or from the history.
 
 use super::traffic_file::TrafficFile;
 use crate::change::{Wait, tell_plan};
@@ -9,19 +9,19 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, Removal, TakenBack};
 
-/// Most changes of others that are listed.
+/// Maximum number of reverted changes by other users that are listed.
 const TAKEN_BACK: usize = 10;
 
 pub(super) enum Source {
     File(TrafficFile),
-    /// All as it was at a revision.
+    /// The whole configuration as of this revision.
     At(String),
-    /// That of now without what one apply changed: that of a revision, or the newest.
+    /// The current configuration with one apply reverted: the apply at this revision, or the newest apply if `None`.
     Undo(Option<String>),
 }
 
 impl Source {
-    /// Sends it, or asks what would come of it.
+    /// Sends the configuration, or previews it if `params` requests a dry run.
     async fn send(&self, client: &Client, params: &ConfigParams) -> Result<ConfigApplied> {
         let path = match self {
             Self::File(file) => return file.send(client, params).await,
@@ -34,7 +34,7 @@ impl Source {
     }
 }
 
-/// How a configuration is sent, from wherever it comes.
+/// Options shared by all commands that send a configuration.
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct Sending {
@@ -47,7 +47,7 @@ pub(super) struct Sending {
     /// Do not ask before removing names or zones; the safety rule `max-removal` still applies.
     #[arg(long, short)]
     yes: bool,
-    /// Confirm that exactly this many names are removed, as the preview says; satisfies `max-removal`.
+    /// Confirm that exactly this many names are removed, as shown in the preview; satisfies `max-removal`.
     #[arg(long, value_name = "NAMES", default_value_t = 0, hide_default_value = true)]
     confirm_removal: usize,
     /// Ignore safety rules, capacity limits and the budget (admins only; needs --reason).
@@ -61,7 +61,8 @@ pub(super) struct Sending {
 }
 
 impl Sending {
-    /// Sends a configuration, once whoever sits at the terminal knows what it removes, and tells what it did.
+    /// Sends a configuration and prints the result. On a terminal, first prompts for confirmation of large removals and
+    /// reverted changes.
     pub(super) async fn send(
         self,
         session: &Session,
@@ -81,7 +82,7 @@ impl Sending {
             one_zone,
             ..ConfigParams::default()
         };
-        // Whoever previews at a terminal would be asked there.
+        // On a terminal, the real run would prompt for confirmation, so the preview assumes it.
         params.confirmed = dry_run && confirm::somebody_is_there();
         let asks = !(dry_run || yes || override_safety) && confirm::somebody_is_there();
         if asks || confirm_removal > 0 {
@@ -99,7 +100,7 @@ impl Sending {
                 confirm::confirm(&losses.join("\n"))?;
             }
             if is_asked || is_confirmed {
-                // What is lost must be what was told.
+                // Pin the previewed revision, so that exactly the confirmed removals happen.
                 params.expect = params.expect.or(tried.compared);
             }
         }
@@ -115,7 +116,8 @@ impl Sending {
     }
 }
 
-/// What others changed since the file was exported, and it takes back.
+/// Describes the changes that other users made since the file was exported and that the file reverts. Returns `None` if
+/// there are no such changes.
 fn taken_back(changes: &[TakenBack]) -> Option<String> {
     let line = |of: &TakenBack| {
         let why = if of.reason.is_empty() { String::new() } else { format!(": {}", of.reason) };

@@ -1,4 +1,4 @@
-//! Reading a traffic file with the files that it names, and sending it.
+//! Reads a traffic file and the files that it refers to, and sends it to the cluster.
 
 use super::traffic_parts::{SentParts, differing_parts, is_large};
 use crate::client::Client;
@@ -23,18 +23,19 @@ const NAMED_FILE_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Debug)]
 pub(super) struct TrafficFile {
-    /// The configuration that it was exported from, if it says so.
+    /// The revision from which the file was exported, if its header has one.
     exported: Option<String>,
-    /// What it declares, with the files that it names.
+    /// The parsed configuration, including the contents of referenced files.
     config: Arc<Config>,
-    /// What only a configuration that is agreed already may say.
+    /// Problems that are tolerated only if the committed configuration already has them.
     doubts: Vec<Fault>,
-    /// What was left out of its zones.
+    /// Warnings about zone data that was skipped.
     warnings: Vec<Fault>,
 }
 
 impl TrafficFile {
-    /// Reads a traffic file with the files that it names, and checks it; `zone`: the one that it is for, and the rest.
+    /// Reads and validates a traffic file and the files that it refers to. For a single-zone file, `zone` holds the
+    /// current configuration and the name of the zone to replace.
     pub(super) fn read(file: &Path, zone: Option<(&Config, &DnsName)>) -> Result<Self> {
         let (shown, bytes) = if file == Path::new("-") {
             ("standard input".to_owned(), read_stream(std::io::stdin(), ENCODED_BYTES_MAX))
@@ -64,7 +65,8 @@ impl TrafficFile {
             None => document::read_new(&text, Some(&shown), &source),
         };
         match read {
-            // What an interrupted pipe or a wrong file name leads to; it would take every name off the air.
+            // An empty file usually comes from a broken pipe or a wrong file name, and applying it would remove every
+            // name.
             Ok(document) if document.config == Config::default() => Err(CtlError::Usage(format!(
                 "{shown} declares nothing, so it would remove everything; nothing was changed"
             ))),
@@ -76,7 +78,7 @@ impl TrafficFile {
         }
     }
 
-    /// Sends it, or asks what would come of it.
+    /// Sends the configuration, or previews it if `params` requests a dry run.
     pub(super) async fn send(
         &self,
         client: &Client,
@@ -87,7 +89,8 @@ impl TrafficFile {
             Some(SentParts { text, parts, parts_of }) => {
                 let params = ConfigParams { parts, parts_of: Some(parts_of), ..params.clone() };
                 match client.put_toml("/v1/config", &params, text).await {
-                    // Another configuration was applied meanwhile, or an older node was asked that knows no parts.
+                    // Fall back to the whole file: another configuration was applied meanwhile, or the node is too old
+                    // for partial uploads.
                     Err(CtlError::Refused { body, .. })
                         if matches!(body.code, ErrorCode::Conflict | ErrorCode::BadRequest) =>
                     {
@@ -103,7 +106,7 @@ impl TrafficFile {
             None => {
                 let text = write_portable(&self.config);
                 match client.put_toml("/v1/config", params, text.clone()).await {
-                    // An older node does not know that a file may be an export.
+                    // Older nodes reject the `exported` parameter, so retry without it.
                     Err(CtlError::Refused { body, .. })
                         if body.code == ErrorCode::BadRequest && self.exported.is_some() =>
                     {
@@ -116,7 +119,8 @@ impl TrafficFile {
         };
         let mut applied: ConfigApplied =
             applied.map_err(|error| in_the_file(error, &self.doubts))?;
-        // The node has found them too, but without their places in the file.
+        // The node reports the same problems without their positions in the file. Replace those notes with the local
+        // ones.
         let here = self.doubts.iter().chain(&self.warnings);
         let here: HashSet<String> =
             here.map(|Fault { path, message, .. }| format!("{path}: {message}")).collect();
@@ -130,7 +134,8 @@ impl TrafficFile {
         Ok(applied)
     }
 
-    /// The parts of a large file that differ from what a node has; none: all of it is sent, to older nodes too.
+    /// Returns the parts of a large configuration that differ from the node's. Returns `None` if the whole
+    /// configuration must be sent, as for older nodes.
     async fn parts_for(&self, client: &Client) -> Option<SentParts> {
         if !is_large(&self.config) {
             return None;
@@ -139,12 +144,12 @@ impl TrafficFile {
     }
 }
 
-/// What a traffic file declares, for commands that send nothing.
+/// Reads the configuration from a traffic file, for commands that do not send it.
 pub(crate) fn read_config(file: &Path) -> Result<Config> {
     Ok(Arc::unwrap_or_clone(TrafficFile::read(file, None)?.config))
 }
 
-/// The traffic file in what `gslbctl export --json` printed.
+/// Extracts the traffic file from the output of `gslbctl export --json`. Returns `None` for any other text.
 fn in_json(text: &str) -> Option<String> {
     #[derive(serde::Deserialize)]
     #[serde(deny_unknown_fields)]
@@ -154,7 +159,8 @@ fn in_json(text: &str) -> Option<String> {
     serde_json::from_str(text).ok().map(|Exported { toml }| toml)
 }
 
-/// A refusal of the doubts, told with their places in the file: the node has only seen the canonical form.
+/// Replaces a node's refusal with the matching local diagnostics, which have file and line. The node only sees the
+/// canonical form of the file.
 fn in_the_file(error: CtlError, doubts: &[Fault]) -> CtlError {
     let CtlError::Refused { body, .. } = &error else { return error };
     let is_refused = |doubt: &&Fault| body.faults.iter().any(|f| f.message == doubt.message);

@@ -1,4 +1,4 @@
-//! Of a large traffic file only the parts go to a node that differ from what is agreed.
+//! Partial uploads: for a large traffic file, only the parts that differ from the committed configuration are sent.
 
 use gslb_api::ConfigSums;
 use gslb_model::Config;
@@ -7,27 +7,28 @@ use gslb_model::document::write_portable;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Objects and records from which on it is worth to ask a node for its sums first.
+/// Number of names, pools and records from which it is worth fetching the node's checksums first.
 const LARGE: usize = 5_000;
 
-/// Longest list of parts that is sent; with more of them all may as well go.
+/// Maximum length of the list of parts, in bytes. With a longer list, the whole configuration is sent.
 const LIST_MAX: usize = 4_000;
 
 pub struct SentParts {
     /// The parts that differ, in canonical form.
     pub text: String,
     pub parts: String,
-    /// Where the configuration last changed of which the others are kept.
+    /// The revision of the base configuration, from which all other parts are kept.
     pub parts_of: String,
 }
 
-/// Whether a configuration is so large that its parts are compared.
+/// Returns whether a configuration is large enough for a partial upload.
 pub fn is_large(config: &Config) -> bool {
     let records: usize = config.zones.values().map(|zone| zone.records.len()).sum();
     config.names.len() + config.pools.len() + records >= LARGE
 }
 
-/// What is to be sent of a configuration to a node that has these sums; none: all of it.
+/// Returns the parts of `config` that differ from a node's checksums, or `None` if the whole configuration should be
+/// sent.
 pub fn differing_parts(config: &Arc<Config>, known: &ConfigSums) -> Option<SentParts> {
     let own = Sums::default().follow(config).told();
     let all: BTreeSet<&String> = own.keys().chain(known.sums.keys()).collect();

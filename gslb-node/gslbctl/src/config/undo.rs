@@ -1,4 +1,4 @@
-//! `gslbctl undo`.
+//! The `gslbctl undo` command.
 
 use super::send::{Sending, Source};
 use crate::{Result, Session};

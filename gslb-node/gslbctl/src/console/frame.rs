@@ -8,16 +8,16 @@ use axum::response::{Html, IntoResponse, Response};
 use gslb_api::StatusReply;
 use serde::Deserialize;
 
-/// Around every page: where one is, who one is, how current it is.
+/// The data for the layout around every page: the current page, the signed-in user and the cluster status.
 pub(super) struct Frame<'s> {
     pub(super) console: &'s Console,
-    /// The page that is marked in the navigation.
+    /// The page that is highlighted in the navigation.
     pub(super) page: &'static str,
     pub(super) status: &'s StatusReply,
 }
 
 impl Frame<'_> {
-    /// Which revision how many nodes serve.
+    /// Returns the current revision and the number of nodes that serve it, as text.
     pub(super) fn agreed(&self) -> String {
         let StatusReply { revision, nodes, .. } = self.status;
         let reports = nodes.iter().filter_map(|node| Some((node, node.report.as_ref()?)));
@@ -26,12 +26,12 @@ impl Frame<'_> {
     }
 }
 
-/// The status of now; every page needs it.
+/// Fetches the current cluster status, which every page needs.
 pub(super) async fn status(console: &Console) -> Result<StatusReply, Failure> {
     Ok(console.client.status().await?)
 }
 
-/// What forms send that ask for nothing but a reason.
+/// A form whose only field is a reason.
 #[derive(Deserialize)]
 pub(super) struct Why {
     #[serde(default)]
@@ -52,7 +52,7 @@ pub(super) fn filled(template: &impl Template) -> Page {
 pub(super) struct Failure {
     status: StatusCode,
     what: String,
-    /// What the API said in a line each, if it was several things.
+    /// The individual errors that the API reported, one per line.
     details: Vec<String>,
 }
 

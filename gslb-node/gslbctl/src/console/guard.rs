@@ -1,4 +1,5 @@
-//! Who may see the pages: the browser that opened the address with its key, and no page of another site.
+//! Access control for the local console. It admits only the browser that opened the one-time URL, and rejects
+//! cross-site requests.
 
 use super::frame::Failure;
 use crate::{CtlError, Result};
@@ -16,8 +17,8 @@ use gslb_sync::IgnorePoison;
 use serde::Deserialize;
 use std::sync::{Arc, Mutex};
 
-/// What every answer carries: pages run no script and load nothing but the console's own. Without any referrer,
-/// browsers would leave out the origin of forms too.
+/// Security headers for every response. Pages may load scripts and other resources only from the console. The referrer
+/// policy is `same-origin`, because with `no-referrer` browsers would also omit the origin of form submissions.
 const HEADERS: [(HeaderName, &str); 4] = [
     (
         CONTENT_SECURITY_POLICY,
@@ -29,13 +30,13 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (CACHE_CONTROL, "no-store"),
 ];
 
-/// A text that nobody guesses.
+/// Generates an unguessable 128-bit secret, in hex.
 pub(super) fn secret() -> Result<String> {
     let mut bytes = [0; 16];
     random(&mut bytes).map(|()| hex(&bytes)).map_err(|error| CtlError::File(error.to_string()))
 }
 
-/// Closes a page to everything from outside.
+/// Adds the security headers to a response.
 pub(super) fn close_up(mut response: Response) -> Response {
     for (name, value) in HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
@@ -43,7 +44,8 @@ pub(super) fn close_up(mut response: Response) -> Response {
     response
 }
 
-/// Consoles of several clusters on one host keep apart by their port: browsers send cookies to every one.
+/// Formats the session cookie. The name includes the port, because browsers send a host's cookies to all of its ports,
+/// and several consoles may run on one host.
 pub(super) fn cookie(port: u16, session: &str) -> String {
     format!("gslb_console_{port}={session}")
 }
@@ -54,12 +56,12 @@ pub(super) fn session_of(headers: &HeaderMap, port: u16) -> Option<&str> {
     cookies.find_map(|cookie| cookie.trim().strip_prefix(&name))
 }
 
-/// What a browser must bring.
+/// The secrets that a browser must present to the local console.
 pub(super) struct Guard {
     port: u16,
-    /// In the address; good once.
+    /// The one-time key in the URL. `None` once it has been used.
     key: Mutex<Option<String>>,
-    /// In the cookie that the key is changed for.
+    /// The value of the session cookie, which the browser receives in exchange for the key.
     session: String,
 }
 
@@ -68,13 +70,13 @@ impl Guard {
         Ok(Self { port, key: Mutex::new(Some(secret()?)), session: secret()? })
     }
 
-    /// The address that lets a browser in.
+    /// Returns the one-time URL that signs a browser in.
     pub(super) fn address(&self) -> String {
         let key = self.key.lock().ignore_poison().clone();
         format!("http://127.0.0.1:{}/enter?key={}", self.port, key.unwrap_or_default())
     }
 
-    /// Whether a name is one of this machine: another one leads here if somebody else's DNS says so.
+    /// Returns whether the `Host` header refers to this machine. Rejecting other names prevents DNS rebinding attacks.
     fn is_own_host(&self, host: &str) -> bool {
         ["127.0.0.1", "localhost"].iter().any(|own| host == format!("{own}:{}", self.port))
     }
@@ -119,7 +121,7 @@ pub(super) struct Key {
     key: String,
 }
 
-/// `GET /enter`: changes the key for a cookie.
+/// Handles `GET /enter`: exchanges the one-time key for a session cookie.
 pub(super) async fn enter(
     State(guard): State<Arc<Guard>>,
     Query(given): Query<Key>,

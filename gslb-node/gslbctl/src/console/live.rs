@@ -1,4 +1,4 @@
-//! Tells open pages whether the cluster is reachable, and when something has changed.
+//! Server-sent events that notify open pages of changes and of whether the cluster is reachable.
 
 use super::frame::Failure;
 use super::serve::Console;
@@ -15,17 +15,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval};
 
-/// How often the cluster is asked; a page that nobody looks at closes its stream.
+/// The interval at which the cluster status is polled. Hidden pages close their stream, which stops the polling.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
-/// What nginx wants to hear, or it holds events back until it has many.
+/// The header that stops nginx from buffering the events.
 const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
-/// What a page is to know: what of the status is worth a look, and its time; or why no node answers.
+/// The result of one poll: a summary of the status for change detection and the cluster time, or the reason why no node
+/// responds.
 type Seen = Result<(String, String), String>;
 
+/// Polls the cluster status once.
+///
 /// # Errors
-/// The certificate or token may read nothing any more.
+/// Fails if the certificate or token no longer has read access.
 async fn seen(console: &Console) -> Result<Seen> {
     let status: StatusReply = match console.client.status().await {
         Ok(status) => status,
@@ -39,12 +42,12 @@ async fn seen(console: &Console) -> Result<Seen> {
     Ok(Ok((gist, clock(status.now_ms))))
 }
 
-/// `GET /live`: each second `alive`, or `changed` when the pages differ from before, with the time of the cluster;
-/// `lost` and why while no node answers. It ends with the session of who looks, and with their rights.
+/// Handles `GET /live`. Sends one event per second: `alive` or `changed` with the cluster time, or `lost` with the
+/// reason while no node responds. The stream ends when the user's session ends or the user loses access.
 pub(super) async fn live(
     State(console): State<Arc<Console>>,
 ) -> Result<impl IntoResponse, Failure> {
-    // The first look finds the page as it was just made.
+    // The first poll is the baseline, which matches the page that was just rendered.
     let first = seen(&console).await?;
     let mut ticks = interval(ASK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

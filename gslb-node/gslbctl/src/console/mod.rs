@@ -1,4 +1,4 @@
-//! `gslbctl console`: pages for the browser, with the identity and rights of whoever runs it.
+//! The `gslbctl console` command: a web UI with the identity and rights of the user who runs it.
 //!
 //! ```text
 //! browser --> guard (host, origin, key) --> a page: asks the API, fills its template --> HTML
@@ -6,9 +6,9 @@
 //!    '---- live: says that something has changed, and the script fetches the page again <-'
 //! ```
 //!
-//! With `--listen`, `team` takes the place of `guard`: each person signs in and has pages of their own.
-//! A page is one file in `pages/` and one in `templates/`. It uses the public API alone. Templates escape every value;
-//! what is marked `safe` is a shape of [`widgets::mark`]. Without the script all pages, links and forms work.
+//! With `--listen`, `team` replaces `guard`: each user signs in and has a separate session. Each page has one file in
+//! `pages/` and one in `templates/`, and uses only the public API. Templates escape every value; only the icons of
+//! [`widgets::mark`] are marked `safe`. All pages, links and forms work without JavaScript.
 
 mod frame;
 mod guard;

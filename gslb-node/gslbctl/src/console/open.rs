@@ -1,4 +1,4 @@
-//! `gslbctl console`.
+//! The `gslbctl console` command.
 
 use super::serve::ConsoleSite;
 use super::team;
@@ -8,7 +8,7 @@ use serde::Serialize;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// Open the console: the same facts and changes as pages in your browser.
+/// Open the web console, to view and change the cluster in your browser.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Serves the pages on this machine only, with your identity and rights, until Ctrl-C. The address \
@@ -26,7 +26,7 @@ pub struct OpenConsole {
     /// Only print the address.
     #[arg(long)]
     no_browser: bool,
-    /// Serve a team here, over HTTPS: each person signs in with a token.
+    /// Serve a team console on this address, over HTTPS; each user signs in with a token.
     #[arg(
         long,
         value_name = "IP:PORT",
@@ -35,15 +35,15 @@ pub struct OpenConsole {
         conflicts_with = "port"
     )]
     listen: Option<SocketAddr>,
-    /// PEM file with the certificate for --listen, and those between it and its authority.
+    /// PEM file with the certificate for --listen, followed by any intermediate certificates.
     #[arg(long, value_name = "FILE", requires = "listen")]
     certificate: Option<PathBuf>,
-    /// PEM file with its private key.
+    /// PEM file with the certificate's private key.
     #[arg(long, value_name = "FILE", requires = "listen")]
     key: Option<PathBuf>,
 }
 
-/// What `--json` prints.
+/// The JSON output of `gslbctl console`.
 #[derive(Serialize)]
 pub(super) struct Opened {
     pub(super) address: String,

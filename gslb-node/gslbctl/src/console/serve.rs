@@ -1,4 +1,4 @@
-//! Starts the console and routes its paths.
+//! Starts the local console and defines its routes.
 
 use super::frame::Failure;
 use super::guard::{Guard, enter, guard as check};
@@ -20,23 +20,23 @@ use std::sync::Arc;
 use std::time::Instant;
 use tokio::net::TcpListener;
 
-/// What all pages share.
+/// The state that all page handlers share.
 pub(super) struct Console {
     pub(super) client: Client,
     pub(super) who: WhoReply,
     pub(super) last_loads: LastLoads,
-    /// When whoever signed in must do so again; none: it is the console of one person.
+    /// The expiry time of a team console session. `None` for the local single-user console.
     pub(super) until: Option<Instant>,
 }
 
 impl Console {
-    /// Whether whoever looks may change something; what exactly, the cluster says.
+    /// Returns whether the user's role allows any changes. The cluster authorizes each individual change.
     pub(super) fn may_change(&self) -> bool {
         !self.who.grant.has_role(Role::Viewer)
     }
 }
 
-/// A console that listens; nobody is served yet.
+/// A local console that is bound to its port but not yet serving.
 pub struct ConsoleSite {
     listener: TcpListener,
     console: Arc<Console>,
@@ -44,7 +44,8 @@ pub struct ConsoleSite {
 }
 
 impl ConsoleSite {
-    /// Listens on loopback, on any free port if it is 0, with the identity of the client.
+    /// Binds the console to `port` on loopback, or to any free port if `port` is 0. The console uses the identity of
+    /// `client`.
     pub async fn open(client: Client, port: u16) -> Result<Self> {
         let who: WhoReply = client.get("/v1/whoami", &()).await?;
         let failed = |error: std::io::Error| {
@@ -56,19 +57,19 @@ impl ConsoleSite {
         Ok(Self { listener, console: Arc::new(console), guard: Arc::new(guard) })
     }
 
-    /// The address that lets one browser in.
+    /// Returns the one-time URL that signs a browser in.
     pub fn address(&self) -> String {
         self.guard.address()
     }
 
-    /// Serves the pages for as long as it is polled.
+    /// Serves the pages until the future is dropped.
     pub async fn serve(self) -> Result<()> {
         let served = axum::serve(self.listener, routes(self.console, self.guard)).await;
         served.map_err(|error| CtlError::File(format!("the console has ended: {error}")))
     }
 }
 
-/// The console of one person, on loopback.
+/// Builds the router of the local single-user console.
 fn routes(console: Arc<Console>, guard: Arc<Guard>) -> Router {
     pages()
         .with_state(console)

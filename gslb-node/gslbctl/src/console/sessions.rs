@@ -1,4 +1,4 @@
-//! Who is signed in at the console of a team. People who sign in often sign out nobody but themselves.
+//! The sessions of the team console. A user who signs in repeatedly evicts only that user's own sessions.
 
 use axum::Router;
 use gslb_sync::IgnorePoison;
@@ -7,27 +7,27 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-/// How long a person stays signed in.
+/// The lifetime of a session.
 pub(super) const LASTS: Duration = Duration::from_secs(12 * 3_600);
-/// Most browsers of one person; the next one takes the place of that which signed in first.
+/// Maximum number of sessions per user. A further sign-in evicts the user's oldest session.
 const OF_ONE_MAX: usize = 20;
-/// Most in all; the next one takes a place of whoever has most.
+/// Maximum number of sessions in total. A further sign-in evicts a session of the user who has the most.
 const SESSIONS_MAX: usize = 1_000;
 
-/// The address of a person, as their browser asked last.
+/// The IP address from which a user's browser sent its latest request.
 pub(super) type PersonAt = Arc<Mutex<Option<String>>>;
 
-/// One browser of a person.
+/// The session of one user in one browser.
 pub(super) struct Session {
     pub(super) person: String,
-    /// Where its client reads for whose address it asks.
+    /// The slot from which the session's API client reads the user's IP address.
     pub(super) person_at: PersonAt,
-    /// The only holder of what its pages know: the streams of a session end with it.
+    /// The session's router. It is the only owner of the session's state, so the event streams end when it is dropped.
     pub(super) pages: Router,
     pub(super) until: Instant,
 }
 
-/// All of them, by the secret in their cookie.
+/// All sessions, keyed by the secret in the session cookie.
 #[derive(Default)]
 pub(super) struct Sessions(Mutex<HashMap<String, Session>>);
 
@@ -52,7 +52,7 @@ impl Sessions {
         all.insert(id, session);
     }
 
-    /// The pages of a session that has not ended.
+    /// Returns the router and the address slot of a session, or `None` if the session is unknown or has expired.
     pub(super) fn pages(&self, id: &str, now: Instant) -> Option<(Router, PersonAt)> {
         let all = self.all();
         let session = all.get(id).filter(|session| now < session.until)?;
@@ -89,7 +89,7 @@ mod tests {
         assert_eq!(sessions.all().len(), 1 + OF_ONE_MAX);
         assert!(!is_in("ann 0", start + LASTS), "it ends by itself");
 
-        // With many people, whoever has most makes room.
+        // When the total limit is reached, a session of the user with the most sessions is evicted.
         (1..SESSIONS_MAX - 1).for_each(|number| add(&format!("p{number}"), number));
         assert_eq!(sessions.all().len(), SESSIONS_MAX);
         assert!((1..SESSIONS_MAX - 1).all(|number| is_in(&format!("p{number} {number}"), later)));

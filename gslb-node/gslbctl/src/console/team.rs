@@ -1,4 +1,4 @@
-//! `gslbctl console --listen`: one console for a team. Each person signs in with a token and has its role.
+//! The team console (`gslbctl console --listen`). Each user signs in with a token and has that token's role.
 
 use super::frame::{Failure, Page, filled};
 use super::guard::{close_up, cookie, secret, session_of};
@@ -36,7 +36,7 @@ use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 
-/// How long an attempt with a wrong token takes; from each address there is one at a time.
+/// The delay after a failed sign-in. Attempts from one source address run one at a time, which limits guessing.
 const WRONG: Duration = Duration::from_secs(1);
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
@@ -61,19 +61,19 @@ fn tls(certificate: &Path, key: &Path) -> Result<ServerConfig> {
 }
 
 struct Team {
-    /// Names the nodes; nobody's identity.
+    /// The context with the cluster's servers and CA, but without credentials.
     context: Context,
     port: u16,
     sessions: Sessions,
-    /// Those who try a token, by where they are.
+    /// The queues that serialize sign-in attempts per source address.
     attempts: Queues<IpAddr>,
 }
 
-/// Where a request came from.
+/// The peer address of a request's connection.
 #[derive(Clone, Copy)]
 struct From(IpAddr);
 
-/// Serves it at an address, by a certificate and its key.
+/// Serves the team console over HTTPS on `listen`, with the given certificate and key files.
 pub(super) async fn serve(
     context: &Context,
     at: SocketAddr,
@@ -122,7 +122,7 @@ fn routes(team: Arc<Team>) -> Router {
         .with_state(team)
 }
 
-/// Refuses what a page of another site sends.
+/// Middleware that rejects cross-site requests and adds the security headers.
 async fn guard(request: Request, next: middleware::Next) -> Response {
     if is_own(request.method(), request.headers()) {
         return close_up(next.run(request).await);
@@ -132,8 +132,8 @@ async fn guard(request: Request, next: middleware::Next) -> Response {
     close_up(Failure::new(StatusCode::FORBIDDEN, what).into_response())
 }
 
-/// Whether a request changes nothing, or comes from a page of this console. Browsers say so themselves; those before
-/// 2023 only name the site, which proxies may know by another name.
+/// Returns whether a request is read-only or comes from a page of this console. Uses `Sec-Fetch-Site` if present.
+/// Browsers from before 2023 send only `Origin`, which may not match `Host` behind a proxy.
 fn is_own(method: &Method, headers: &HeaderMap) -> bool {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
     if [Method::GET, Method::HEAD].contains(method) {
@@ -145,7 +145,7 @@ fn is_own(method: &Method, headers: &HeaderMap) -> bool {
     }
 }
 
-/// The address of whoever asks, and of the proxy that it came through, if there is one.
+/// Returns the client's IP address, followed by the proxy's address if the request has `X-Forwarded-For`.
 fn person(from: IpAddr, headers: &HeaderMap) -> String {
     let last =
         headers.get(X_FORWARDED_FOR).and_then(|value| value.to_str().ok()?.rsplit(',').next());
@@ -153,7 +153,7 @@ fn person(from: IpAddr, headers: &HeaderMap) -> String {
     client.map_or_else(|| from.to_string(), |client| format!("{client}, {from}"))
 }
 
-/// Every other path: a page for who is signed in.
+/// Handles all other paths: passes the request to the user's session, or redirects to the sign-in page.
 async fn page(
     State(team): State<Arc<Team>>,
     Extension(From(from)): Extension<From>,
@@ -171,14 +171,14 @@ async fn page(
         // The token was revoked.
         team.sessions.end(&id);
     }
-    // A link from a ticket leads on after the sign-in.
+    // Remember the requested page, so that a deep link still works after signing in.
     let next = [("next", if is_read { path.as_str() } else { "/" })];
     let query = Url::parse_with_params("https://console/", next).ok();
     let query = query.as_ref().and_then(Url::query).unwrap_or_default();
     Redirect::to(&format!("/sign-in?{query}")).into_response()
 }
 
-/// The page that is to follow the sign-in.
+/// The page to redirect to after signing in.
 #[derive(Default, Deserialize)]
 struct Next {
     #[serde(default)]
@@ -186,7 +186,7 @@ struct Next {
 }
 
 impl Next {
-    /// A path of this console, or the first page: nobody is led to another site.
+    /// Returns the redirect target if it is a page of this console, and `/` otherwise. This prevents open redirects.
     fn path(&self) -> &str {
         let is_own = self.next.starts_with('/')
             && !self.next.starts_with("//")

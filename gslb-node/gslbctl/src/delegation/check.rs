@@ -1,4 +1,4 @@
-//! `gslbctl zone check-delegation`: gathers the evidence, and prints the findings.
+//! The `gslbctl zone check-delegation` command, which queries the servers involved and prints the findings.
 
 use super::evidence::{ChildView, Evidence};
 use super::findings::{Finding, Level, table};
@@ -21,7 +21,8 @@ use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-/// A node behind a firewall takes seconds, and each that is asked takes a socket.
+/// Number of nodes that are queried concurrently. A firewalled node takes seconds to time out, and each query uses a
+/// socket.
 const NODES_AT_ONCE: usize = 16;
 
 #[derive(Serialize)]
@@ -51,7 +52,7 @@ pub struct CheckDelegation {
     port: u16,
 }
 
-/// The address of a DNS server, with port 53 if there is none.
+/// Parses the address of a DNS server. The port defaults to 53.
 pub(crate) fn server_address(text: &str) -> Result<SocketAddr, String> {
     let alone = |_| text.parse().map(|Address(ip)| SocketAddr::new(ip, 53));
     text.trim().parse().or_else(alone).map_err(|_| {
@@ -73,9 +74,10 @@ impl CheckDelegation {
     }
 }
 
-/// Asks the `parents` of a zone, or those that the system's resolver finds, its name servers at `port`, and the nodes.
+/// Checks a zone's delegation by querying the parent's servers, the zone's name servers on `port`, and the nodes. If
+/// `parents` is empty, finds the parent's servers through the system resolver.
 ///
-/// If the cluster cannot be asked what it serves, the name servers are compared with the parent alone.
+/// If `served` is `None` because the cluster's API is unavailable, the name servers are compared with the parent only.
 pub(crate) async fn examine(
     apex: &DnsName,
     served: Option<&Served>,
@@ -113,7 +115,7 @@ async fn gather(zone: &Name, named: &[SocketAddr], port: u16, evidence: &mut Evi
         parents.iter().map(async |server| (server.to_string(), parent::view(*server, zone).await)),
     );
     evidence.parents.extend(views.await);
-    // Where a resolver would go: by the parent's glue, else by the zone's own addresses.
+    // Collect the addresses that a resolver would query: the parent's glue and the zone's own address records.
     let mut servers: BTreeSet<IpAddr> = evidence
         .parents
         .values()
@@ -122,7 +124,7 @@ async fn gather(zone: &Name, named: &[SocketAddr], port: u16, evidence: &mut Evi
         .collect();
     servers.extend(evidence.declared.values().flatten().copied());
     for host in hosts_elsewhere(evidence) {
-        // Whoever names the parent's servers has no use for the system's resolver, or none.
+        // With `--parent`, the system resolver is presumably missing or unsuitable, so do not use it.
         let found = if named.is_empty() { parent::addresses_of(&host).await } else { Vec::new() };
         if found.is_empty() {
             evidence.unasked.insert(host);
@@ -142,7 +144,7 @@ async fn ask_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {
     evidence.nodes = each.buffered(NODES_AT_ONCE).collect().await;
 }
 
-/// The name servers of which neither the parent nor the zone tells an address.
+/// Returns the name servers for which neither the parent nor the zone provides an address.
 fn hosts_elsewhere(evidence: &Evidence) -> BTreeSet<Name> {
     let views = || evidence.parents.values().flatten();
     let named = views().flat_map(|view| &view.ns).chain(evidence.declared.keys());
@@ -153,7 +155,7 @@ fn hosts_elsewhere(evidence: &Evidence) -> BTreeSet<Name> {
     named.filter(|host| !is_known(host)).cloned().collect()
 }
 
-/// Where a node answers queries.
+/// Returns the addresses at which a node answers DNS queries.
 pub(crate) fn dns_addresses(node: &NodeStatus) -> BTreeSet<SocketAddr> {
     let addresses = node.report.iter().flat_map(|report| report.dns.iter().copied());
     let host = node.node.api.rsplit_once(':').and_then(|(host, _)| {
@@ -162,7 +164,8 @@ pub(crate) fn dns_addresses(node: &NodeStatus) -> BTreeSet<SocketAddr> {
     addresses.filter_map(|a| reachable(a, host)).collect()
 }
 
-/// The address to ask a node at: one that stands for all is replaced by that of its API.
+/// Returns the address at which to query a DNS listener. A wildcard address is replaced with the node's API address, if
+/// that has the same family.
 fn reachable(listens: SocketAddr, api: Option<IpAddr>) -> Option<SocketAddr> {
     if !listens.ip().is_unspecified() {
         return Some(listens);

@@ -1,4 +1,4 @@
-//! What parent, zone and nodes answered about a delegation.
+//! The answers of the parent's servers, the zone's name servers and the nodes, from which a delegation is evaluated.
 
 use super::signatures::Signature;
 use gslb_api::ZoneKeyLine;
@@ -8,30 +8,31 @@ use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-/// What one server of the child answers.
+/// The answers of one server of the child zone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ChildView {
-    /// The SOA serial, if it answered with authority.
+    /// The SOA serial. `None` if the answer was not authoritative.
     pub(super) serial: Option<u32>,
     pub(super) ns: BTreeSet<Name>,
     pub(super) signature: Option<Signature>,
-    /// Why there is none of this.
+    /// The error, if the query failed.
     pub(super) error: Option<QueryError>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
-    /// By server of the parent, or by what stands for servers that were not found.
+    /// The answer of each parent server, by address. If the servers could not be found, a placeholder key holds the
+    /// error.
     pub(super) parents: BTreeMap<String, Result<ParentView, QueryError>>,
-    /// What the agreed configuration declares at the apex: hosts, and their addresses in the zone.
+    /// The apex name servers in the committed configuration, with their in-zone addresses.
     pub(super) declared: BTreeMap<Name, BTreeSet<IpAddr>>,
-    /// Name servers whose addresses are not known here: they were not asked.
+    /// The name servers that were not queried because their addresses are unknown.
     pub(super) unasked: BTreeSet<Name>,
-    /// By address that a resolver would ask.
+    /// The answers from each address that a resolver would query.
     pub(super) servers: BTreeMap<SocketAddr, ChildView>,
     pub(super) key: Option<ZoneKeyLine>,
-    /// When all this was asked, s since 1970.
+    /// The time of the queries, in seconds since the Unix epoch.
     pub(super) now_s: u64,
-    /// By node: its name, and what each of its own addresses answers.
+    /// The answers from each DNS address of each node, by node name.
     pub(super) nodes: BTreeMap<String, BTreeMap<SocketAddr, ChildView>>,
 }

@@ -1,4 +1,4 @@
-//! What was found wrong with a delegation or a cluster, and how grave it is.
+//! The findings of the delegation and cluster checks, with their severity.
 
 use crate::print::{Cell, Table, Tone};
 use serde::Serialize;
@@ -7,11 +7,11 @@ use serde::Serialize;
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Level {
     Ok,
-    /// It works, but not as well as it could.
+    /// The checked item works, but could be improved.
     Warn,
-    /// It could not be checked.
+    /// The check could not be performed.
     Unknown,
-    /// Some clients get no answer, or a wrong one.
+    /// Some clients get no answer or a wrong answer.
     Fault,
 }
 
@@ -20,7 +20,7 @@ pub(crate) struct Finding {
     pub(crate) level: Level,
     pub(crate) what: &'static str,
     pub(crate) found: String,
-    /// What to do about it; empty if nothing.
+    /// The recommended action. Empty if no action is needed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) advice: String,
     /// Set if the finding may be caused by the network of this machine instead of the zone.
@@ -41,7 +41,7 @@ pub(crate) enum Obstacle {
 pub(crate) struct Findings(pub(crate) Vec<Finding>);
 
 impl Findings {
-    /// Takes the findings of one check.
+    /// Returns a handle for adding findings to the check called `name`.
     pub(crate) fn of(&mut self, what: &'static str) -> Check<'_> {
         Check { what, findings: &mut self.0 }
     }

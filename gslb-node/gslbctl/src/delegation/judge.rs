@@ -1,4 +1,4 @@
-//! What is right and what is wrong with a delegation. Pure: the answers come in as values.
+//! Evaluates a delegation from the collected answers. This module does no I/O.
 
 use super::evidence::Evidence;
 use super::findings::{Check, Finding, Findings, Level, Obstacle};
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const NO_PARENT: &str = "no server of the parent answered";
 
-/// The findings, in the order of a resolver's way.
+/// Returns the findings about a delegation, in the order in which a resolver follows it.
 pub(super) fn judge(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
     let mut findings = Findings::default();
     let views = parents(zone, evidence, &mut findings);
@@ -121,7 +121,7 @@ fn glue(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Check<'_
     }
 }
 
-/// What the parent says of the zone's key, and whether that is so.
+/// Checks the parent's DS records against the zone's keys.
 fn signed(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
     let has_ds = !view.ds.is_empty();
     let Some(key) = &evidence.key else {
@@ -289,7 +289,7 @@ mod tests {
         assert_eq!(levels(&evidence()), [(Level::Warn, "ns")]);
     }
 
-    /// The key that the parent should have.
+    /// Returns the KSK for which the parent should have a DS record.
     fn key() -> ZoneKeyLine {
         ZoneKeyLine {
             tag: 4_711,

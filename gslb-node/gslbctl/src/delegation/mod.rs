@@ -1,4 +1,5 @@
-//! `gslbctl zone check-delegation`: what the parent says, what the zone says, what the nodes answer.
+//! The `gslbctl zone check-delegation` command, which compares the parent's delegation, the zone's configuration and
+//! the nodes' answers.
 //!
 //! ```text
 //! parent: find the parent's servers --> ask NS, glue, DS --\

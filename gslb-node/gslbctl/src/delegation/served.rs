@@ -1,4 +1,4 @@
-//! What the cluster says that it serves, read once for all zones.
+//! The zones, keys and status of the cluster, fetched once for checking all zones.
 
 use crate::client::Client;
 use crate::{CtlError, Result};
@@ -12,7 +12,7 @@ pub(crate) struct Served {
     pub(crate) config: Config,
     pub(crate) status: StatusReply,
     pub(crate) signed: DnssecReply,
-    /// All zones, if some are secondary zones: their records are not in the configuration.
+    /// The list of all zones. Fetched only if there are secondary zones, whose records are not in the configuration.
     listed: Option<Vec<ZoneLine>>,
 }
 
@@ -23,7 +23,7 @@ impl Served {
         let config = document::read(&text, None, &|_| Err("no files".to_owned()));
         let config = config
             .map_err(|why| CtlError::Answer(format!("cannot read the configuration: {why}")))?;
-        // Earlier versions have no such zones, and do not list theirs.
+        // Older nodes have neither secondary zones nor the `/v1/zones` route.
         let listed = match config.zones.values().any(|zone| zone.is_secondary()) {
             true => Some(client.get::<ZonesReply>("/v1/zones", &local).await?.zones),
             false => None,
@@ -32,7 +32,7 @@ impl Served {
         Ok(Self { config, status, signed: client.get("/v1/dnssec", &local).await?, listed })
     }
 
-    /// The zones that are meant to be delegated: catalogs are not.
+    /// Returns the zones that should be delegated, which excludes catalog zones.
     pub(crate) fn zones(&self) -> Vec<DnsName> {
         let Some(listed) = &self.listed else { return self.config.zones.keys().cloned().collect() };
         let zones = listed.iter().filter(|of| !of.primary.as_ref().is_some_and(|of| of.is_catalog));
@@ -43,7 +43,7 @@ impl Served {
         self.signed.zones.iter().find(|of| of.zone == apex.to_string())?.key.clone()
     }
 
-    /// The hosts of the apex NS records, with the addresses that the zone itself has for them.
+    /// Returns the targets of the apex NS records, with their in-zone addresses.
     pub(super) fn name_servers(&self, apex: &DnsName) -> Result<BTreeMap<Name, BTreeSet<IpAddr>>> {
         let servers = match &self.listed {
             Some(listed) => listed

@@ -1,4 +1,4 @@
-//! Whether the servers of a signed zone answer with signatures that hold.
+//! Checks that the servers of a signed zone answer with unexpired signatures from the zone's keys.
 
 use super::evidence::{ChildView, Evidence};
 use super::findings::Check;
@@ -10,16 +10,16 @@ use std::net::SocketAddr;
 
 const RRSIG: u16 = 46;
 
-/// What a signature says of itself.
+/// The key tag and expiration of an RRSIG record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Signature {
     pub(super) key: u16,
-    /// When it ends, s since 1970.
+    /// The signature expiration, in seconds since the Unix epoch.
     pub(super) ends_s: u32,
 }
 
 impl Signature {
-    /// That of an RRSIG record (RFC 4034 3.1); none: the record is another one.
+    /// Parses an RRSIG record (RFC 4034 3.1). Returns `None` for other record types.
     pub(super) fn read(record: &Record) -> Option<Self> {
         let RData::Unknown { code, rdata } = &record.data else { return None };
         let rdata = &rdata.anything;
@@ -30,14 +30,14 @@ impl Signature {
     }
 }
 
-/// The tags of all keys that may sign the zone.
+/// Returns the tags of all keys that may sign the zone.
 fn keys(key: &ZoneKeyLine) -> BTreeSet<u16> {
     let others = key.rollover.iter().map(|of| of.tag);
     let for_records = key.zone_key.iter().flat_map(|of| [of.tag, of.next, of.previous]);
     others.chain(for_records.flatten()).chain([key.tag]).collect()
 }
 
-/// Judges the signature that each server gave with the SOA record.
+/// Checks the signature that each server returned with the SOA record.
 pub(super) fn judge(evidence: &Evidence, mut check: Check<'_>) {
     let Some(key) = &evidence.key else { return };
     let keys = keys(key);

@@ -1,4 +1,4 @@
-//! `gslbctl dnssec disable`.
+//! The `gslbctl dnssec disable` command.
 
 use super::signed_zone::key_of;
 use crate::change::Wait;
@@ -11,7 +11,7 @@ use gslb_api::{Applied, ChangeRequest, DisableZoneRequest, DisablingLine, Unsign
 use gslb_dns_client::parent::ds_at_parent;
 use std::net::SocketAddr;
 
-/// Answer without signatures again, once caches have forgotten the DS record.
+/// Stop signing a zone, once the DS record has expired from caches.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 1. The zone asks its parent to delete the DS record (CDS). If the parent ignores CDS records, have
@@ -32,7 +32,8 @@ pub struct Disable {
     /// A server of the parent zone, ADDRESS or ADDRESS:PORT; repeatable.
     #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
     parent: Vec<SocketAddr>,
-    /// Stop signing at once: validating resolvers reject the whole zone until they have forgotten its DS record and keys.
+    /// Stop signing immediately; validating resolvers reject the whole zone until its DS record and keys expire from
+    /// their caches.
     #[arg(long)]
     force: bool,
     /// Reason, for the audit trail.
@@ -46,7 +47,7 @@ impl Disable {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { zone, parent, force, reason, wait } = self;
         let (key, _) = key_of(session, &zone).await?;
-        // Of a zone that is not signed, the node says that nothing is left to do.
+        // For an unsigned zone, send the normal request: the node replies that there is nothing to do.
         let force = force && key.is_some();
         if force {
             if confirm::somebody_is_there() {

@@ -1,4 +1,4 @@
-//! `gslbctl dnssec ds`.
+//! The `gslbctl dnssec ds` command.
 
 use super::signed_zone::{is_coming, signed_zone};
 use crate::print::utc;
@@ -20,7 +20,7 @@ pub struct Ds {
     /// Print the DNSKEY record instead.
     #[arg(long)]
     dnskey: bool,
-    /// Print the DS record even if it is too early for the parent to have it.
+    /// Print the DS record even if it is too early to publish it at the parent.
     #[arg(long)]
     early: bool,
 }

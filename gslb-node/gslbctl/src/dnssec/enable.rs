@@ -1,4 +1,4 @@
-//! `gslbctl dnssec enable`.
+//! The `gslbctl dnssec enable` command.
 
 use super::key_files;
 use crate::change::PlanOrWait;
@@ -24,8 +24,8 @@ pub struct Enable {
     /// The algorithm: ecdsap256sha256 or ed25519 [default: ecdsap256sha256].
     #[arg(long)]
     algorithm: Option<String>,
-    /// Import the key-signing key of the current signer, so that the DS record stays valid: its BIND key files (.key and
-    /// .private), or its PEM file of Knot.
+    /// Import the KSK of the current signer, so that the DS record stays valid: BIND key files (.key and .private), or
+    /// a Knot PEM file.
     #[arg(long, value_name = "FILE", conflicts_with = "algorithm")]
     import: Option<PathBuf>,
     /// Reason, for the audit trail.

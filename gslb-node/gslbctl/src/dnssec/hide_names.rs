@@ -1,4 +1,4 @@
-//! `gslbctl dnssec hide-names`.
+//! The `gslbctl dnssec hide-names` command.
 
 use crate::change::PlanOrWait;
 use crate::{Result, Session};

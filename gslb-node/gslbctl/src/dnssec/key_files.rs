@@ -1,5 +1,5 @@
-//! Key files of other signers, as BIND, ldns and Knot's export write them: `Kzone.+013+12345.key` has the DNSKEY record,
-//! `.private` the private key. Knot itself keeps the private key alone, in `ID.pem`.
+//! Reads the key files of other signers. BIND, ldns and Knot's export write the DNSKEY record to `Kzone.+013+12345.key`
+//! and the private key to `.private`. Knot's own key store has only the private key, in `ID.pem`.
 
 use crate::{CtlError, Result};
 use data_encoding::BASE64;
@@ -13,7 +13,8 @@ use rustls_pki_types::pem::PemObject as _;
 use std::fs;
 use std::path::Path;
 
-/// The algorithm and the key of a zone; `path` is a PEM file, one of the two others, or their name without an ending.
+/// Reads a zone's key and returns its algorithm and key material. `path` is a PEM file, a `.key` or `.private` file, or
+/// their common name without the extension.
 pub(super) fn read(path: &Path, zone: &str) -> Result<(String, ImportedKey)> {
     let in_file = |why| CtlError::File(format!("{}: {why}", path.display()));
     match fs::read(path).map(text_of) {
@@ -51,7 +52,7 @@ fn parse_pem(text: &str) -> Result<(String, ImportedKey), String> {
 }
 
 fn parse(record: &str, private: &str, zone: &str) -> Result<(String, ImportedKey), String> {
-    // A record may go on over several lines, in parentheses.
+    // A record in parentheses may span several lines.
     let lines = record.lines().map(|line| line.split(';').next().unwrap_or_default());
     let text = lines.collect::<Vec<_>>().join(" ").replace(['(', ')'], " ");
     let words: Vec<&str> = text.split_whitespace().collect();
@@ -100,7 +101,7 @@ mod tests {
 
     #[test]
     fn keys_are_read_as_signers_and_editors_write_them() {
-        // RFC 8080 6.1.
+        // The test key is from RFC 8080 6.1.
         let (algorithm, key) = parse(RECORD, PRIVATE, "example.com").unwrap();
         assert_eq!((algorithm.as_str(), &key.public[..8]), ("ed25519", "974d96a2"));
         assert_eq!(key.private.len(), 64);
@@ -125,7 +126,7 @@ mod tests {
         format!("-----BEGIN PRIVATE KEY-----\r\n{text}\r\n-----END PRIVATE KEY-----\r\n")
     }
 
-    /// The key of `PRIVATE` in the form of RFC 8410 7.
+    /// Returns the key in `PRIVATE` as PEM, in the format of RFC 8410 7.
     fn ed25519() -> String {
         let head = b"\x30\x2e\x02\x01\0\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
         pem(&[&head[..], b"82260384628080122645190204142262"].concat())
@@ -141,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_scalar_that_is_written_with_a_sign_has_32_octets() {
-        // GnuTLS, and so Knot, writes a zero before a first bit that is set.
+        // GnuTLS, which Knot uses, prepends a zero byte if the scalar's top bit is set.
         let head = b"\x30\x42\x02\x01\0\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\
                      \x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x04\x28\x30\x26\x02\x01\x01\x04\x21\0";
         let (algorithm, key) = parse_pem(&pem(&[&head[..], &[0x99; 32]].concat())).unwrap();

@@ -1,4 +1,4 @@
-//! Signed zones, their keys, and the DS records for their parents.
+//! Commands for signed zones, their keys and the DS records for their parents.
 
 mod disable;
 mod ds;

@@ -1,4 +1,4 @@
-//! `gslbctl dnssec roll`.
+//! The `gslbctl dnssec roll` command.
 
 use super::signed_zone::{is_coming, signed_zone};
 use crate::change::Wait;
@@ -12,7 +12,7 @@ use gslb_api::{
 use gslb_dns_client::parent::ds_at_parent;
 use std::net::SocketAddr;
 
-/// Replace the key of a signed zone: starts, or goes on once the parent has the new DS record.
+/// Start a KSK rollover of a signed zone, or continue it once the parent has the new DS record.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 1. The first run publishes a new key. The cluster signs with it once caches know it
@@ -32,13 +32,13 @@ pub struct Roll {
     /// A server of the parent zone, ADDRESS or ADDRESS:PORT; repeatable.
     #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
     parent: Vec<SocketAddr>,
-    /// The algorithm of the new key [default: that of the old one].
+    /// The algorithm of the new key [default: the algorithm of the old key].
     #[arg(long, value_name = "NAME", conflicts_with = "abandon")]
     algorithm: Option<String>,
-    /// Keep the old key; possible until the parent has the DS record of the new one.
+    /// Keep the old key; possible until the parent has the DS record of the new key.
     #[arg(long)]
     abandon: bool,
-    /// Replace the key this often from now on, such as 365d; 0: only when you run the command.
+    /// Replace the key at this interval from now on, such as 365d; 0 turns automatic rollovers off.
     #[arg(long, value_name = "TIME", conflicts_with_all = ["abandon", "algorithm"])]
     every: Option<String>,
     /// Reason, for the audit trail.
@@ -86,19 +86,20 @@ impl Roll {
         )))
     }
 
-    /// Goes on, or back, if the DS records at the parent allow it.
+    /// Continues or abandons the rollover, if the DS records at the parent allow it.
     async fn ask_parent(&self, session: &Session, key: &ZoneKeyLine, old: u16) -> Result<()> {
         let (tags, ttl) = ds_at_parent(&self.zone, &self.parent).await.map_err(|why| {
             CtlError::Usage(format!("cannot see the DS records at the parent: {why}"))
         })?;
         let (has_new, has_old) = (tags.contains(&key.tag), tags.contains(&old));
-        // How long caches keep the DS record of the old key, at most.
+        // The maximum time for which caches may keep the DS record of the old key.
         let ds_ttl_s = Some(if tags.is_empty() { DS_TTL_S } else { ttl });
         let go_on = RolloverRequest { ds_ttl_s, ..self.request(RolloverStep::ParentHasDs) };
         match (self.abandon, has_new, has_old) {
             (true, false, _) => {
                 self.send(session, self.request(RolloverStep::Abandon)).await?;
-                // Older nodes do not wait for the parent here, and refuse.
+                // Ignore errors: older nodes do not wait for the parent after an abandoned rollover, and refuse this
+                // step.
                 let change = ChangeRequest::Rollover(go_on);
                 let _ = session.client()?.change::<Applied>(&change).await;
                 Ok(())

@@ -1,9 +1,9 @@
-//! What the cluster knows of a signed zone.
+//! Fetches the DNSSEC state of one zone from the cluster.
 
 use crate::{CtlError, Result, Session};
 use gslb_api::{DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneLine, ZoneKeyLine};
 
-/// The key of a signed zone, and the time of the cluster.
+/// Returns the key of a signed zone and the cluster time in ms. Fails if the zone is not signed.
 pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKeyLine, u64)> {
     let (key, now_ms) = key_of(session, zone).await?;
     let key = key.ok_or_else(|| {
@@ -14,7 +14,7 @@ pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKe
     Ok((key, now_ms))
 }
 
-/// The same of a zone that may not be signed.
+/// Returns the key of a zone, or `None` if the zone is unsigned, and the cluster time in ms.
 pub(super) async fn key_of(session: &Session, zone: &str) -> Result<(Option<ZoneKeyLine>, u64)> {
     let reply: DnssecReply = session.client()?.get("/v1/dnssec", &ReadParams::default()).await?;
     let wanted = zone.trim().trim_end_matches('.');
@@ -27,7 +27,8 @@ pub(super) async fn key_of(session: &Session, zone: &str) -> Result<(Option<Zone
     Ok((line.key.clone(), reply.now_ms))
 }
 
-/// Whether the other key will take the place of the one that the parent knows.
+/// Returns whether the other key of a rollover is the incoming key, which will replace the key in the parent's DS
+/// record.
 pub(super) fn is_coming(other: &RolloverLine) -> bool {
     matches!(other.stage, RolloverStage::Next | RolloverStage::Signing)
 }

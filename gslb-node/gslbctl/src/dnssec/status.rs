@@ -1,4 +1,4 @@
-//! `gslbctl dnssec status`.
+//! The `gslbctl dnssec status` command.
 
 use crate::print::{Cell, Table, Tone, ago, utc};
 use crate::read::{Read, tell_age};
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{DnssecReply, RolloverStage, SignedZoneLine, ZoneKeyLine};
 
-/// Show which zones are signed, and what their parents should have.
+/// Show which zones are signed, and which DS records their parents should have.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -50,7 +50,7 @@ impl Status {
     }
 }
 
-/// The tags of all keys of a zone, the one that the parent knows first.
+/// Lists the tags of all keys of a zone, starting with the KSK that the parent's DS record refers to.
 fn tags(key: &ZoneKeyLine) -> String {
     let for_records = key.zone_key.iter().flat_map(|of| [of.tag, of.next, of.previous]);
     let others = key.rollover.iter().map(|of| of.tag).chain(for_records.flatten());
@@ -58,7 +58,7 @@ fn tags(key: &ZoneKeyLine) -> String {
     format!("{}{}", key.tag, others.collect::<String>())
 }
 
-/// What the parent has, or what it should have.
+/// Builds the table cell that shows the DS record that the parent has or should have.
 fn at_parent(line: &SignedZoneLine) -> Cell {
     let seen = line.parent.as_ref().filter(|of| of.seen_ms > 0).map(|of| &of.keys[..]);
     let Some(key) = &line.key else {
@@ -110,7 +110,7 @@ fn at_parent(line: &SignedZoneLine) -> Cell {
     }
 }
 
-/// When the cluster replaces the key of a zone by itself, or the zone-signing key.
+/// Returns the dates of the next automatic KSK and ZSK rollovers, or `None` if neither is scheduled.
 fn next_key(key: &ZoneKeyLine) -> Option<String> {
     let zone_key = key.zone_key.as_ref().and_then(|of| of.next_ms);
     let own = key.next_rollover_ms.map(day);
@@ -127,7 +127,7 @@ fn numbers(of: &[u16]) -> String {
     of.iter().map(u16::to_string).collect::<Vec<_>>().join(" and ")
 }
 
-/// The owner of a record that is written as a line.
+/// Returns the owner name of a record in presentation format, without the trailing dot.
 fn zone_of(record: &str) -> &str {
     record.split(' ').next().unwrap_or_default().trim_end_matches('.')
 }

@@ -1,11 +1,11 @@
-//! `gslbctl dnssec zone-key`.
+//! The `gslbctl dnssec zone-key` command.
 
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, ZoneSigningRequest};
 
-/// Use a separate zone-signing key (ZSK), which is replaced without the parent.
+/// Use a separate zone-signing key (ZSK), which can be replaced without involving the parent.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 By default one key signs all of a zone, and replacing it needs a new DS record at the parent. With a \
@@ -18,10 +18,10 @@ Examples:
 pub struct ZoneKey {
     /// The zone.
     zone: String,
-    /// Replace the key this often, such as 90d [default: as before; at first only when you run the command].
+    /// Replace the ZSK at this interval, such as 90d [default: unchanged; initially only when you run the command].
     #[arg(long, value_name = "TIME", conflicts_with = "off")]
     every: Option<String>,
-    /// Go back to one key for everything.
+    /// Go back to a single key for the whole zone.
     #[arg(long)]
     off: bool,
     /// Reason, for the audit trail.

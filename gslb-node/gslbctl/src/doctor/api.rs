@@ -1,4 +1,4 @@
-//! The API of each server of the context file, step by step: name, port, TLS and sign-in, clock.
+//! Checks the API of each server in the context file: name lookup, TCP port, TLS, authentication and clock.
 
 use super::ports::{connect, resolve, unreachable};
 use crate::client::Client;
@@ -10,18 +10,19 @@ use futures::future::join_all;
 use gslb_identity::TlsTrouble;
 use std::io;
 
-/// Clocks may differ by this, as between the nodes, s.
+/// Maximum tolerated clock offset, in seconds. The nodes use the same limit among themselves.
 const APART_MAX_S: i64 = 2;
 
-/// A server that let the operator in.
+/// A server that accepted the operator's credentials.
 struct Reached<'c> {
     address: &'c str,
     client: Client,
-    /// By how much its clock is ahead of this machine's, at least; none: it did not say.
+    /// A lower bound on how far the server's clock is ahead of the local clock, in seconds. `None` if the server did
+    /// not report its time.
     ahead_s: Option<i64>,
 }
 
-/// Checks all servers; gives the client of one that answers.
+/// Checks all servers, and returns a client for a server that responds, if there is any.
 pub(super) async fn check(context: &Context, findings: &mut Findings) -> Result<Option<Client>> {
     let each = context.servers().iter().map(async |server| {
         let (client, mut own) = (Client::new(&context.only(server))?, Findings::default());
@@ -36,14 +37,14 @@ pub(super) async fn check(context: &Context, findings: &mut Findings) -> Result<
     }
     let offsets: Vec<_> = all.iter().map(|of| (of.address, of.ahead_s)).collect();
     clocks(&offsets, findings.of("clock"));
-    // One that was removed from the cluster answers, too, with old news.
+    // Prefer a client for all servers, which skips removed nodes: they also respond, but with stale state.
     if all.len() == context.servers().len() {
         return Client::new(context).map(Some);
     }
     Ok(all.into_iter().next().map(|reached| reached.client))
 }
 
-/// `HOST:PORT` of a server of the context file.
+/// Returns the `HOST:PORT` part of a server URL from the context file.
 pub(super) fn address_of(server: &str) -> &str {
     server.trim_start_matches("https://").trim_end_matches('/')
 }
@@ -66,7 +67,7 @@ async fn reach<'c>(address: &'c str, client: Client, mut check: Check<'_>) -> Op
     match answer {
         Ok(clock_s) => {
             check.ok(format!("{address} answers, and accepts your credentials"));
-            // It read its clock at some time between the two.
+            // The server read its clock at some point between `sent_s` and `received_s`.
             let ahead_s = clock_s.map(|at| at - at.clamp(sent_s.min(received_s), received_s));
             return Some(Reached { address, client, ahead_s });
         }

@@ -1,4 +1,4 @@
-//! The arguments, the order of the checks, and the report.
+//! The arguments of `gslbctl doctor`, the order of its checks, and its report.
 
 use super::{api, dns, reports, zones};
 use crate::delegation::{Finding, Findings, Level, Served, server_address, table};
@@ -9,7 +9,7 @@ use gslb_model::DnsName;
 use serde::Serialize;
 use std::net::SocketAddr;
 
-/// Check ports, firewalls, clocks, certificates, disks, place data and delegations.
+/// Check ports, firewalls, clocks, certificates, disks, GeoIP data and delegations.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Checks from this machine, and says what to do about each problem. Run it outside the nodes' network, \
@@ -29,10 +29,10 @@ pub struct Doctor {
     /// A server of the parent zone, ADDRESS or ADDRESS:PORT; repeatable [default: found through the system's resolver].
     #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
     pub(super) parent: Vec<SocketAddr>,
-    /// Leave the delegations out, and ask nobody but the nodes.
+    /// Skip the delegation checks, and contact only the nodes.
     #[arg(long, conflicts_with_all = ["zones", "parent"])]
     no_delegation: bool,
-    /// DNS port of the zones' name servers, and of nodes that do not report theirs.
+    /// DNS port of the zones' name servers, and of nodes that do not report their port.
     #[arg(long, default_value_t = 53)]
     pub(super) port: u16,
 }
@@ -67,7 +67,7 @@ impl Doctor {
         let (ports, delegations) =
             tokio::join!(dns::check(&context, served.as_ref(), self.port), delegations);
         let mut findings = [findings.0, ports, delegations].concat();
-        // The worst come last, where the eye is when the command ends.
+        // Print the most severe findings last, where the user looks when the command ends.
         findings.sort_by_key(|finding| (finding.level, finding.what));
         let verdict = findings.last().map_or(Level::Ok, |finding| finding.level);
         let report = Report { verdict, findings };

@@ -1,4 +1,4 @@
-//! The DNS port of every node as resolvers need it: over UDP and TCP, with EDNS, and for large answers.
+//! Checks that every node's DNS port works as resolvers need it: over UDP and TCP, with EDNS, and with large answers.
 
 use super::api::address_of;
 use super::ports::{connect, is_private, resolve, unreachable};
@@ -13,20 +13,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 
-/// So many nodes are asked at a time: there may be a thousand observers.
+/// Number of nodes that are queried concurrently. A cluster may have a thousand observers.
 const AT_A_TIME: usize = 64;
-/// What old firewalls let pass over UDP (RFC 1035 4.2.1), bytes.
+/// The classic UDP size limit, in bytes, which old firewalls still enforce (RFC 1035 4.2.1).
 const SMALL: usize = 512;
 
 struct Queries {
     small: Message,
-    /// Whether the nodes have the zone that is asked for.
+    /// Whether the nodes serve the queried zone.
     is_served: bool,
-    /// Those that may have the largest answers.
+    /// The queries that are likely to have the largest answers.
     large: Vec<Message>,
 }
 
-/// Asks every node that the cluster knows, or else the hosts of the context file.
+/// Checks every node of the cluster, or the hosts in the context file if the cluster's state is unavailable.
 pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16) -> Vec<Finding> {
     let nodes: Vec<(String, &str, &[SocketAddr])> = match served {
         Some(served) => (served.status.nodes.iter())
@@ -58,7 +58,8 @@ pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16)
     each.buffered(AT_A_TIME).concat().await
 }
 
-/// Where a node is asked from here: it `listens` at addresses of its own, and others know it by the `hosts` of its API.
+/// Returns the addresses at which to query a node from this machine. `listens` are the node's DNS listen addresses, and
+/// `hosts` are the resolved addresses of its API.
 fn addresses(listens: &[SocketAddr], hosts: &[SocketAddr], port: u16) -> BTreeSet<SocketAddr> {
     let at_hosts = |port: u16| hosts.iter().map(move |host| SocketAddr::new(host.ip(), port));
     if listens.is_empty() {
@@ -68,7 +69,7 @@ fn addresses(listens: &[SocketAddr], hosts: &[SocketAddr], port: u16) -> BTreeSe
         let ip = own.ip();
         let outside = at_hosts(own.port()).filter(|host| host.is_ipv4() == own.is_ipv4());
         if ip.is_loopback() && !hosts.iter().any(|host| host.ip().is_loopback()) {
-            // Behind a proxy on its machine.
+            // The node listens on loopback, so assume that a proxy on its machine serves the DNS port.
             at_hosts(port).collect()
         } else if ip.is_unspecified()
             || is_private(ip) && !hosts.iter().any(|of| is_private(of.ip()))
@@ -90,7 +91,7 @@ impl Queries {
         let records = records.and_then(|(_, record)| {
             Some(query(&name(&record.owner_name())?, record.rtype.into(), Wanted::Own))
         });
-        // The proof that a name does not exist has several signatures.
+        // A denial of existence is large, because it carries several signatures.
         let signed = served.iter().flat_map(|of| &of.signed.zones).find(|zone| zone.key.is_some());
         let missing =
             signed.and_then(|of| Name::from_ascii(format!("{:x<63}.{}", "", of.zone)).ok());
@@ -103,7 +104,8 @@ impl Queries {
     }
 }
 
-/// A record of the largest set whose answer fits into one datagram, with about the size of that answer.
+/// Finds the largest RRset whose answer fits in one UDP datagram. Returns the approximate answer size and one record of
+/// the RRset.
 fn largest_set(zone: &Zone) -> Option<(usize, RecordRef<'_>)> {
     const HEAD_AND_OPT: usize = 27;
     const RECORD_HEAD: usize = 12;
@@ -161,7 +163,7 @@ async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>
     }
 }
 
-/// An answer that comes over TCP and fits into a datagram must come over UDP, too.
+/// Checks that an answer that arrives over TCP and fits in a datagram also arrives over UDP.
 async fn large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check: Check<'_>) {
     let mut sizes = Vec::new();
     for query in queries {

@@ -1,4 +1,5 @@
-//! `gslbctl doctor`: what is wrong between this machine, the nodes and the parents of the zones, and what to do.
+//! The `gslbctl doctor` command, which finds problems between this machine, the nodes and the parent zones, and
+//! suggests fixes.
 //!
 //! ```text
 //! context file --> api: port, TLS, sign-in and clock of each server --> status of one that answers
@@ -8,7 +9,7 @@
 //!   reports: what the nodes say of each other, their disks, place data and certificates
 //! ```
 //!
-//! What cannot be looked at is a finding of its own, and fails the command as a fault does.
+//! A check that cannot be performed is reported as a finding, and fails the command just like an error.
 
 mod api;
 mod command;

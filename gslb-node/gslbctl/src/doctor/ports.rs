@@ -1,4 +1,4 @@
-//! Whether a port can be reached, and what the way in which it fails says about the cause.
+//! Checks whether a port is reachable, and derives the likely cause from the kind of error.
 
 use crate::delegation::Check;
 use std::io::{self, ErrorKind};
@@ -7,11 +7,11 @@ use std::time::Duration;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-/// Long enough for one lost SYN to be sent again.
+/// The TCP connect timeout, which is long enough for one SYN retransmission.
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 const LOOKUP_WITHIN: Duration = Duration::from_secs(10);
 
-/// The addresses of `HOST:PORT`.
+/// Resolves `HOST:PORT` to socket addresses.
 pub(super) async fn resolve(address: &str) -> Result<Vec<SocketAddr>, String> {
     match timeout(LOOKUP_WITHIN, lookup_host(address)).await {
         Ok(Ok(found)) => Ok(found.collect()),
@@ -24,7 +24,8 @@ pub(super) async fn connect(to: SocketAddr) -> io::Result<()> {
     timeout(CONNECT_WITHIN, TcpStream::connect(to)).await?.map(drop)
 }
 
-/// Adds why `subject` cannot be reached; `port` is as a firewall rule has it, such as `UDP 53`.
+/// Adds a finding that explains why `subject` is unreachable. `port` is written as in a firewall rule, such as `UDP
+/// 53`.
 pub(super) fn unreachable(error: &io::Error, subject: &str, port: &str, check: &mut Check<'_>) {
     match error.kind() {
         ErrorKind::ConnectionRefused => check.fault(
@@ -53,7 +54,7 @@ pub(super) fn unreachable(error: &io::Error, subject: &str, port: &str, check: &
     }
 }
 
-/// Whether an address has no meaning outside its own network.
+/// Returns whether an address is private or link-local, and thus not reachable from other networks.
 pub(super) fn is_private(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(v4) => v4.is_private() || v4.is_link_local(),

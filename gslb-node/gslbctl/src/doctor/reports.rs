@@ -1,4 +1,5 @@
-//! What the nodes report of each other, their disks, place data and certificates. The warnings are those of `status`.
+//! Evaluates the nodes' own reports on their Raft links, disks, GeoIP data and certificates. Also includes the warnings
+//! of `gslbctl status`.
 
 use crate::delegation::{Check, Findings, Level, Served};
 use crate::print::{many, now_ms, utc};
@@ -8,9 +9,9 @@ use gslb_identity::Validity;
 use gslb_model::{Config, Filter};
 
 const DAY_S: i64 = 86_400;
-/// From when on the end of a certificate is a warning, as in `status`.
+/// A certificate that expires within this time, in seconds, causes a warning, as in `status`.
 const SOON_S: i64 = 30 * DAY_S;
-/// Makers of place data publish at least monthly: what is this old is not being updated.
+/// The age at which a GeoIP database counts as no longer updated. Vendors publish at least monthly.
 const PLACES_OLD_DAYS: u64 = 90;
 
 pub(super) fn judge(served: &Served, findings: &mut Findings) {
@@ -52,10 +53,11 @@ pub(super) fn judge(served: &Served, findings: &mut Findings) {
     }
 }
 
-/// The connections between the members, which cannot be tried from here.
+/// Checks the Raft connections between members. It relies on their reports, because these connections cannot be tested
+/// from here.
 fn links(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
     let (mut working, mut broken) = (0, 0);
-    // An observer asks the members only while it is asked for the status itself.
+    // Skip observers: an observer contacts the members only while it handles a status request itself.
     let members = reports.iter().filter(|of| of.feed.is_none());
     for (report, (id, way)) in members.flat_map(|of| of.ways.iter().map(move |way| (of, way))) {
         let other = status.nodes.iter().find(|node| node.node.id == *id);
@@ -94,7 +96,7 @@ fn disks(reports: &[&NodeReport], mut check: Check<'_>) {
             }
             _ => check.fault(format!("node {name}: {space}"), ""),
         }
-        // The warnings tell of slow and failing disks.
+        // Slow and failing disks are already reported by the status warnings.
         let has_room = space.level == SpaceLevel::Roomy && space.free_bytes.is_some();
         is_well &= has_room && !disk.is_slow() && halted.is_none();
     }
@@ -144,7 +146,7 @@ fn certificates(status: &StatusReply, reports: &[&NodeReport], mut check: Check<
     }
 }
 
-/// The files of the context, by the clock of this machine.
+/// Checks the validity of the context's certificate and CA against the local clock.
 pub(super) fn own_certificate(validity: &Validity, mut check: Check<'_>) {
     let now_s = i64::try_from(now_ms() / 1_000).unwrap_or(i64::MAX);
     if now_s < validity.begins_s {
@@ -163,7 +165,7 @@ pub(super) fn own_certificate(validity: &Validity, mut check: Check<'_>) {
             "see gslbctl cluster rotate-ca --help",
         ),
     ];
-    // With a token there is no certificate.
+    // A context that uses a token has no certificate, so its expiry time is 0.
     for (what, ends_s, advice) in all.into_iter().filter(|(_, ends_s, _)| *ends_s > 0) {
         match ends_s - now_s {
             ..=0 => check.fault(format!("{what} expired {}", date(ends_s)), advice),

@@ -1,4 +1,5 @@
-//! The delegation of each zone: one line if it is correct, else what `zone check-delegation` finds.
+//! Checks the delegation of each zone. Reports one line for a correct delegation, and otherwise the findings of `zone
+//! check-delegation`.
 
 use super::Doctor;
 use crate::delegation::{Finding, Findings, Level, Obstacle, Served, examine};
@@ -6,7 +7,7 @@ use crate::print::many;
 use futures::future::join_all;
 use gslb_model::DnsName;
 
-/// So many zones are checked unless they are named: each takes queries to the servers of its parent.
+/// Maximum number of zones that are checked without `--zone`. Each zone costs queries to its parent's servers.
 const ZONES_MAX: usize = 20;
 
 pub(super) async fn check(args: &Doctor, served: Option<&Served>) -> Vec<Finding> {
@@ -36,12 +37,12 @@ async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<
         Err(error) => check.fault(error.to_string(), "gslbctl zone list shows the zones"),
         Ok(found) => {
             for Finding { level, what, found, advice, obstacle } in found {
-                // As with IPv6 in many offices: that says nothing about the zone.
+                // A missing route, as with IPv6 in many offices, is a problem of this machine and not of the zone.
                 let (level, advice) = match obstacle == Some(Obstacle::OutOfReach) {
                     true => (Level::Unknown, "run this where that can be reached".to_owned()),
                     false => (level, advice),
                 };
-                // That a node cannot be asked is said with the ports.
+                // Unreachable nodes are already reported by the port checks.
                 let is_said = obstacle == Some(Obstacle::SilentNode);
                 if level != Level::Ok && !is_said {
                     check.add(level, format!("{zone} {what}: {found}"), advice);

@@ -1,4 +1,4 @@
-//! Drills: rehearsing the loss of a region.
+//! Commands for drills, which rehearse the loss of a region.
 
 mod report;
 mod schedule;

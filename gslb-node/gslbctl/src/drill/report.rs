@@ -1,4 +1,4 @@
-//! `gslbctl drill report`.
+//! The `gslbctl drill report` command.
 
 use crate::print::{Cell, Output, Table, Tone, ago, span, utc};
 use crate::read::{Read, tell_age};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 const CHART: usize = 50;
 
-/// Show the report of a drill: who and why, each step, traffic shares, and how it ended.
+/// Show the report of a drill: owner, reason, steps, traffic shares and result.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 SERVED is the time from a step until all reachable nodes served it. The last 20 reports are kept.
@@ -132,7 +132,7 @@ fn steps(drill: &DrillReport) -> Table {
     table
 }
 
-/// A bar for each region and step, of plain characters.
+/// Draws an ASCII bar chart with one bar for each region and step.
 fn chart(drill: &DrillReport) -> Vec<String> {
     let noted: Vec<(usize, &DrillStep)> =
         drill.steps.iter().enumerate().filter(|(_, step)| !step.shares.is_empty()).collect();
@@ -152,7 +152,7 @@ fn chart(drill: &DrillReport) -> Vec<String> {
     lines
 }
 
-/// Shares in one line, the largest first.
+/// Formats the regions' shares on one line, largest first.
 pub(super) fn shares(shares: &BTreeMap<String, u16>) -> String {
     let mut sorted: Vec<_> = shares.iter().collect();
     sorted.sort_by_key(|(_, share)| std::cmp::Reverse(**share));

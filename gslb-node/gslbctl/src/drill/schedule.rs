@@ -1,4 +1,4 @@
-//! `gslbctl drill schedule`: drills that are due each week.
+//! The `gslbctl drill schedule` commands, which manage weekly drills.
 
 use crate::change::{Preview, SettingArgs};
 use crate::print::{Table, ago, span, utc};
@@ -37,7 +37,7 @@ Examples:
     --offset +01:00 --window 'wed 13:00-wed 17:00' --for 1h --ramp 10m \\
     --abort-if 'share(iad)>60%' --reason \"DR-2\"")]
 pub struct Add {
-    /// Its name.
+    /// The schedule's name.
     name: String,
     /// The region.
     region: RegionId,
@@ -51,7 +51,7 @@ pub struct Add {
     #[arg(long, value_name = "OFFSET", allow_hyphen_values = true)]
     #[arg(value_parser = canonical::<Offset>)]
     offset: Option<String>,
-    /// The whole drill must lie in this window, such as 'mon 08:00-fri 17:00'; repeatable.
+    /// The whole drill must fit in this window, such as 'mon 08:00-fri 17:00'; repeatable.
     #[arg(long, value_name = "FROM-UNTIL", value_parser = canonical::<WeekSpan>)]
     pub(crate) window: Vec<String>,
     /// Total duration including both ramps, such as 30m; 1s to 72h.
@@ -96,7 +96,7 @@ impl Add {
     after_help = "Examples:\n  gslbctl drill schedule remove weekly-fra --reason \"moved\""
 )]
 pub struct Remove {
-    /// Its name.
+    /// The schedule's name.
     name: String,
     #[command(flatten)]
     setting: SettingArgs,
@@ -146,7 +146,7 @@ fn table(reply: &SchedulesReply) -> Table {
     table
 }
 
-/// What came of the last one.
+/// Describes the result of the schedule's last run.
 fn last(of: &ScheduleLine, now_ms: u64) -> String {
     let when = of.last_ms.map_or_else(String::new, |at| ago(at, now_ms));
     match (of.last_drill, &of.skipped) {

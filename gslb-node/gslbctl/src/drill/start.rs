@@ -1,4 +1,4 @@
-//! `gslbctl drill start`.
+//! The `gslbctl drill start` command.
 
 use super::report::shares;
 use crate::change::{PlanOrWait, tell_wait, verdict};
@@ -9,7 +9,7 @@ use gslb_api::{ChangeRequest, DrillRequest, DrillStarted, StayingNames};
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::Condition;
 
-/// Take a region out of service for a time; it comes back by itself.
+/// Take a region out of service for a time; it returns automatically.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Traffic leaves the region in even steps over the ramp, and returns in the same way before --for is \

@@ -1,4 +1,4 @@
-//! `gslbctl drill status`.
+//! The `gslbctl drill status` command.
 
 use super::report::about;
 use crate::print::{Cell, Output, Table, Tone, ago, span};

@@ -1,4 +1,4 @@
-//! `gslbctl drill stop`.
+//! The `gslbctl drill stop` command.
 
 use crate::change::PlanOrWait;
 use crate::traffic::what_stands;
@@ -36,7 +36,7 @@ impl Stop {
     }
 }
 
-/// The drill that is meant: by its number, by its region, or the only one that runs.
+/// Finds the ID of the drill to stop: by number, by region or site, or the only running drill if `selector` is `None`.
 async fn meant(session: &Session, typed: Option<&str>) -> Result<u64> {
     let typed = typed.map(|text| text.trim().to_ascii_lowercase());
     if let Some(id) = typed.as_ref().and_then(|text| text.parse().ok()) {

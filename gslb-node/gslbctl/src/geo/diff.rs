@@ -1,4 +1,4 @@
-//! `gslbctl geo diff`.
+//! The `gslbctl geo diff` command.
 
 use super::rollout::{check, file_sizes, read};
 use crate::change::plan;
@@ -13,7 +13,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// Pairs of countries that are printed without `--wide`.
+/// Number of country pairs that are printed without `--wide`.
 const COUNTRIES: usize = 10;
 
 /// Show how many clients would move with other GeoIP files; changes nothing.
@@ -26,13 +26,14 @@ Examples:
   gslbctl geo diff GeoLite2-City.mmdb GeoLite2-ASN.mmdb
   gslbctl geo diff new.mmdb --max-moved 5% && gslbctl geo rollout new.mmdb")]
 pub struct Diff {
-    /// MaxMind DB files, the one that counts most first.
+    /// MaxMind DB files, highest priority first.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Ask this node or observer instead of all members; repeatable.
+    /// Use this node or observer instead of all members; repeatable.
     #[arg(long, value_name = "NAME")]
     node: Vec<String>,
-    /// Exit code 1 if more of the queries would move, or more of all IPv4 addresses change their country.
+    /// Exit with code 1 if more than this share of the queries would move, or of all IPv4 addresses would change their
+    /// country.
     #[arg(long, value_name = "SHARE", value_parser = per_mille)]
     max_moved: Option<u16>,
 }
@@ -41,11 +42,11 @@ pub struct Diff {
 struct Summary {
     #[serde(flatten)]
     diff: PlaceDiff,
-    /// Whose queries are counted.
+    /// The nodes whose queries are counted.
     nodes: Vec<String>,
-    /// Those that did not answer, with why.
+    /// The nodes that did not respond, each with its error.
     missing: BTreeMap<String, String>,
-    /// How many were not asked.
+    /// Number of observers that were skipped.
     observers: usize,
 }
 
@@ -68,7 +69,7 @@ impl Diff {
         } else {
             nodes.retain(|node| self.node.contains(&node.name));
         }
-        // One at a time: loading takes a core of each.
+        // Contact one node at a time, because loading the files occupies a CPU core on that node.
         for node in nodes {
             session.output.progress(&format!("{} loads the files", node.name));
             let client = Client::new(&context.only(&format!("https://{}", node.api)))?;
@@ -104,7 +105,7 @@ fn check_total_size(files: &[PathBuf]) -> Result<()> {
 }
 
 impl Summary {
-    /// Addresses are as the first node counts them.
+    /// Adds a node's result to the summary. Query counts are summed; address counts are taken from the first node.
     fn add(&mut self, node: String, diff: PlaceDiff) {
         self.nodes.push(node);
         if self.nodes.len() == 1 {
@@ -131,13 +132,13 @@ impl Summary {
         }
     }
 
-    /// Percent.
+    /// Returns the percentage of queries that would move to another region.
     fn queries_moved(&self) -> f64 {
         let forecast = &self.diff.forecast;
         100.0 * forecast.moved.values().sum::<f64>() / forecast.queries.max(f64::MIN_POSITIVE)
     }
 
-    /// Percent.
+    /// Returns the percentage of IPv4 addresses that would change their country.
     fn addresses_moved(&self) -> f64 {
         let moved: u64 = self.diff.countries.iter().map(|of| of.addresses).sum();
         100.0 * moved as f64 / self.diff.addresses.max(1) as f64

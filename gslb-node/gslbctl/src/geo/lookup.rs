@@ -1,4 +1,4 @@
-//! `gslbctl geo lookup`.
+//! The `gslbctl geo lookup` command.
 
 use super::place_table;
 use crate::print::{Table, Tone};
@@ -11,7 +11,7 @@ use serde_json::json;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-/// Show where the nodes, or GeoIP files, place an address.
+/// Show the location of an address, according to the nodes or to GeoIP files.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 `gslbctl explain NAME --client ADDRESS` shows what follows from it.
@@ -20,10 +20,10 @@ Examples:
   gslbctl geo lookup 203.0.113.7 2001:db8::1
   gslbctl geo lookup 203.0.113.7 --places GeoLite2-City.mmdb")]
 pub struct Lookup {
-    /// Addresses; of a prefix, the first one counts.
+    /// The addresses; for a prefix, its first address is used.
     #[arg(required = true, value_name = "ADDRESS", value_parser = address)]
     addresses: Vec<IpAddr>,
-    /// Look into this GeoIP file instead, without a cluster; repeatable.
+    /// Use this GeoIP file instead of the cluster; repeatable.
     #[arg(long, value_name = "FILE")]
     places: Vec<PathBuf>,
 }

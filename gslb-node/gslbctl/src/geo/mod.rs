@@ -1,4 +1,4 @@
-//! `gslbctl geo`: the GeoIP files that all nodes answer by.
+//! The `gslbctl geo` commands, which manage the GeoIP databases that all nodes use.
 
 mod diff;
 mod lookup;
@@ -15,7 +15,7 @@ use status::Status;
 pub(crate) use tables::{known_prefixes, place_table};
 
 commands! {
-    /// Look places up, and roll GeoIP files out to all nodes.
+    /// Look up locations, and roll out GeoIP files to all nodes.
     pub enum GeoCommand {
         Lookup(Lookup),
         Diff(Diff),

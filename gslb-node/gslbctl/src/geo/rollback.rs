@@ -1,11 +1,11 @@
-//! `gslbctl geo rollback`.
+//! The `gslbctl geo rollback` command.
 
 use super::rollout::WaitForNodes;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{PlaceDataReply, PlaceDataRequest, ReadParams};
 
-/// Have all nodes answer by the GeoIP files of before.
+/// Switch all nodes back to the previous GeoIP files.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 While a rollout is under way, that is stopped, and nothing else changes.

@@ -1,4 +1,4 @@
-//! `gslbctl geo rollout`.
+//! The `gslbctl geo rollout` command.
 
 use super::place_table;
 use crate::change::{Wait, retry_until, tell_wait, verdict};
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// Have all nodes answer by new GeoIP files at once.
+/// Switch all nodes to new GeoIP files at the same time.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The files go to one node, and from there to the others. Once every node that can be reached has \
@@ -31,10 +31,10 @@ Examples:
   gslbctl geo rollout GeoLite2-City.mmdb GeoLite2-ASN.mmdb --wait
   gslbctl geo rollout --node-files   # each node uses its own files again")]
 pub struct Rollout {
-    /// MaxMind DB files, the one that counts most first.
+    /// MaxMind DB files, highest priority first.
     #[arg(required_unless_present = "node_files", conflicts_with = "node_files")]
     files: Vec<PathBuf>,
-    /// Have each node use the files of its node.toml again.
+    /// Make each node use the files in its node.toml again.
     #[arg(long)]
     node_files: bool,
     /// Succeed if the nodes use these files already.
@@ -79,7 +79,8 @@ fn is_served(reply: &PlaceDataReply, files: &[PlaceFileLine]) -> bool {
         && reply.nodes.iter().all(|node| !node.places.lacks_rollout)
 }
 
-/// What is rolled out replaces all files: who updates one of two would take the places of all clients away.
+/// Validates the GeoIP files, which must contain countries. A rollout replaces all files, so rolling out only an ASN
+/// file would leave every client without a location.
 pub(super) fn check(files: &[PathBuf]) -> Result<()> {
     if files.is_empty() {
         return Ok(());
@@ -98,7 +99,7 @@ pub(super) fn file_sizes(files: &[PathBuf]) -> Result<Vec<u64>> {
     let size = |path: &PathBuf| {
         let reason = match fs::metadata(path) {
             Err(error) => LoadFault::Read(error).to_string(),
-            // A file is read twice: to check it, and to send it.
+            // Pipes do not work, because each file is read twice: once to validate it and once to send it.
             Ok(file) if !file.is_file() => "is not a regular file".to_owned(),
             Ok(file) if file.len() > MAX_FILE_BYTES => {
                 LoadFault::TooLarge(MAX_FILE_BYTES).to_string()
@@ -123,11 +124,11 @@ async fn send(client: &Client, path: &Path) -> Result<PlaceFileLine> {
     client.put_file(&format!("{PLACE_FILES_PATH}{name}"), bytes).await
 }
 
-/// Whether to wait until all nodes answer by new files.
+/// Options for waiting until all nodes use the new GeoIP files.
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct WaitForNodes {
-    /// Wait until all nodes use them.
+    /// Wait until all nodes use the files.
     #[arg(long)]
     wait: bool,
     /// With --wait: give up after this time, with exit code 1.
@@ -135,7 +136,7 @@ pub(super) struct WaitForNodes {
     timeout: String,
 }
 
-/// How often it is looked whether the nodes use the files.
+/// The interval for polling whether the nodes use the files.
 const LOOK: Duration = Duration::from_millis(500);
 
 impl WaitForNodes {

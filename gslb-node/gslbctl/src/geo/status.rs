@@ -1,4 +1,4 @@
-//! `gslbctl geo status`.
+//! The `gslbctl geo status` command.
 
 use crate::print::{Output, Table, Tone, ago, now_ms};
 use crate::read::{Read, tell_age};
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{PlaceDataReply, RolloutLine};
 
-/// Show which GeoIP data the nodes use, and how far a rollout is.
+/// Show which GeoIP data the nodes use, and the progress of a rollout.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  gslbctl geo status")]
 pub struct Status {

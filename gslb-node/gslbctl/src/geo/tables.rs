@@ -1,4 +1,4 @@
-//! Place data on this machine.
+//! Loads and iterates over GeoIP databases on the local machine.
 
 use crate::{CtlError, Result};
 use geo::{Place, PlaceTable, Prefix};
@@ -6,7 +6,7 @@ use std::iter::successors;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
 
-/// What a node makes of these files: without any, the built-in table.
+/// Builds the same lookup table that a node would build from `files`. Returns the built-in table if `files` is empty.
 pub(crate) fn place_table(files: &[PathBuf]) -> Result<PlaceTable> {
     if files.is_empty() {
         return Ok(PlaceTable::builtin());
@@ -14,19 +14,19 @@ pub(crate) fn place_table(files: &[PathBuf]) -> Result<PlaceTable> {
     PlaceTable::load(files).map_err(|error| CtlError::File(error.to_string()))
 }
 
-/// Every prefix that has a place, in order.
+/// Iterates over all prefixes that have a country or an ASN, in address order.
 pub(crate) fn known_prefixes(table: &PlaceTable) -> impl Iterator<Item = (&Place, Prefix)> {
     let from = |first: IpAddr| {
         let next = |(_, prefix): &(&Place, Prefix)| Some(table.place_of(behind(*prefix)?));
         successors(Some(table.place_of(first)), next)
     };
-    // Behind Teredo.
+    // Start after the Teredo range (2001::/32).
     let v6 = from(Ipv6Addr::new(0x2001, 1, 0, 0, 0, 0, 0, 0).into());
     let all = from(Ipv4Addr::UNSPECIFIED.into()).chain(v6);
     all.filter(|(place, _)| place.country.is_some() || place.asn.is_some())
 }
 
-/// The first address behind a prefix.
+/// Returns the first address after `prefix`, or `None` at the end of the address space.
 fn behind(prefix: Prefix) -> Option<IpAddr> {
     let length = u32::from(prefix.length());
     Some(match prefix.address() {
@@ -35,7 +35,7 @@ fn behind(prefix: Prefix) -> Option<IpAddr> {
         }
         IpAddr::V6(v6) => {
             let next = v6.to_bits().checked_add(1_u128.checked_shl(128 - length)?)?;
-            // 6to4 is all of IPv4 again.
+            // Skip the 6to4 range (2002::/16), which repeats all of IPv4.
             Ipv6Addr::from_bits(if next >> 112 == 0x2002 { 0x2003 << 112 } else { next }).into()
         }
     })

@@ -1,4 +1,4 @@
-//! The files that an import reads and writes.
+//! File system access for `gslbctl import`.
 
 use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
@@ -8,7 +8,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-/// Of all files of one import together, so that it also ends includes that multiply.
+/// The limit on the total size of all files of one import. It also stops includes that multiply exponentially.
 const READ_MIB_MAX: u64 = 256;
 
 #[derive(Default)]
@@ -51,7 +51,7 @@ impl Files for Disk {
     }
 }
 
-/// Writes nothing if one of them exists, unless `force` is set.
+/// Writes `files` into `dir` and returns their paths. Writes nothing if any of them exists, unless `force` is set.
 pub(crate) fn write_files(
     folder: &Path,
     files: &[OutputFile],

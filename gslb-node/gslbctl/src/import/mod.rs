@@ -1,4 +1,4 @@
-//! `gslbctl import`: the crate `gslb-import` with the file system around it.
+//! The `gslbctl import` command, which connects the `gslb-import` crate to the file system.
 
 mod disk;
 mod report;
@@ -25,25 +25,25 @@ Examples:
   gslbctl import f5 bigip_gtm.conf --zone gslb.example.com
   gslbctl import table names.csv --name-server ns1.example.com=192.0.2.53")]
 pub struct Import {
-    /// Where the configuration comes from.
+    /// The source format.
     #[arg(ignore_case = true, value_parser = formats())]
     format: String,
-    /// Its files or folders; `-` is standard input.
+    /// The input files or directories; `-` reads standard input.
     #[arg(required = true)]
     files: Vec<String>,
-    /// The folder to write into.
+    /// The output directory.
     #[arg(long, short, default_value = ".", value_name = "FOLDER")]
     out: PathBuf,
-    /// A zone that names are in, where the files do not say; can be repeated.
+    /// A zone that the names belong to, if the files do not specify it; repeatable.
     #[arg(long = "zone", value_name = "ZONE")]
     zones: Vec<DnsName>,
-    /// A node for the NS records of all zones, with its addresses if it is inside one; can be repeated.
+    /// A node for the NS records of all zones, with its addresses if its name is inside a zone; repeatable.
     #[arg(long = "name-server", value_name = "NAME[=ADDRESS,..]")]
     name_servers: Vec<NameServer>,
-    /// Replace files that exist.
+    /// Overwrite existing files.
     #[arg(long)]
     force: bool,
-    /// Exit with 1 if anything was left out.
+    /// Exit with code 1 if anything was left out.
     #[arg(long)]
     strict: bool,
 }

@@ -1,4 +1,4 @@
-//! What an import prints.
+//! The report that `gslbctl import` prints.
 
 use crate::print::{Output, Tone, count, many};
 use gslb_import::{Imported, Note, NoteKind};
@@ -6,7 +6,8 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// Of the objects with the same note, and of different notes of a kind; the traffic file and --json have all.
+/// Maximum number of objects printed per note. The next constant limits the distinct notes per kind. The traffic file
+/// and `--json` contain all of them.
 const OBJECTS_SHOWN: usize = 3;
 const NOTES_SHOWN: usize = 25;
 

@@ -1,4 +1,4 @@
-//! `gslbctl key add`.
+//! The `gslbctl key add` command.
 
 use super::key_file::KeyFile;
 use crate::change::SettingArgs;
@@ -7,7 +7,7 @@ use clap::Args;
 use gslb_api::{Applied, ChangeRequest, KeyRequest};
 use std::path::PathBuf;
 
-/// Add a key, and print it as nsupdate and BIND read it.
+/// Add a TSIG key, and print it in the format of nsupdate and BIND.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The key is made here and stored encrypted by the cluster; it is not shown again. It may change only \
@@ -20,24 +20,25 @@ Examples:
   gslbctl key add external-dns --zone shop.example --transfer \\
     --import external-dns.key")]
 pub struct Add {
-    /// Its name.
+    /// The key's name.
     name: String,
-    /// A zone that it may change; can be given several times. Without one it is for a secondary server or a primary.
+    /// A zone that the key may change; repeatable. A key without zones is for transfers with a secondary or primary
+    /// server.
     #[arg(long = "zone", value_name = "ZONE")]
     zones: Vec<String>,
-    /// A name that it may change; * stands for any labels, also for none [default: all].
+    /// A name that the key may change; * matches zero or more labels [default: all].
     #[arg(long = "name", value_name = "PATTERN")]
     names: Vec<String>,
-    /// A type of records that it may change [default: all].
+    /// A record type that the key may change [default: all].
     #[arg(long = "type", value_name = "TYPE")]
     types: Vec<String>,
-    /// It may also read its zones by a zone transfer (AXFR), without steered names: for programs that compare records.
+    /// Also allow zone transfers (AXFR) of the key's zones, without steered names; for programs that compare records.
     #[arg(long)]
     transfer: bool,
     /// hmac-sha256, hmac-sha384 or hmac-sha512 [default: hmac-sha256].
     #[arg(long)]
     algorithm: Option<String>,
-    /// Take the secret of an existing key: a file of BIND, nsupdate or Knot.
+    /// Import the secret of an existing key from a BIND, nsupdate or Knot key file.
     #[arg(long, value_name = "FILE", conflicts_with = "algorithm")]
     import: Option<PathBuf>,
     #[command(flatten)]

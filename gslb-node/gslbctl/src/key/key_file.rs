@@ -1,4 +1,4 @@
-//! Keys as BIND, Knot and dig write them.
+//! Reads and writes TSIG keys in the formats of BIND, Knot and dig.
 
 use crate::{CtlError, Result};
 use data_encoding::BASE64;
@@ -8,7 +8,7 @@ use gslb_state::tsig::TsigAlgorithm;
 use std::fs;
 use std::path::Path;
 
-/// The name of a key, its algorithm, and the secret in base 64.
+/// A TSIG key: its name, its algorithm and its secret in Base64.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct KeyFile {
     pub(super) name: String,
@@ -22,7 +22,7 @@ impl KeyFile {
     pub(super) fn create(name: &str, algorithm: Option<String>) -> Result<Self> {
         let algorithm = algorithm.as_deref().unwrap_or(DEFAULT_ALGORITHM);
         let algorithm: TsigAlgorithm = algorithm.parse().map_err(CtlError::Usage)?;
-        // As long as a signature (RFC 8945 8).
+        // The secret is as long as the hash output (RFC 8945 8).
         let mut secret = match algorithm {
             TsigAlgorithm::HmacSha256 => vec![0; 32],
             TsigAlgorithm::HmacSha384 => vec![0; 48],
@@ -33,14 +33,14 @@ impl KeyFile {
         Ok(Self { name: name.to_owned(), algorithm, secret: BASE64.encode(&secret) })
     }
 
-    /// The only key of a file, or the one of this name.
+    /// Reads a key from a file: the file's only key, or else the key called `name`.
     pub(super) fn read(path: &Path, name: &str) -> Result<Self> {
         let fault = |why: String| CtlError::File(format!("{}: {why}", path.display()));
         let text = fs::read(path).map(text_of).map_err(|error| fault(error.to_string()))?;
         Ok(Self { name: name.to_owned(), ..choose(parse(&text), name).map_err(fault)? })
     }
 
-    /// As in `named.conf`; `nsupdate -k` reads it.
+    /// Formats the key as in `named.conf`, which `nsupdate -k` can read.
     pub(super) fn text(&self) -> String {
         let Self { name, algorithm, secret } = self;
         format!("key \"{name}\" {{\n\talgorithm {algorithm};\n\tsecret \"{secret}\";\n}};\n")
@@ -61,7 +61,7 @@ fn choose(keys: Vec<KeyFile>, name: &str) -> Result<KeyFile, String> {
     })
 }
 
-/// All keys in a text; whatever else it says is passed over.
+/// Extracts all keys from a text, ignoring any other content.
 fn parse(text: &str) -> Vec<KeyFile> {
     let words = words(text);
     if let [only] = words[..] {
@@ -86,21 +86,21 @@ fn parse(text: &str) -> Vec<KeyFile> {
             ("secret", Some(key)) => &mut key.secret,
             _ => continue,
         };
-        // BIND breaks long secrets by spaces.
+        // BIND splits long secrets with spaces.
         *value = words.next().unwrap_or_default().split_whitespace().collect();
     }
     keys.retain(|key| !key.secret.is_empty());
     keys
 }
 
-/// The words of a text, and what stands in quotes, without comments and punctuation.
+/// Splits a text into words and quoted strings, dropping comments and punctuation.
 fn words(mut text: &str) -> Vec<&str> {
     let parts = |c: char| c.is_whitespace() || "{};".contains(c);
     let mut words = Vec::new();
     loop {
         text = text.trim_start_matches(parts);
         let up_to = |rest, end| str::split_once(rest, end).unwrap_or((rest, ""));
-        // A secret without quotes may begin as a comment does.
+        // An unquoted Base64 secret may start with `//`, like a comment.
         let is_secret = words.last() == Some(&"secret:");
         let word;
         (word, text) = if text.is_empty() {
@@ -125,7 +125,7 @@ mod tests {
     use proptest::sample::Index;
     use proptest::test_runner::RngSeed;
 
-    /// A key as each program writes it, or people do.
+    /// Returns the key in each supported format, including hand-edited variants.
     fn texts(key: &KeyFile) -> [String; 6] {
         let KeyFile { name, algorithm, secret } = key;
         let (start, rest) = secret.split_at(4);

@@ -1,4 +1,4 @@
-//! `gslbctl key list`.
+//! The `gslbctl key list` command.
 
 use crate::print::{Table, utc};
 use crate::read::{Read, tell_age};

@@ -1,4 +1,4 @@
-//! `gslbctl key`: keys for DNS updates.
+//! The `gslbctl key` commands, which manage TSIG keys for DNS updates.
 
 mod add;
 mod key_file;
@@ -6,7 +6,7 @@ mod list;
 mod remove;
 
 commands! {
-    /// Manage the keys by which programs sign DNS updates (TSIG), such as ACME clients and external-dns.
+    /// Manage the TSIG keys with which programs such as ACME clients and external-dns sign DNS updates.
     pub enum KeyCommand {
         Add(add::Add),
         List(list::List),

@@ -1,17 +1,17 @@
-//! `gslbctl key remove`.
+//! The `gslbctl key remove` command.
 
 use crate::change::SettingArgs;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, RemoveKeyRequest};
 
-/// Remove a key; updates with it are refused from then on, and the records stay.
+/// Remove a key; updates signed with it are then refused, but existing records stay.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   gslbctl key remove acme --reason CHG-1")]
 pub struct Remove {
-    /// Its name.
+    /// The key's name.
     name: String,
     #[command(flatten)]
     setting: SettingArgs,

@@ -1,4 +1,4 @@
-//! Reads a log while it is written, and goes on in the next file when it is rotated.
+//! Follows a log file like `tail -F`, and continues with the new file after rotation.
 
 use std::fs::{File, Metadata};
 use std::io::{BufRead, BufReader, Seek, SeekFrom, stdin};
@@ -10,10 +10,11 @@ use std::time::Duration;
 use tokio::sync::mpsc::Sender;
 use tokio::time::sleep;
 
-/// How often it looks for new lines.
+/// The interval for polling the file for new lines.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// Sends each line that comes to a log from now on; without a path those of standard input, until it ends.
+/// Sends each line that is appended to the log at `path` to `lines`. Without a path, sends the lines of standard input
+/// until it ends.
 pub(super) fn follow(path: Option<PathBuf>, lines: Sender<Vec<u8>>) {
     let Some(path) = path else {
         thread::spawn(move || {
@@ -28,7 +29,7 @@ pub(super) fn follow(path: Option<PathBuf>, lines: Sender<Vec<u8>>) {
 async fn follow_file(path: &Path, lines: &Sender<Vec<u8>>) {
     let mut is_first = true;
     loop {
-        // While it is rotated there may be none.
+        // The file may be missing briefly during rotation.
         if let Ok(mut file) = File::open(path) {
             if is_first {
                 let _ = file.seek(SeekFrom::End(0));
@@ -42,7 +43,7 @@ async fn follow_file(path: &Path, lines: &Sender<Vec<u8>>) {
     }
 }
 
-/// What tells a file from the next one of its name.
+/// Returns a file's identity, which changes when the log is rotated.
 #[cfg(unix)]
 fn id(of: Metadata) -> (u64, u64) {
     (of.dev(), of.ino())
@@ -53,13 +54,13 @@ fn id(of: Metadata) -> Option<std::time::SystemTime> {
     of.created().ok()
 }
 
-/// Reads a file until another one has its name, or it was cut; false: nobody listens any more.
+/// Follows a file until it is replaced or truncated. Returns `false` if the receiver has been dropped.
 async fn read_to_its_end(path: &Path, file: File, lines: &Sender<Vec<u8>>) -> bool {
     let own = file.metadata().ok();
     let mut reader = BufReader::new(file);
     let mut line = Vec::new();
     loop {
-        // Asked before reading: what the old file got until then is read.
+        // Check the path before reading, so that all lines written to the old file before the rotation are still read.
         let named = std::fs::metadata(path).ok();
         while reader.read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
             if line.ends_with(b"\n") && lines.send(std::mem::take(&mut line)).await.is_err() {
@@ -89,7 +90,7 @@ mod tests {
         std::fs::write(&path, "old\n").unwrap();
         let (sender, mut lines) = channel(10);
         follow(Some(path.clone()), sender);
-        // Now it has opened the file.
+        // Let the task open the file.
         yield_now().await;
         let mut next = async || String::from_utf8(lines.recv().await.unwrap()).unwrap();
         let mut log = File::options().append(true).open(&path).unwrap();

@@ -1,26 +1,26 @@
-//! Lines in which a load balancer logged the round trip of a connection.
+//! Parses load balancer log lines that contain the RTT of a connection.
 
 use geo::Prefix;
 use gslb_model::latency::Connections;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Most client networks that are told apart: some 300 bytes each.
+/// Maximum number of distinct client networks. Each takes about 300 bytes.
 const NETWORKS_MAX: usize = 500_000;
 
-/// The connections of each client network, and what was left out.
+/// The connections of each client network, and counts of the skipped lines.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     pub(super) networks: BTreeMap<Prefix, Connections>,
-    /// Lines without a round trip.
+    /// Number of lines without an RTT.
     pub(super) unread: u64,
-    /// Lines of clients behind a proxy: its round trip is none of theirs.
+    /// Number of lines for clients behind a proxy, where the logged RTT is the proxy's and not the client's.
     pub(super) forwarded: u64,
 }
 
 #[derive(Debug, PartialEq)]
 enum Line {
-    /// The client's network and its round trip in microseconds.
+    /// The client's network and its RTT in microseconds.
     Connection(Prefix, f64),
     Forwarded,
     Other,
@@ -43,8 +43,8 @@ impl Log {
     }
 }
 
-/// A line ends with the client's address and its round trip; in front of these may stand the address that the connection
-/// came from.
+/// Parses a log line, which ends with the client's address and the RTT. The peer address of the connection may precede
+/// these two fields.
 fn read(line: &str) -> Line {
     let is_between = |c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"');
     let mut words = line.rsplit(is_between).filter(|word| !word.is_empty());

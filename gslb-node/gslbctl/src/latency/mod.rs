@@ -1,4 +1,4 @@
-//! `gslbctl latency`: round trips between clients and regions, as load balancers log them.
+//! The `gslbctl latency` commands, which handle the RTTs between clients and regions that load balancers log.
 
 mod follow;
 mod log;
@@ -13,7 +13,7 @@ use status::Status;
 use table::Table;
 
 commands! {
-    /// Measure the round trips between clients and regions.
+    /// Measure the round-trip times (RTTs) between clients and regions.
     pub enum LatencyCommand {
         Report(Report),
         Status(Status),

@@ -1,4 +1,4 @@
-//! `gslbctl latency report`: sums up what a load balancer logs and sends it to the cluster.
+//! The `gslbctl latency report` command, which aggregates a load balancer's log and sends the RTTs to the cluster.
 
 use super::follow::follow;
 use super::log::Log;
@@ -16,15 +16,16 @@ use std::time::Duration;
 use tokio::sync::mpsc::{Receiver, channel};
 use tokio::time::{Instant, timeout_at};
 
-/// The newest connections of a network decide on its median: so many.
+/// The weight, in connections, that a network's earlier RTTs keep after each report. The median thus follows the newest
+/// connections.
 const NEWEST: u32 = 10;
-/// Networks in one request, which fits the limit of its size.
+/// Number of networks per request, which keeps a request within its size limit.
 const BATCH: usize = 500;
-/// Lines that wait to be counted.
+/// Capacity of the queue of log lines that wait to be processed.
 const WAITING: usize = 10_000;
 const DAY_S: f64 = 86_400.0;
 
-/// Report the round trips that a load balancer logs, for the filter `latency`.
+/// Report the RTTs that a load balancer logs, for the `latency` filter.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Run it beside each load balancer. Reads lines that end with a client's address and its round trip in \
@@ -55,7 +56,7 @@ pub struct Report {
     file: Option<PathBuf>,
 }
 
-/// Connections of a network within about the last day, and whether there were new ones.
+/// A network's connection count over about the last day, and whether it had connections since the last report.
 #[derive(Default)]
 struct Counted {
     day: f64,
@@ -84,7 +85,7 @@ impl Report {
                     session.output.progress(&told(sent, taken, &log));
                     fade(&mut log, &mut counted, every);
                 }
-                // A request that is refused now will be the next time, too.
+                // A client error would recur on every retry, so give up.
                 Err(error @ CtlError::Refused { status: 400..=499, .. }) => return Err(error),
                 Err(error) if !goes_on => return Err(error),
                 Err(error) => session.output.progress(&format!("{error}; trying again")),
@@ -96,7 +97,7 @@ impl Report {
     }
 }
 
-/// Counts lines for a while; false: there will be no more.
+/// Processes log lines for the duration `time`. Returns `false` if the input has ended.
 async fn read_for(
     time: Duration,
     lines: &mut Receiver<Vec<u8>>,
@@ -124,7 +125,7 @@ async fn read_for(
     goes_on
 }
 
-/// What is to be sent of the networks that had new connections.
+/// Returns the measurements of the networks that had new connections since the last report.
 fn due(log: &Log, counted: &BTreeMap<Prefix, Counted>) -> Vec<MeasuredNetwork> {
     let new = counted.iter().filter(|(_, of)| of.is_new);
     let network = |(clients, counted): (&Prefix, &Counted)| {
@@ -165,7 +166,7 @@ fn told(sent: usize, taken: LatencyTaken, log: &Log) -> String {
     }
 }
 
-/// Lets old connections count less, and forgets networks that have had none for days.
+/// Decays the weight of old connections, and drops networks that have had no connections for days.
 fn fade(log: &mut Log, counted: &mut BTreeMap<Prefix, Counted>, passed: Duration) {
     (log.unread, log.forwarded) = (0, 0);
     let rest = (-passed.as_secs_f64() / DAY_S).exp();

@@ -1,11 +1,11 @@
-//! `gslbctl latency rollback` and `resume`.
+//! The `gslbctl latency rollback` and `resume` commands.
 
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, HoldLatencyRequest};
 
-/// Go back to the measured round trips of before, and keep these.
+/// Roll back to the previous RTT measurements, and keep them until `resume`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The cluster makes a new table of what load balancers report every 10 minutes at most. This command \
@@ -30,7 +30,7 @@ impl Rollback {
     }
 }
 
-/// Take new measurements again after a rollback.
+/// Accept new measurements again after a rollback.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 With --override-safety, the leader makes a new table at once and accepts it even if it exceeds the \

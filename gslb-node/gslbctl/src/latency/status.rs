@@ -1,4 +1,4 @@
-//! `gslbctl latency status`.
+//! The `gslbctl latency status` command.
 
 use crate::print::{Table, Tone, ago, many, now_ms};
 use crate::read::{Read, tell_age};
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{LatencyReply, MeasuredLatency};
 
-/// Show which regions report, and where another region than the nearest is faster.
+/// Show which regions report RTTs, and where a region other than the nearest is faster.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Whatever the policies are: with `latency` clients get the faster region already; with `proximity` or \
@@ -66,7 +66,8 @@ impl Status {
     }
 }
 
-/// What clients gain where another region than the nearest is faster; none: nowhere.
+/// Describes how much clients would gain from a faster region than their nearest. Returns `None` if the nearest region
+/// is always the fastest.
 pub(crate) fn gain(measured: &MeasuredLatency) -> Option<String> {
     let MeasuredLatency { detour_percent: percent, gain_ms, .. } = measured;
     (*percent > 0.0).then(|| {

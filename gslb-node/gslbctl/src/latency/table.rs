@@ -1,4 +1,4 @@
-//! `gslbctl latency table`: from logs to a table for the filter `latency`.
+//! The `gslbctl latency table` command, which converts logs to a table for the `latency` filter.
 
 use super::log::Log;
 use crate::{CtlError, Result, Session};
@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, stdin};
 use std::path::PathBuf;
 
-/// Print a table of logged round trips, to keep and edit by hand.
+/// Print a table of logged RTTs, to store and edit by hand.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 For networks that no load balancer reports of, or to test a policy. `gslbctl latency report --help` \
@@ -26,14 +26,14 @@ pub struct Table {
     /// The region of the load balancer.
     #[arg(long)]
     region: RegionId,
-    /// Leave out networks with fewer connections.
+    /// Skip networks with fewer connections than this.
     #[arg(long, value_name = "COUNT", default_value_t = 10)]
     least: u32,
     /// The logs [default: standard input].
     files: Vec<PathBuf>,
 }
 
-/// The round trip of a network.
+/// The median RTT between one client network and a region.
 #[derive(Debug, PartialEq, Serialize)]
 struct Row {
     clients: Prefix,

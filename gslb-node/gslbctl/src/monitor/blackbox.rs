@@ -1,18 +1,18 @@
-//! Modules of the blackbox_exporter as monitors. What is left of a module once all that is known was taken out of it is not
-//! carried over, and is told.
+//! Converts blackbox_exporter modules to monitors. The converter removes each field that it supports from the module,
+//! and reports the remaining fields as not carried over.
 
 use gslb_model::document;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use std::fmt::Display;
 
-/// A module and what became of it.
+/// The result of converting one module.
 #[derive(Debug, Serialize)]
 pub(super) struct Module {
     pub(super) id: String,
-    /// The table of the traffic file.
+    /// The `[[monitors]]` table for the traffic file, as TOML.
     pub(super) monitor: String,
-    /// What was not carried over.
+    /// Notes about settings that were not carried over or need review.
     pub(super) notes: Vec<String>,
 }
 
@@ -26,7 +26,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Module>, String> {
     Ok(modules.iter().map(|(name, of)| module(name, of)).collect())
 }
 
-/// A monitor that is being written down.
+/// A monitor under construction.
 #[derive(Default)]
 struct Draft {
     lines: Vec<String>,
@@ -229,7 +229,7 @@ fn grpc(draft: &mut Draft, own: &mut Fields) {
 mod tests {
     use super::*;
 
-    /// As the samples of the exporter have them.
+    /// Modules modelled on the exporter's sample configuration.
     const FILE: &str = r#"
 modules:
   http_2xx:

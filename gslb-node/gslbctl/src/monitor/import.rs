@@ -1,4 +1,4 @@
-//! `gslbctl monitor import`.
+//! The `gslbctl monitor import` command.
 
 use super::blackbox::{self, Module};
 use crate::input::{read_file, read_stream};

@@ -1,4 +1,4 @@
-//! `gslbctl monitor`: health checks that people have elsewhere.
+//! The `gslbctl monitor` commands, which import health checks from other tools.
 
 mod blackbox;
 mod import;
@@ -6,7 +6,7 @@ mod import;
 use import::Import;
 
 commands! {
-    /// Take over health checks of other programs.
+    /// Import health checks from other programs.
     pub enum MonitorCommand {
         Import(Import),
     }

@@ -1,4 +1,4 @@
-//! `gslbctl node add`.
+//! The `gslbctl node add` command.
 
 use super::new_node::{NewNode, add, add_founder};
 use crate::change::Preview;
@@ -11,7 +11,7 @@ use gslb_identity::DNS_PORT;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-/// Add a node: create its folder with key, certificate and node.toml.
+/// Add a node: create its directory with key, certificate and node.toml.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The first node founds the cluster. Every later node joins by itself once you start it: first as a \
@@ -28,22 +28,22 @@ Examples:
 pub struct Add {
     /// The node's name: lower-case letters, digits and hyphens.
     name: String,
-    /// Address for the other nodes; for an observer, the address where others can follow it.
+    /// Address for the other nodes; for an observer, the address at which other observers can follow it.
     #[arg(long, visible_alias = "feed", value_name = "HOST:PORT", value_parser = host_port)]
     raft: String,
-    /// Address of its API, for operators.
+    /// Address of the node's API, for operators.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_port)]
     api: String,
-    /// The machine's own address, if the network translates the one that others know, as in clouds.
+    /// The machine's local address, if it is behind NAT, as in many clouds.
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<IpAddr>,
-    /// Add an observer: it answers queries and has no part in Raft.
+    /// Add an observer, which answers queries but does not take part in Raft.
     #[arg(long)]
     observer: bool,
-    /// Create this folder for the node.
+    /// Create this directory for the node.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
     #[command(flatten)]

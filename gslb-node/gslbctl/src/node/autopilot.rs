@@ -1,4 +1,4 @@
-//! `gslbctl node autopilot`.
+//! The `gslbctl node autopilot` command.
 
 use crate::change::SettingArgs;
 use crate::values::duration;
@@ -20,7 +20,7 @@ pub struct Autopilot {
     /// On or off.
     #[arg(ignore_case = true)]
     to: OnOrOff,
-    /// How long a voter must be silent to count as dead [default: unchanged, at first 5m].
+    /// How long a voter must be unreachable to count as dead [default: unchanged, initially 5m].
     #[arg(long, value_name = "TIME", value_parser = duration)]
     dead_after: Option<String>,
     #[command(flatten)]
@@ -31,7 +31,7 @@ pub struct Autopilot {
 enum OnOrOff {
     /// Replace dead voters.
     On,
-    /// Do nothing.
+    /// Do not replace dead voters.
     Off,
 }
 

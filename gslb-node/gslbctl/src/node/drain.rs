@@ -1,4 +1,4 @@
-//! `gslbctl node drain` and `undrain`.
+//! The `gslbctl node drain` and `undrain` commands.
 
 use super::NodeAndReason;
 use crate::change::SettingArgs;
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, SeatRequest};
 
-/// Prepare a node for maintenance: not leader, not ready.
+/// Prepare a node for maintenance: it gives up leadership and reports as not ready.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 A drained node gives up leadership and drains its anycast routes, and its /readyz answers 503, so \

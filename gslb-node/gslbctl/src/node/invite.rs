@@ -1,4 +1,4 @@
-//! `gslbctl node invite`.
+//! The `gslbctl node invite` command.
 
 use super::new_node::refuse_taken_name;
 use crate::change::SettingArgs;
@@ -29,7 +29,7 @@ pub struct Invite {
     /// Address for the other nodes.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_port)]
     raft: String,
-    /// Address of its API, for operators.
+    /// Address of the node's API, for operators.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_port)]
     api: String,
     /// Lifetime of the token; at most 7d.
@@ -38,7 +38,7 @@ pub struct Invite {
     /// Write the token to this file.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `gslbctl node invites` and `uninvite`.
+//! The `gslbctl node invites` and `uninvite` commands.
 
 use crate::change::SettingArgs;
 use crate::print::{Cell, Table, Tone, utc};

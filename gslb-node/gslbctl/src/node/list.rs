@@ -1,4 +1,4 @@
-//! `gslbctl node list`.
+//! The `gslbctl node list` command.
 
 use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, tell_age};
@@ -26,7 +26,7 @@ impl List {
             let voters: Vec<String> = voters.map(|node| format!("https://{}", node.api)).collect();
             let missing = voters.iter().filter(|server| !context.servers().contains(server));
             let missing: Vec<&str> = missing.map(String::as_str).collect();
-            // Nodes may be listed by other names than they have here.
+            // Compare the counts too, because the context may list the same nodes under other host names.
             if !missing.is_empty() && context.servers().len() < voters.len() {
                 let (missing, path) = (missing.join(", "), context.path().display());
                 let what = format!(
@@ -58,7 +58,7 @@ fn table(nodes: &[NodeLine]) -> Table {
     table
 }
 
-/// When a certificate ends; nothing if it is not known.
+/// Formats a certificate's expiry time, or returns an empty string if the time is unknown.
 fn until(ends_s: Option<i64>) -> String {
     let ends_ms = ends_s.and_then(|s| u64::try_from(s).ok()).map(|s| s.saturating_mul(1_000));
     ends_ms.map_or_else(String::new, |ms| format!("until {}", utc(ms)))

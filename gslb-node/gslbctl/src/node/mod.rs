@@ -1,4 +1,4 @@
-//! Nodes: their identities, and their places in the cluster.
+//! Commands that manage the identities of nodes and their roles in the cluster.
 
 mod add;
 mod autopilot;

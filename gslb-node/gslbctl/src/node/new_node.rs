@@ -1,4 +1,4 @@
-//! The identity of a new node: its folder with key, certificate and `node.toml`.
+//! Creates the identity of a new node: a directory with its key, certificate and `node.toml`.
 
 use crate::client::Client;
 use crate::cluster::load_authority;
@@ -14,33 +14,32 @@ use gslb_state::KnownNode;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-/// The number of the node that founds a cluster.
+/// The ID of the node that founds a cluster.
 const FOUNDER: u64 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewNode {
     pub name: String,
-    /// Where the other nodes will reach it, `host:port`.
+    /// The address at which other nodes reach this node, as `host:port`.
     pub raft: String,
-    /// Where operators will reach its API, `host:port`.
+    /// The address at which operators reach this node's API, as `host:port`.
     pub api: String,
     pub dns_port: u16,
-    /// The machine's own address, if the network translates the one that others know.
+    /// The machine's local address, if it is behind NAT.
     pub listen: Option<IpAddr>,
     pub observer: bool,
-    /// The folder to make for its identity.
+    /// The directory to create for the node's identity.
     pub out: PathBuf,
 }
 
-/// Makes the identity of the node that founds the cluster of `dir`, without asking anybody.
+/// Creates the identity of the node that founds the cluster in `dir`. Works offline, and returns the node's ID.
 pub fn add_founder(dir: &Path, new: &NewNode) -> Result<u64> {
     add_founders(dir, std::slice::from_ref(new))?;
     Ok(FOUNDER)
 }
 
-/// Makes the identities of the nodes that the cluster of `dir` begins with: the first founds it, and
-/// takes the others in, with numbers of their own.
-/// Nothing is written if a name is wrong.
+/// Creates the identities of the initial nodes of the cluster in `dir`, with consecutive IDs. The first node founds the
+/// cluster and admits the others. No identity is written if any name is invalid.
 pub(crate) fn add_founders(dir: &Path, all: &[NewNode]) -> Result<()> {
     let authority = load_authority(dir, "")?;
     all.iter().try_for_each(|new| check(&authority, new))?;
@@ -56,9 +55,9 @@ pub(crate) fn add_founders(dir: &Path, all: &[NewNode]) -> Result<()> {
     Ok(())
 }
 
-/// Has the running cluster of `dir` give a new node its number, and makes its identity.
+/// Registers a new node with the running cluster of `dir`, creates the node's identity, and returns its ID.
 pub async fn add(dir: &Path, new: &NewNode) -> Result<u64> {
-    // First what may fail here: a number that was given is never given again.
+    // Run the local steps that can fail first, because a node ID is never reused once it is assigned.
     let authority = load_authority(dir, &new.by_invite())?;
     let client = Client::new(&Context::load(&dir.join(FILE_NAME))?)?;
     let listed: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
@@ -80,12 +79,12 @@ pub async fn add(dir: &Path, new: &NewNode) -> Result<u64> {
 }
 
 impl NewNode {
-    /// The node with its number, as the others know it.
+    /// Returns the entry by which the other nodes refer to this node, given its ID.
     fn known(&self, id: u64) -> KnownNode {
         KnownNode { id, name: self.name.clone(), raft: self.raft.clone(), api: self.api.clone() }
     }
 
-    /// How it comes in where the authority's key is not at hand.
+    /// Returns a hint on how to add this node with an invite if the CA key is unavailable. Empty for observers.
     fn by_invite(&self) -> String {
         if self.observer {
             return String::new();
@@ -98,7 +97,7 @@ impl NewNode {
     }
 }
 
-/// Refuses the name of a node that there is, and says what may have been meant.
+/// Returns an error if a node with this name already exists. The error suggests commands that the user may have meant.
 pub(super) fn refuse_taken_name(nodes: &[NodeLine], name: &str) -> Result<()> {
     let Some(NodeLine { id, raft, .. }) = nodes.iter().find(|node| node.name == name) else {
         return Ok(());
@@ -112,14 +111,14 @@ pub(super) fn refuse_taken_name(nodes: &[NodeLine], name: &str) -> Result<()> {
     )))
 }
 
-/// Makes the folder of a node, once it is sure that its identity can be made too.
+/// Checks that the node's identity can be issued, and then creates its directory.
 fn check(authority: &Authority, new: &NewNode) -> Result<()> {
     let shown = new.out.display();
     if new.out.join("identity.toml").exists() {
         let what = "already contains the identity of a node: choose another --out";
         return Err(CtlError::File(format!("{shown} {what}")));
     }
-    // A trial, so that a name that fits no certificate is refused before a number is spent.
+    // Issue a throwaway certificate, so that an invalid name is rejected before a node ID is used up.
     authority.issue_node(FOUNDER, &new.name, false, &hosts_of(&new.api, &new.raft))?;
     std::fs::create_dir_all(&new.out)
         .map_err(|error| CtlError::File(format!("cannot create {shown}: {error}")))
@@ -129,7 +128,7 @@ fn issue(dir: &Path, authority: &Authority, new: &NewNode, id: u64) -> Result<u6
     authority
         .issue_node(id, &new.name, id == FOUNDER, &hosts_of(&new.api, &new.raft))?
         .save(&new.out)?;
-    // The folder of a cluster from before it had one holds none.
+    // Cluster directories from older releases have no cluster key.
     if let Some(key) = ClusterKey::load(dir)? {
         key.save(&new.out)?;
     }
@@ -138,8 +137,8 @@ fn issue(dir: &Path, authority: &Authority, new: &NewNode, id: u64) -> Result<u6
     Ok(id)
 }
 
-/// Makes the identity of an observer that may follow these; it opens nothing that is sealed, so that it
-/// gets no cluster key, and changes do not go to it.
+/// Creates the identity of an observer that follows `members`. An observer decrypts no secrets, so it gets no cluster
+/// key. It handles no changes, so it is not added to the context file.
 fn issue_observer(
     authority: &Authority,
     new: &NewNode,

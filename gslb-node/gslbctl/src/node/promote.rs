@@ -1,4 +1,4 @@
-//! `gslbctl node promote` and `demote`: whether a node votes.
+//! The `gslbctl node promote` and `demote` commands, which set whether a node votes.
 
 use super::NodeAndReason;
 use crate::change::SettingArgs;

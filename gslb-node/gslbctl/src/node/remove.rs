@@ -1,4 +1,4 @@
-//! `gslbctl node remove`.
+//! The `gslbctl node remove` command.
 
 use crate::change::Preview;
 use crate::client::Client;
@@ -7,7 +7,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, MemberKind, NodeLine, NodesReply, ReadParams, RemoveNodeRequest};
 
-/// Remove a node for good.
+/// Remove a node permanently.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Refused if the remaining voters would have no reachable majority. The node's number is never reused.
@@ -36,7 +36,8 @@ impl Remove {
     }
 }
 
-/// Where the API of a node is, and where those of the others are, if the cluster says so.
+/// Returns the API address of `node` and the API addresses of the other members. Returns `None` if the node is unknown
+/// or the request fails.
 pub(super) async fn apis(client: &Client, node: &str) -> Option<(String, Vec<String>)> {
     let reply: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await.ok()?;
     let is_it = |line: &NodeLine| line.name == node || line.id.to_string() == node;
@@ -46,8 +47,8 @@ pub(super) async fn apis(client: &Client, node: &str) -> Option<(String, Vec<Str
     Some((it.into_iter().next()?.api, others))
 }
 
-/// Has the context file ask a node no more that leaves the cluster.
+/// Removes a departing node from the context file.
 pub(super) fn forget(mut context: Context, apis: Option<(String, Vec<String>)>) {
-    // Who may not write the file asks it in vain from then on, which costs a moment.
+    // Ignore errors: if the file is read-only, later commands only lose a moment by trying the removed node.
     let _ = apis.map(|(api, others)| context.drop_server(&api, &others));
 }

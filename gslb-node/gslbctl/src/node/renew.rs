@@ -1,4 +1,4 @@
-//! `gslbctl node renew`.
+//! The `gslbctl node renew` command.
 
 use crate::cluster::load_authority;
 use crate::{CtlError, Result, Session};
@@ -19,10 +19,10 @@ Examples:
 pub struct Renew {
     /// The node's name or number.
     node: String,
-    /// Write the new files to this folder.
+    /// Write the new files to this directory.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
-    /// The cluster's folder, which has ca.key [default: the folder of the context file].
+    /// The cluster directory, which contains ca.key [default: the directory of the context file].
     #[arg(long)]
     dir: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! `gslbctl node replace`.
+//! The `gslbctl node replace` command.
 
 use super::remove::{apis, forget};
 use crate::change::SettingArgs;
@@ -41,7 +41,7 @@ impl Replace {
         }
         let mut context = session.context()?;
         if let Some((api, _)) = new {
-            // As with `forget`, the file may be another's.
+            // Ignore errors: the context file may belong to another user.
             let _ = context.add_server(&api);
         }
         forget(context, old);

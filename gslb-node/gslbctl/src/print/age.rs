@@ -1,4 +1,4 @@
-//! Times for people.
+//! Human-readable formats for times and durations.
 
 pub(crate) use gslb_model::moment::{dated, utc};
 
@@ -6,12 +6,12 @@ pub(crate) fn now_ms() -> u64 {
     u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default()
 }
 
-/// Hours and minutes of a moment, UTC.
+/// Formats a timestamp in ms as HH:MM in UTC.
 pub(crate) fn minute(ms: u64) -> String {
     utc(ms).get(11..16).unwrap_or("-").to_owned()
 }
 
-/// A span in its two largest units, as `3m 20s`.
+/// Formats a duration in ms with its two largest units, such as `3m 20s`.
 pub(crate) fn span(ms: u64) -> String {
     let seconds = ms / 1000;
     let units = [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")];

@@ -1,4 +1,4 @@
-//! How the columns of a table share the width of a terminal.
+//! Distributes the width of a terminal among the columns of a table.
 //!
 //! ```text
 //! all fit as they are --> so they stand
@@ -7,27 +7,28 @@
 //! still too wide -------> words are broken as well
 //! ```
 
-/// Columns between two columns.
+/// Number of spaces between two table columns.
 pub(super) const GAP: usize = 2;
-/// A text that is broken keeps so many columns, if it has them.
+/// Minimum width of a column with wrapped text, in characters.
 const READABLE: usize = 32;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Need {
     pub(super) whole: usize,
     pub(super) word: usize,
-    /// When it is left out for the others: the smallest number first; none: never.
+    /// The order in which the column is dropped if space runs out, lowest first. `None` if the column is never dropped.
     pub(super) spared: Option<usize>,
 }
 
 impl Need {
-    /// With less it cannot be read.
+    /// Returns the smallest width at which the column is still readable.
     fn least(&self) -> usize {
         self.word.max(self.whole.min(READABLE))
     }
 }
 
-/// The width of each column in a line of `room` columns; none: it is left out.
+/// Returns the width of each column for a terminal that is `room` characters wide. `None` means that the column is
+/// dropped.
 pub(super) fn fit(needs: &[Need], room: usize) -> Vec<Option<usize>> {
     let mut kept: Vec<bool> = vec![true; needs.len()];
     let inside = |kept: &[bool], of: &dyn Fn(&Need) -> usize| -> usize {
@@ -47,7 +48,8 @@ pub(super) fn fit(needs: &[Need], room: usize) -> Vec<Option<usize>> {
         (0..needs.len()).filter(|at| kept.get(*at) == Some(&true)).collect();
     let least = |at: &usize| needs.get(*at).map_or(0, Need::least);
     let is_tight = order.iter().map(least).sum::<usize>() > room;
-    // Each gets its least first, unless even that is too much; then who asks for little is served first.
+    // Give each column its minimum width, unless even that does not fit. Then share the remaining space, starting with
+    // the columns that need the least.
     let base = |at: &usize| if is_tight { 1 } else { least(at) };
     let mut left = room.saturating_sub(order.iter().map(base).sum());
     let wants = |at: &usize| needs.get(*at).map_or(0, |need| need.whole).saturating_sub(base(at));

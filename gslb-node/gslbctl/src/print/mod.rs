@@ -1,4 +1,4 @@
-//! What is printed: tables and lines for people, JSON for programs.
+//! Output formatting: tables and text for users, and JSON for programs.
 
 mod age;
 mod fit;

@@ -1,4 +1,4 @@
-//! What is printed: tables for people, JSON for programs.
+//! The output of a command, as text for users or as JSON for programs.
 
 use super::table::{Screen, Table, View};
 use super::text::{plain, wrap};
@@ -14,18 +14,18 @@ static IS_READER_GONE: AtomicBool = AtomicBool::new(false);
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
     pub json: bool,
-    /// Whether colour is wanted, whether all is, and what it has to fit.
+    /// The display settings: colour, `--wide` and the terminal size.
     view: View,
-    /// Where it is gathered, to be shown at once; none: it goes to standard output.
+    /// The buffer that collects the output. `None` if output goes directly to standard output.
     page: Option<&'static Page>,
 }
 
-/// What is gathered to be shown at once.
+/// A buffer that collects output, so that a whole screen can be shown at once.
 #[derive(Debug, Default)]
 pub struct Page(Mutex<String>);
 
 impl Page {
-    /// Gives what was gathered, and is empty from then on.
+    /// Returns the collected text and empties the buffer.
     pub fn take(&self) -> String {
         std::mem::take(&mut self.0.lock().ignore_poison())
     }
@@ -35,24 +35,25 @@ impl Page {
     }
 }
 
-/// What a text means to the reader, shown as a colour on terminals.
+/// The meaning of a text, which terminals show as a colour.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tone {
     #[default]
     Plain,
-    /// As it should be.
+    /// A healthy state or a success.
     Good,
-    /// Worth a look.
+    /// A state that needs attention.
     Warn,
-    /// Wrong.
+    /// An error or a failure.
     Bad,
-    /// Less important than the rest.
+    /// Secondary information.
     Faint,
     Strong,
 }
 
 impl Output {
-    /// Colour only on a terminal. What goes elsewhere is whole.
+    /// Creates the output for standard output. Colour and fitting to the screen apply only on a terminal; pipes and
+    /// files get the complete text.
     pub fn new(json: bool, wide: bool) -> Self {
         let is_terminal = !json && std::io::stdout().is_terminal();
         let screen = if is_terminal && !wide { Some(Screen::now()) } else { None };
@@ -60,13 +61,14 @@ impl Output {
         Self { json, view, page: None }
     }
 
-    /// The same, gathered on a page; a terminal may have another size by now.
+    /// Returns a copy that writes to `page`. Reads the terminal size again, because it may have changed.
     pub fn on(self, page: &'static Page) -> Self {
         let screen = self.view.screen.map(|_| Screen::now());
         Self { view: View { screen, ..self.view }, page: Some(page), ..self }
     }
 
-    /// One that prints onto a page as on a terminal of that size, or as into a pipe.
+    /// Creates an output that writes to a new page, formatted for a terminal of the given size, or for a pipe if
+    /// `screen` is `None`.
     pub fn on_page(screen: Option<(usize, usize)>) -> (Self, &'static Page) {
         let page: &'static Page = Box::leak(Box::default());
         let screen = screen.map(|(columns, lines)| Screen { columns, lines });
@@ -78,12 +80,12 @@ impl Output {
         self.view.screen
     }
 
-    /// Whether all is wanted, also what is of use to few.
+    /// Returns whether `--wide` was given, which also shows rarely needed details.
     pub fn wide(self) -> bool {
         self.view.wide
     }
 
-    /// Prints a value as JSON if a program reads, else has `people` print.
+    /// Prints `value` as JSON with `--json`, and otherwise calls `print_text`.
     pub fn show<T: Serialize>(self, value: &T, people: impl FnOnce(Self)) -> Result<()> {
         if self.json {
             let text = serde_json::to_string_pretty(value);
@@ -100,18 +102,18 @@ impl Output {
         Ok(())
     }
 
-    /// Prints a line as it is, so that it can be pasted however narrow the terminal is.
+    /// Prints a line without wrapping, so that it can be copied from a terminal of any width.
     pub fn line(self, text: &str) {
         self.line_in(Tone::Plain, text);
     }
 
-    /// The same in the colour of its meaning.
+    /// Prints a line without wrapping, in the colour of `tone`.
     pub fn line_in(self, tone: Tone, text: &str) {
         let text = plain(text, &['\n', '\t']);
         self.write(&format!("{}\n", paint(self.view.colour, tone, &text)));
     }
 
-    /// Prints a sentence: on a terminal in lines that end with a word.
+    /// Prints a paragraph. On a terminal, wraps it at word boundaries.
     pub fn say(self, tone: Tone, text: &str) {
         let text = plain(text, &[]);
         match self.view.screen {
@@ -131,7 +133,7 @@ impl Output {
     fn write(self, text: &str) {
         match self.page {
             Some(page) => page.add(text),
-            // A reader that has gone away, such as `head`, is no fault.
+            // A closed pipe, as with `head`, is not an error.
             None => {
                 let written = std::io::stdout().lock().write_all(text.as_bytes());
                 let is_gone = written.is_err_and(|error| error.kind() == ErrorKind::BrokenPipe);
@@ -140,19 +142,19 @@ impl Output {
         }
     }
 
-    /// Whether nobody reads standard output any more.
+    /// Returns whether the reader of standard output has closed the pipe.
     pub fn is_reader_gone() -> bool {
         IS_READER_GONE.load(Relaxed)
     }
 
-    /// Says what takes its time, to who sits at a terminal.
+    /// Prints a progress message to standard error, if that is a terminal and `--json` is not set.
     pub fn progress(self, text: &str) {
         if !self.json && std::io::stderr().is_terminal() {
             let _ = writeln!(std::io::stderr().lock(), "{text}");
         }
     }
 
-    /// Prints what went wrong, to standard error.
+    /// Prints an error to standard error.
     pub fn error(self, error: &CtlError) {
         if matches!(error, CtlError::Told | CtlError::Ended(_)) {
             return;
@@ -168,23 +170,23 @@ impl Output {
     }
 }
 
-/// Not if `NO_COLOR` is set to anything.
+/// Returns `false` if `NO_COLOR` is set to a non-empty value.
 fn wants_colour() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
 impl Screen {
-    /// The terminal as it is now; one that does not tell its size has 80 columns.
+    /// Returns the current size of the terminal, or 80 by 24 if the size is unknown.
     fn now() -> Self {
         let size = terminal_size::terminal_size();
         let (columns, lines) = size.map_or((80, 24), |(width, height)| (width.0, height.0));
-        // A pseudo-terminal that nobody sized says 0.
+        // A pseudo-terminal whose size was never set reports 0.
         let of = |said: u16, usual| if said == 0 { usual } else { usize::from(said) };
         Self { columns: of(columns, 80), lines: of(lines, 24) }
     }
 }
 
-/// A text in the colour of its meaning, if colour is wanted.
+/// Wraps `text` in the ANSI colour codes for `tone`, if `colour` is set.
 pub fn paint(colour: bool, tone: Tone, text: &str) -> String {
     let code = match tone {
         _ if !colour || text.is_empty() => return text.to_owned(),

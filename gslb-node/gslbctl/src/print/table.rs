@@ -1,4 +1,4 @@
-//! Tables for people. Every table of `gslbctl` is one of these, so that all keep the same rules:
+//! Text tables. All tables of `gslbctl` use this type, so that they follow the same rules:
 //!
 //! ```text
 //! on a terminal   fits its width and one screen: texts are broken into lines, columns that can be spared are
@@ -32,9 +32,9 @@ struct Column {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shown {
     Always,
-    /// Unless a terminal is too narrow: the smallest number goes first.
+    /// Shown unless the terminal is too narrow. The column with the lowest number is dropped first.
     Spared(usize),
-    /// Only with `--wide`.
+    /// Shown only with `--wide`.
     Wide,
 }
 
@@ -42,16 +42,16 @@ enum Shown {
 pub struct Cell {
     text: String,
     tone: Tone,
-    /// What stands for the text on a terminal.
+    /// A shorter text that replaces `text` on a terminal.
     short: Option<String>,
 }
 
-/// For whom a table is drawn.
+/// The display settings with which a table is rendered.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct View {
     pub wide: bool,
     pub colour: bool,
-    /// The terminal that it has to fit; none: every row on a line of its own, as long as it is.
+    /// The size of the terminal to fit. `None` prints each row on one line of any length.
     pub screen: Option<Screen>,
 }
 
@@ -61,17 +61,17 @@ pub struct Screen {
     pub lines: usize,
 }
 
-/// Fewest rows of a table that ends early.
+/// Minimum number of rows that a truncated table shows.
 const ROWS_MIN: usize = 10;
-/// Lines of a screen that are left for what stands around a table.
+/// Number of screen lines reserved for the text before and after a table.
 const AROUND: usize = 10;
-/// Most lines that one cell takes on a terminal.
+/// Maximum number of lines per cell on a terminal.
 const CELL_LINES_MAX: usize = 4;
-/// In a pipe a cell that is wider moves the rest of its own row only, not of all others.
+/// Maximum padded column width in a pipe. A wider cell shifts only the rest of its own row.
 const PAD_MAX: usize = 60;
 
 impl Cell {
-    /// A text that means something.
+    /// Creates a cell with the colour of `tone`. Control characters in `text` are escaped.
     pub fn new(tone: Tone, text: impl Into<String>) -> Self {
         let text: String = text.into();
         let text = match plain(&text, &[]) {
@@ -81,7 +81,7 @@ impl Cell {
         Self { text, tone, short: None }
     }
 
-    /// The same with a shorter text where all of it would not fit a terminal.
+    /// Sets a shorter text to show on a terminal, where the full text might not fit.
     pub fn or_short(self, short: impl Into<String>) -> Self {
         Self { short: Some(Self::new(self.tone, short).text), ..self }
     }
@@ -91,7 +91,7 @@ impl Cell {
         short.unwrap_or(&self.text)
     }
 
-    /// What is wrong stands before what is worth a look, and that before the rest.
+    /// Returns the sort rank of the cell: errors first, then warnings, then everything else.
     fn rank(&self) -> u8 {
         match self.tone {
             Tone::Bad => 0,
@@ -107,7 +107,7 @@ impl<T: ToString> From<T> for Cell {
     }
 }
 
-/// What a cell is made of: a text, a number, or a cell that means something.
+/// A value that can be a table cell: a text, a number or a `Cell`.
 pub trait Content {
     fn cell(&self) -> Cell;
 }
@@ -125,7 +125,7 @@ impl Table {
         Self { columns: headings.iter().map(column).collect(), ..Self::default() }
     }
 
-    /// Columns that a narrow terminal can do without, the most dispensable first.
+    /// Marks columns that may be dropped on a narrow terminal, in the order in which they are dropped.
     pub fn spare(mut self, headings: &[&str]) -> Self {
         for (order, heading) in headings.iter().enumerate() {
             self.set(heading, Shown::Spared(order));
@@ -133,7 +133,7 @@ impl Table {
         self
     }
 
-    /// Columns that are there with `--wide` only.
+    /// Marks columns that are shown only with `--wide`.
     pub fn wide(mut self, headings: &[&str]) -> Self {
         headings.iter().for_each(|heading| self.set(heading, Shown::Wide));
         self
@@ -147,25 +147,25 @@ impl Table {
         }
     }
 
-    /// Has rows stand by what is wrong in them: the worst colour first, else in their order.
+    /// Sorts the rows by severity, worst first. Rows of equal severity keep their order.
     pub fn worst_first(mut self) -> Self {
         self.worst_first = true;
         self
     }
 
-    /// Ends the table after so many rows on a terminal, for something else follows.
+    /// Limits the table to `rows` rows on a terminal, to leave room for the output that follows.
     pub fn at_most(mut self, rows: usize) -> Self {
         self.at_most = Some(rows);
         self
     }
 
-    /// Says how to choose rows, for those who see only some.
+    /// Sets the hint about filter options that is shown when rows are omitted.
     pub fn filters(mut self, how: &'static str) -> Self {
         self.filters = how;
         self
     }
 
-    /// What stands in place of a table without rows.
+    /// Sets the text to print instead of the table if it has no rows.
     pub fn or_say(mut self, none: &'static str) -> Self {
         self.none = none;
         self
@@ -179,7 +179,7 @@ impl Table {
         self.rows.push(cells.into_iter().collect());
     }
 
-    /// The text: columns two spaces apart, no spaces at the ends of lines.
+    /// Renders the table, with two spaces between columns and no trailing spaces.
     pub fn draw(&self, view: &View) -> String {
         if self.rows.is_empty() {
             return if self.none.is_empty() { String::new() } else { format!("{}\n", self.none) };
@@ -197,13 +197,13 @@ impl Table {
         }
     }
 
-    /// How far to the front a row belongs, by the columns that everybody sees.
+    /// Returns the sort rank of a row, ignoring the columns that are shown only with `--wide`.
     fn rank(&self, row: &[Cell]) -> Option<u8> {
         let seen = row.iter().zip(&self.columns).filter(|(_, of)| of.shown != Shown::Wide);
         seen.map(|(cell, _)| cell.rank()).min()
     }
 
-    /// Every row on one line.
+    /// Renders each row on one line, without wrapping or truncation.
     fn draw_whole(&self, rows: &[&[Cell]], chosen: &[usize], view: &View) -> String {
         let heads = self.heads();
         let all = || std::iter::once(heads.as_slice()).chain(rows.iter().copied());
@@ -221,7 +221,7 @@ impl Table {
         out
     }
 
-    /// As much as fits a terminal, and below what does not.
+    /// Renders as much as fits on the terminal, followed by a footer that lists the omitted content.
     fn draw_fitting(
         &self,
         mut rows: Vec<&[Cell]>,
@@ -232,7 +232,7 @@ impl Table {
         let fits = screen.lines.saturating_sub(AROUND).max(ROWS_MIN);
         let most = self.at_most.unwrap_or(fits);
         let all = rows.len();
-        // The line that tells of one more row would take its place.
+        // Do not omit a single row, because the footer would take up the same space.
         if all > most.saturating_add(1) {
             rows.truncate(most);
         }
@@ -304,7 +304,8 @@ impl Table {
         }
     }
 
-    /// What a terminal had no room for, and how to see it.
+    /// Returns the footer that lists the omitted rows, columns and text, and how to show them. Returns `None` if
+    /// nothing was omitted.
     fn missing(&self, rows: usize, columns: &[&str], is_cut: bool) -> Option<String> {
         let mut what = Vec::new();
         if rows > 0 {
@@ -324,14 +325,14 @@ impl Table {
         (!what.is_empty()).then(|| format!("... {}: {how}", what.join(", ")))
     }
 
-    /// As it is in a pipe.
+    /// Renders the table as for a pipe.
     #[cfg(test)]
     pub fn render(&self, colour: bool) -> String {
         self.draw(&View { colour, ..View::default() })
     }
 }
 
-/// Adds one line, without spaces at its end.
+/// Appends one line of cells, without trailing spaces.
 fn line(out: &mut String, cells: &[(Tone, Cow<'_, str>)], widths: &[usize], colour: bool) {
     let last = cells.iter().rposition(|(_, text)| !text.is_empty()).unwrap_or(0);
     for (column, ((tone, text), pad)) in cells.iter().zip(widths).enumerate().take(last + 1) {
@@ -377,7 +378,7 @@ mod tests {
         assert_eq!(stripped, plain);
     }
 
-    /// So many rows, every hundredth of them with something wrong.
+    /// Builds a table with `rows` rows, in which every hundredth row has an error.
     fn long(rows: usize) -> Table {
         let mut table = Table::new(&["ID", "STATE", "WHY", "WHERE", "DIGEST"])
             .spare(&["WHERE"])

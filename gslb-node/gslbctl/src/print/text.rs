@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
-/// Columns that a text takes; colours take none.
+/// Returns the display width of a text in terminal columns, ignoring colour codes.
 pub(crate) fn width(text: &str) -> usize {
     textwrap::core::display_width(text)
 }
@@ -12,8 +12,8 @@ pub(crate) fn word_width(text: &str) -> usize {
     text.split(' ').map(width).max().unwrap_or(0)
 }
 
-/// A text in lines of at most `width` columns, those after the first with `indent` before them; words that are
-/// longer are broken.
+/// Wraps a text into lines of at most `width` columns, and prefixes all lines but the first with `indent`. Longer words
+/// are broken.
 pub(crate) fn wrap<'t>(text: &'t str, width: usize, indent: &str) -> Vec<Cow<'t, str>> {
     let options = Options::new(width.max(1))
         .subsequent_indent(indent)
@@ -23,14 +23,15 @@ pub(crate) fn wrap<'t>(text: &'t str, width: usize, indent: &str) -> Vec<Cow<'t,
     textwrap::wrap(text, options)
 }
 
-/// Whether a terminal would act on a character instead of showing it, or show others in another order.
+/// Returns whether `c` is a control character or a bidirectional formatting character, which a terminal would interpret
+/// instead of displaying.
 fn steers(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// A text in which nothing steers the terminal: reasons, names and what endpoints answer come from others.
-/// `breaks` are characters that may stay.
+/// Escapes the characters that a terminal would interpret, except for those in `breaks`. Reasons, names and endpoint
+/// responses are untrusted input.
 pub(crate) fn plain<'t>(text: &'t str, breaks: &[char]) -> Cow<'t, str> {
     if !text.chars().any(|c| steers(c) && !breaks.contains(&c)) {
         return Cow::Borrowed(text);
@@ -46,7 +47,7 @@ pub(crate) fn plain<'t>(text: &'t str, breaks: &[char]) -> Cow<'t, str> {
     Cow::Owned(out)
 }
 
-/// A number with its thousands apart.
+/// Formats a number with thousands separators.
 pub(crate) fn count(number: usize) -> String {
     let digits = number.to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
@@ -59,7 +60,7 @@ pub(crate) fn count(number: usize) -> String {
     out
 }
 
-/// So many of something that takes an `s`.
+/// Formats a count with a noun, and appends an `s` to the noun unless the count is 1.
 pub(crate) fn many(number: usize, what: &str) -> String {
     format!("{} {what}{}", count(number), if number == 1 { "" } else { "s" })
 }

@@ -1,4 +1,4 @@
-//! `gslbctl record list`.
+//! The `gslbctl record list` command.
 
 use crate::print::Table;
 use crate::read::{Read, tell_age};
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::RecordsReply;
 
-/// List the records beside the traffic file.
+/// List the dynamic records, which are set outside the traffic file.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

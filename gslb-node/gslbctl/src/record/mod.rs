@@ -1,11 +1,11 @@
-//! `gslbctl record`: single records beside the traffic file.
+//! The `gslbctl record` commands, which manage dynamic records outside the traffic file.
 
 mod list;
 mod remove;
 mod set;
 
 commands! {
-    /// Set single records beside the traffic file, such as a TXT record that proves a domain.
+    /// Manage dynamic records outside the traffic file, such as a TXT record for domain verification.
     pub enum RecordCommand {
         Set(set::Set),
         Remove(remove::Remove),

@@ -1,4 +1,4 @@
-//! `gslbctl record remove`.
+//! The `gslbctl record remove` command.
 
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
@@ -15,12 +15,12 @@ Examples:
   gslbctl record remove old.shop.example --reason CHG-1"
 )]
 pub struct Remove {
-    /// The name, whole or within its zone; @ is the zone itself.
+    /// The name, fully qualified or relative to its zone; @ is the zone apex.
     name: String,
     /// The type, such as TXT [default: all].
     #[arg(value_name = "TYPE")]
     rtype: Option<String>,
-    /// The zone, if the name does not say it.
+    /// The zone, if it cannot be derived from the name.
     #[arg(long)]
     zone: Option<String>,
     /// Reason, for the audit trail.

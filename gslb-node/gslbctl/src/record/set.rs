@@ -1,11 +1,11 @@
-//! `gslbctl record set`.
+//! The `gslbctl record set` command.
 
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, RecordRequest};
 
-/// Set the records that a name has of one type.
+/// Set all records of one name and type (an RRset).
 #[derive(Debug, Args)]
 #[command(after_help = "\
 They take the place of those that were set before, and stay whatever `apply` sends. Records that the \
@@ -16,7 +16,7 @@ Examples:
   gslbctl record set _sip._tcp.shop.example SRV \"0 5 5060 sip.example.net\"
   gslbctl record set mail MX \"10 mx1.example.net\" \"20 mx2.example.net\" --wait")]
 pub struct Set {
-    /// The name, whole or within its zone; @ is the zone itself.
+    /// The name, fully qualified or relative to its zone; @ is the zone apex.
     name: String,
     /// The type, such as TXT.
     #[arg(value_name = "TYPE")]
@@ -24,10 +24,10 @@ pub struct Set {
     /// The data of each record, as in a zone file.
     #[arg(required = true)]
     data: Vec<String>,
-    /// TTL, seconds.
+    /// TTL in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 300)]
     ttl: u32,
-    /// The zone, if the name does not say it.
+    /// The zone, if it cannot be derived from the name.
     #[arg(long)]
     zone: Option<String>,
     /// Reason, for the audit trail.

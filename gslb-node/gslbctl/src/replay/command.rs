@@ -1,4 +1,4 @@
-//! What is typed, and the run over all logs.
+//! The arguments of `gslbctl replay`, and the loop over the query logs.
 
 use super::engine::Engine;
 use super::log::{self, Logged, Skipped};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 const PROGRESS_EVERY: u64 = 1_000_000;
 
-/// Answer a log of real queries by a traffic file, and show what would change.
+/// Replay a log of real queries against a traffic file, and show which answers would change.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Reads JSON lines, query logs of Route 53 and BIND, dnstap, pcap and pcapng, also gzipped. The queries \
@@ -37,28 +37,28 @@ pub struct Replay {
     /// The candidate traffic file.
     #[arg(short, long)]
     file: PathBuf,
-    /// The traffic file to compare it with [default: the configuration of the cluster].
+    /// The traffic file to compare the candidate with [default: the configuration of the cluster].
     #[arg(long, value_name = "FILE")]
     against: Option<PathBuf>,
-    /// Compare it with nothing.
+    /// Evaluate only the candidate, without a comparison.
     #[arg(long, conflicts_with = "against")]
     alone: bool,
-    /// A GeoIP file, as the nodes have it; repeatable [default: the built-in countries].
+    /// A GeoIP file that the nodes use; repeatable [default: the built-in countries].
     #[arg(long, value_name = "FILE")]
     places: Vec<PathBuf>,
     /// Print each query with its answers instead of the summary.
     #[arg(long)]
     each: bool,
-    /// The same for the queries whose answer would change.
+    /// Like --each, but only for the queries whose answer would change.
     #[arg(long, conflicts_with_all = ["each", "alone"])]
     changed: bool,
 }
 
-/// What the candidate is compared with.
+/// The configuration that the candidate is compared with.
 #[derive(Default)]
 struct Baseline {
     config: Option<Config>,
-    /// Of the cluster: weighted draws depend on it.
+    /// The cluster's history number, on which weighted choices depend.
     history: u32,
     warnings: Vec<String>,
 }
@@ -142,7 +142,7 @@ impl Replay {
     }
 }
 
-/// What only running nodes know.
+/// Returns warnings about data that only running nodes have: resolved host names and secondary zones.
 fn unknown_here(config: &Config) -> impl Iterator<Item = String> {
     let flattened = config.resolved_names().first().map(|of| {
         format!("host names are not looked up: {} and names like it lack their addresses", of.name)

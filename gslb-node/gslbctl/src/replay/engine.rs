@@ -1,4 +1,4 @@
-//! A node without sockets: it compiles a configuration and answers queries by the data path.
+//! An offline node: compiles a configuration and answers queries with the real data path, without sockets.
 
 use crate::message::{Answer, without_records};
 use crate::{CtlError, Result};
@@ -16,14 +16,14 @@ pub(super) struct Engine {
     published: Published,
     worker: Worker,
     buffer: Vec<u8>,
-    /// The name of each region, and what the worker's counter for it last said.
+    /// The name of each region, with the last value read from the worker's answer counter for that region.
     regions: Vec<(Arc<str>, u64)>,
 }
 
 pub(super) struct Given<'e> {
-    /// Empty: the data path leaves the query to others, as a zone transfer.
+    /// The response message. Empty if the data path does not answer the query itself, as for a zone transfer.
     message: &'e [u8],
-    /// None: the answer is not steered, or has no records.
+    /// The chosen region. `None` if the answer is not steered or has no records.
     pub(super) region: Option<&'e Arc<str>>,
 }
 
@@ -42,7 +42,7 @@ impl Engine {
     }
 
     pub(super) fn answer(&mut self, query: &[u8], source: IpAddr, now_s: u64) -> Given<'_> {
-        // As over TCP: a client whose answer is cut asks again.
+        // Answer as over TCP, because a real client would retry a truncated answer.
         let meta =
             Meta { source, tcp: true, now_s, stale: Staleness::Fresh, signatures_ended: false };
         if let Some(start) = self.buffer.get_mut(..query.len()) {
@@ -67,19 +67,20 @@ impl Given<'_> {
         self.message.get(3).map_or(rcode::NOTIMP, |flags| u16::from(flags & 0x0f))
     }
 
-    /// TTLs and the order of records do not count.
+    /// Returns whether two answers differ, ignoring TTLs and the order of records.
     pub(super) fn differs_from(&self, other: &Self) -> bool {
         if self.message == other.message {
             return false;
         }
-        // Most answers are addresses, and reading them as text would take most of the time.
+        // Compare addresses as bytes. Most answers are addresses, and formatting them as text would dominate the run
+        // time.
         match self.addresses().zip(other.addresses()) {
             Some((own, others)) => own != others,
             None => self.records() != other.records(),
         }
     }
 
-    /// Sorted; none: it has other records, or none.
+    /// Returns the sorted addresses of the answer, or `None` if it is empty or has other record types.
     fn addresses(&self) -> Option<Vec<&[u8]>> {
         let count = u16::from_be_bytes(*self.message.get(6..)?.first_chunk()?);
         let question = self.message.get(header::LENGTH..)?;
@@ -95,7 +96,8 @@ impl Given<'_> {
         (count > 0).then_some(addresses)
     }
 
-    /// The aliases in their order and then the other records, or why there are none.
+    /// Returns the records as text: the CNAME chain in order, then the other records sorted. For an empty answer,
+    /// returns the reason.
     pub(super) fn records(&self) -> Vec<String> {
         let Answer { mut records, is_referral, .. } =
             Answer::read(self.message).unwrap_or_default();
@@ -133,7 +135,7 @@ mod tests {
             ("w 60 TXT a", true),
         ] {
             let mut after = engine(records);
-            // Each rotates its records by itself.
+            // Repeat the query, because each engine rotates its records independently.
             for _ in 0..8 {
                 let (now, after) = (now.answer(&query, client, 0), after.answer(&query, client, 0));
                 assert_eq!(now.differs_from(&after), differs, "{records}");

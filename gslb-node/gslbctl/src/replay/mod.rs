@@ -1,4 +1,4 @@
-//! `gslbctl replay`: what the queries of a log would have got from another traffic file.
+//! The `gslbctl replay` command, which shows how the queries in a log would be answered with another traffic file.
 //!
 //! ```text
 //! log: lines, dnstap, captures --> query --+--> the nodes' compiler and engine, for the configuration of now --+--> report

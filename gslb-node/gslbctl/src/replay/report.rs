@@ -1,4 +1,4 @@
-//! What the answers add up to, for people and as JSON.
+//! The totals of a replay, as text and as JSON.
 
 use super::engine::Given;
 use super::log::Logged;
@@ -15,9 +15,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Most names that each list keeps: a flood of random names must not fill the memory.
+/// Maximum number of names in each list, so that a flood of random names cannot exhaust memory.
 const NAMES_MAX: usize = 100_000;
-/// Rows of a list that are printed without `--wide`.
+/// Number of rows per list that are printed without `--wide`.
 const LISTED: usize = 20;
 
 type Region = Option<Arc<str>>;
@@ -26,20 +26,21 @@ type Region = Option<Arc<str>>;
 pub(super) struct Tally {
     queries: u64,
     changed: u64,
-    /// The earliest and the latest time, seconds.
+    /// The earliest and latest query time, in seconds since the Unix epoch.
     times: Option<(u64, u64)>,
     codes: BTreeMap<u16, u64>,
-    /// Queries by their region now and after.
+    /// Query counts, keyed by the current region and the region with the candidate.
     ways: BTreeMap<(Region, Region), u64>,
     changes: HashMap<(DnsName, u16), Change>,
-    /// Those that the log has answers for apart, so that a flood cannot crowd them out.
+    /// The failed names. The second map holds the names that the log shows as answered, so that a flood of other names
+    /// cannot crowd them out.
     failures: [HashMap<DnsName, Failure>; 2],
 }
 
 #[derive(Serialize)]
 struct Change {
     queries: u64,
-    /// The first of them.
+    /// The first of the changed queries, as an example.
     #[serde(flatten)]
     example: Line,
 }
@@ -49,11 +50,11 @@ struct Failure {
     name: DnsName,
     rcode: String,
     queries: u64,
-    /// Whether the log says that it was answered with NOERROR.
+    /// Whether the log records a NOERROR response for the name.
     answered_in_log: bool,
 }
 
-/// One query with its answers.
+/// One query with its current answer and its answer with the candidate.
 #[derive(Serialize)]
 pub(super) struct Line {
     client: IpAddr,
@@ -183,11 +184,11 @@ impl Tally {
 #[derive(Serialize)]
 pub(super) struct Report {
     queries: u64,
-    /// From the first to the last; none: the log has no times.
+    /// The time from the first query to the last, in seconds. `None` if the log has no timestamps.
     seconds: Option<u64>,
-    /// Queries with another answer; none: nothing was compared.
+    /// Number of queries whose answer would change. `None` with `--alone`.
     changed: Option<u64>,
-    /// Of the candidate.
+    /// Query counts by the RCODE that the candidate returns.
     rcodes: BTreeMap<String, u64>,
     regions: BTreeMap<Arc<str>, Load>,
     moves: Vec<Move>,

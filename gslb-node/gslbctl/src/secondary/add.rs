@@ -1,11 +1,11 @@
-//! `gslbctl secondary add`.
+//! The `gslbctl secondary add` command.
 
 use crate::change::SettingArgs;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, SecondaryRequest};
 
-/// Allow a server to transfer zones, or change how.
+/// Allow a secondary server to transfer zones, or change its settings.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 A secondary does not steer. It gets each steered name as a client at --place would if all endpoints \
@@ -17,27 +17,27 @@ Examples:
   gslbctl secondary add provider --zone shop.example --from 203.0.113.0/28 \\
     --notify 203.0.113.1")]
 pub struct Add {
-    /// Its name.
+    /// The secondary's name.
     name: String,
-    /// A zone that it may transfer; can be given several times [default: all].
+    /// A zone that the secondary may transfer; repeatable [default: all].
     #[arg(long = "zone", value_name = "ZONE", value_delimiter = ',')]
     zones: Vec<String>,
-    /// The TSIG key that it must sign with.
+    /// The TSIG key with which the secondary must sign its requests.
     #[arg(long, required_unless_present = "from")]
     key: Option<String>,
-    /// An address or prefix that it must ask from; can be given several times.
+    /// An address or prefix from which the secondary must connect; repeatable.
     #[arg(long, value_name = "PREFIX", value_delimiter = ',')]
     from: Vec<String>,
-    /// Where to send NOTIFY; can be given several times.
+    /// An address to send NOTIFY messages to; repeatable.
     #[arg(long, value_name = "ADDRESS[:PORT]", value_delimiter = ',')]
     notify: Vec<String>,
-    /// The country or address of its typical client [default: an unknown place].
+    /// The country or address of the secondary's typical client [default: an unknown location].
     #[arg(long)]
     place: Option<String>,
-    /// Leave steered names out: it then denies that they exist.
+    /// Omit steered names from transfers; the secondary then denies that they exist.
     #[arg(long, conflicts_with = "place")]
     without_steered: bool,
-    /// Refuse transfers to it that do not use TLS.
+    /// Refuse transfers to this secondary that do not use TLS.
     #[arg(long)]
     tls_only: bool,
     #[command(flatten)]

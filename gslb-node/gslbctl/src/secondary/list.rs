@@ -1,4 +1,4 @@
-//! `gslbctl secondary list`.
+//! The `gslbctl secondary list` command.
 
 use crate::print::{Table, ago, now_ms};
 use crate::read::{Read, tell_age};
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::SecondariesReply;
 
-/// List secondary servers, and the serials that they took last.
+/// List secondary servers, and the serials that they last transferred.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 A node remembers its transfers until it is restarted.

@@ -1,11 +1,11 @@
-//! `gslbctl secondary`: servers that take zones from the nodes.
+//! The `gslbctl secondary` commands, which manage the servers that transfer zones from the nodes.
 
 mod add;
 mod list;
 mod remove;
 
 commands! {
-    /// Manage secondary servers, which take zones by zone transfer (AXFR, IXFR).
+    /// Manage secondary servers, which receive zones by zone transfer (AXFR, IXFR).
     pub enum SecondaryCommand {
         Add(add::Add),
         List(list::List),

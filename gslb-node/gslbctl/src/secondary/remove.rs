@@ -1,17 +1,17 @@
-//! `gslbctl secondary remove`.
+//! The `gslbctl secondary remove` command.
 
 use crate::change::SettingArgs;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, RemoveSecondaryRequest};
 
-/// Refuse a server's transfers from now on. It goes on answering until its copies expire.
+/// Refuse a secondary's transfers from now on; it keeps answering until its zones expire.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   gslbctl secondary remove ns2 --reason CHG-1")]
 pub struct Remove {
-    /// Its name.
+    /// The secondary's name.
     name: String,
     #[command(flatten)]
     setting: SettingArgs,

@@ -1,4 +1,4 @@
-//! `gslbctl audit`.
+//! The `gslbctl audit` command.
 
 use super::audit_retention::Retention;
 use super::audit_verify::Verify;
@@ -9,7 +9,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AuditLine, AuditParams, AuditReply};
 
-/// Longest text of before and after on a terminal, in characters.
+/// Maximum length of the BEFORE and AFTER columns on a terminal, in characters.
 const TEXT_MAX: usize = 32;
 
 /// Show who changed what, from where and why; `audit verify` detects tampering.
@@ -27,7 +27,7 @@ Examples:
   gslbctl audit verify"
 )]
 pub struct Audit {
-    /// Only changes since this long ago, such as 2h or 7d.
+    /// Show only changes within this period, such as 2h or 7d.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     since: Option<String>,
     /// Show the newest N changes; at most 10000.
@@ -47,7 +47,7 @@ commands! {
 }
 
 impl Audit {
-    /// Prints the newest changes, the oldest of them first.
+    /// Prints the newest changes, in chronological order.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         if let Some(command) = self.command {
             return command.run(session).await;
@@ -64,7 +64,7 @@ impl Audit {
 
 fn table(entries: &[AuditLine]) -> Table {
     let headings = ["WHEN", "REVISION", "WHO", "BY", "FROM", "WHAT", "BEFORE", "AFTER", "WHY"];
-    // As many as were asked for, with the newest at the end, where a terminal stops.
+    // Never truncate the table: the user chose the number of rows, and the newest are at the bottom.
     let mut table = Table::new(&headings)
         .spare(&["REVISION", "BY", "FROM", "BEFORE", "AFTER"])
         .at_most(usize::MAX)
@@ -78,7 +78,7 @@ fn table(entries: &[AuditLine]) -> Table {
     table
 }
 
-/// A text that has to share a line of a terminal with others.
+/// Returns a cell whose text is truncated to `TEXT_MAX` characters on a terminal.
 fn in_short(text: &str) -> Cell {
     if text.chars().count() <= TEXT_MAX {
         return text.into();

@@ -1,4 +1,4 @@
-//! `gslbctl audit retention`.
+//! The `gslbctl audit retention` command.
 
 use crate::change::SettingArgs;
 use crate::read::tell_age;

@@ -1,4 +1,4 @@
-//! `gslbctl audit verify`.
+//! The `gslbctl audit verify` command.
 
 use crate::client::Client;
 use crate::context::Context;
@@ -8,7 +8,7 @@ use clap::Args;
 use gslb_api::{AuditVerdict, MemberKind, NodeLine, NodesReply, Verdict};
 use std::time::Duration;
 
-/// A node that checks years of records may take a while.
+/// The request timeout. Verifying years of records can take a while.
 const VERIFY_WITHIN: Duration = Duration::from_secs(120);
 
 /// Verify every record and hash link on every node.
@@ -23,7 +23,7 @@ Examples:
 pub(super) struct Verify;
 
 impl Verify {
-    /// Has every node check its trail: those of the context first, then the others.
+    /// Requests every node to verify its audit trail: first the nodes in the context file, then the other members.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (context, output) = (session.context()?, session.output);
         let ask = async |server: &str| {
@@ -42,7 +42,7 @@ impl Verify {
                 .await
                 .map_or_else(|error| silent.push(error), |verdict| verdicts.push(verdict));
         }
-        // What none can answer, such as a role that is missing, is said as it is.
+        // If every node failed, as with a missing role, return the error itself.
         if verdicts.is_empty()
             && let Some(error) = silent.pop()
         {
@@ -77,13 +77,13 @@ impl Verify {
     }
 }
 
-/// The nodes that the context does not list, such as those that joined with a token.
+/// Returns the URLs of the members that the context file does not list, such as nodes that joined with a token.
 async fn unasked(context: &Context, verdicts: &[AuditVerdict]) -> Vec<String> {
     let Ok(client) = Client::new(context) else { return Vec::new() };
     let reply: Result<NodesReply> = client.get("/v1/nodes", &()).await;
     let nodes = reply.map_or_else(|_| Vec::new(), |reply| reply.nodes);
     let is_asked = |node: &NodeLine| verdicts.iter().any(|verdict| verdict.node == node.name);
-    // Observers have no trail.
+    // Observers have no audit trail.
     let unasked =
         nodes.into_iter().filter(|node| node.member != MemberKind::Observer && !is_asked(node));
     let servers = unasked.map(|node| format!("https://{}", node.api));

@@ -1,4 +1,4 @@
-//! The tables of `gslbctl health`: endpoints, and every measurement.
+//! The tables of `gslbctl health`: the endpoints, and the individual probe measurements.
 
 use crate::print::{Cell, Output, Table, Tone, ago, count, many};
 use crate::traffic::said;
@@ -8,10 +8,10 @@ use gslb_api::{
 };
 use std::collections::{BTreeMap, HashMap};
 
-/// How the rows of long tables are chosen.
+/// The filter options that the footer of a truncated table suggests.
 const FILTERS: &str = "--region, --pool or --state";
 
-/// An answer, with all that is looked up for each endpoint in order: there may be many of them.
+/// A health response with lookup indexes, which keep rendering fast for many endpoints.
 pub(super) struct Seen<'r> {
     reply: &'r HealthReply,
     names: HashMap<u64, &'r str>,
@@ -65,7 +65,7 @@ impl<'r> Seen<'r> {
         o.table(&self.endpoints());
     }
 
-    /// Every endpoint; with `--wide` a column for each node that probes.
+    /// Builds the table of endpoints. With `--wide`, it has a column for each probing node.
     fn endpoints(&self) -> Table {
         let name =
             |name: &str, live: bool| if live { name.to_owned() } else { format!("({name})") };
@@ -110,7 +110,7 @@ impl<'r> Seen<'r> {
         table
     }
 
-    /// Why an endpoint is in its state; nothing if it is up and nobody says otherwise.
+    /// Builds the cell that explains an endpoint's state. The cell is empty if all nodes see the endpoint as up.
     fn why(&self, endpoint: &'r EndpointHealth) -> Cell {
         let set = match endpoint.why {
             EndpointCause::OwnOverride => {
@@ -132,7 +132,7 @@ impl<'r> Seen<'r> {
         }
         match (&endpoint.why, endpoint.state) {
             (EndpointCause::Probes, HealthState::Up) if probes.is_empty() => "".into(),
-            // Some see it down, and are outvoted.
+            // A minority of the nodes sees the endpoint as down.
             (EndpointCause::Probes | EndpointCause::NoVerdictYet, HealthState::Up)
                 if !probes.is_empty() =>
             {
@@ -144,17 +144,18 @@ impl<'r> Seen<'r> {
         }
     }
 
-    /// What the nodes saw that call it down, and whether it is well again and only held down.
+    /// Returns the failure reason from the nodes that vote down, with a note if the endpoint has recovered but is still
+    /// held down.
     fn seen_down(&self, endpoint: &'r EndpointHealth) -> String {
         let downs = || endpoint.votes.iter().filter(|vote| !vote.up);
         let phase = |vote: &VoteLine| {
             let probes = self.probes_of(&endpoint.id, vote.node);
-            // Of a calculated monitor the first that fails says most.
+            // A calculated monitor has several probes; the first failing probe is the most informative.
             let first =
                 probes.iter().find(|probe| probe.phase == ProbePhase::Down).or(probes.first());
             first.map(|probe| &probe.phase)
         };
-        // A node of an older version tells votes only.
+        // Older nodes report a reason only in their votes.
         let reason = match (endpoint.reason.as_str(), downs().next()) {
             ("", Some(vote)) => vote.reason.as_str(),
             (reason, _) => reason,
@@ -171,16 +172,17 @@ impl<'r> Seen<'r> {
         self.probes.get(&(endpoint, node)).map_or(&[], Vec::as_slice)
     }
 
-    /// The longest average response time over the nodes, µs; none while it is down.
+    /// Returns the highest average response time among the nodes that vote up, in µs. `None` if no such node has a
+    /// measurement.
     fn slowest(&self, endpoint: &'r EndpointHealth) -> Option<u32> {
         let ups = endpoint.votes.iter().filter(|vote| vote.up);
         ups.filter_map(|vote| slowest(self.probes_of(&endpoint.id, vote.node))).max()
     }
 
-    /// Whether a node's own probe has come to another verdict than what is agreed of it: it was not heard, as
-    /// without a quorum.
+    /// Returns whether a node's current probe result differs from its committed vote. This happens when the new vote
+    /// could not be committed, as without a quorum.
     fn is_outdated(&self, endpoint: &'r EndpointHealth, vote: &VoteLine) -> bool {
-        // Of a calculated monitor one probe alone says nothing.
+        // With a calculated monitor, a single probe does not determine the vote.
         let [probe] = self.probes_of(&endpoint.id, vote.node) else { return false };
         matches!(
             (vote.up, &probe.phase),
@@ -225,7 +227,7 @@ impl<'r> Seen<'r> {
     }
 }
 
-/// How many endpoints there are, and in which states, the worst first.
+/// Summarizes the number of endpoints in each state, worst state first.
 fn summary(endpoints: &[EndpointHealth]) -> String {
     let mut states: BTreeMap<(u8, &str), usize> = BTreeMap::new();
     for state in endpoints.iter().map(|of| of.state) {
@@ -235,12 +237,12 @@ fn summary(endpoints: &[EndpointHealth]) -> String {
     format!("{}: {}", many(endpoints.len(), "endpoint"), told.collect::<Vec<_>>().join(", "))
 }
 
-/// The longest average response time of several probes, µs.
+/// Returns the highest average response time of `probes`, in µs.
 fn slowest(probes: &[&ProbeLine]) -> Option<u32> {
     probes.iter().map(|probe| probe.rtt_us_ewma).max()
 }
 
-/// A response time to a tenth of a millisecond.
+/// Formats a response time in ms, rounded up to a tenth.
 fn ms(us: u32) -> String {
     let tenths = us.div_ceil(100);
     format!("{}.{}ms", tenths / 10, tenths % 10)

@@ -1,4 +1,4 @@
-//! `gslbctl events`: health transitions, changes and warnings in the order in which they came.
+//! The `gslbctl events` command, which lists health transitions, changes and warnings in chronological order.
 
 use crate::client::{Client, WITHIN};
 use crate::print::{Output, Tone, dated, utc};
@@ -11,13 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval};
 
-/// How often the cluster is asked while events are followed.
+/// The interval at which the cluster is polled with `--follow`.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
-/// Past changes that are asked for.
+/// Number of past changes that each poll fetches.
 const CHANGES: usize = 1_000;
 
-/// Show health transitions, changes and warnings as they come.
+/// Show health transitions, changes and warnings in chronological order.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 With --json every event is one line.
@@ -26,17 +26,17 @@ Examples:
   gslbctl events --follow
   gslbctl events --follow --json | jq 'select(.kind == \"down\")'")]
 pub struct Events {
-    /// Go on with new events until Ctrl-C.
+    /// Keep printing new events until Ctrl-C.
     #[arg(long, short)]
     follow: bool,
-    /// At most so many past events, 0 to 1000; current warnings follow them.
+    /// Maximum number of past events, 0 to 1000; current warnings follow them.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(0..=1000))]
     limit: u16,
     #[command(flatten)]
     read: Read,
 }
 
-/// What an event is about; programs read these words.
+/// The kind of an event. The variant names are part of the JSON output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
@@ -54,36 +54,36 @@ pub(crate) struct Event {
     detail: String,
 }
 
-/// How many nodes decided a transition, and what they saw.
+/// Describes how many nodes voted for a health transition, and their reason.
 pub(crate) fn votes(transition: &TurnLine) -> String {
     let agree = if transition.up { transition.ups } else { transition.downs };
     format!("{agree} of {} nodes: {}", transition.ups + transition.downs, transition.reason)
 }
 
-/// A change in words; one that the nodes made by themselves names nobody.
+/// Describes a change. The actor is omitted for changes that the nodes made automatically.
 pub(crate) fn change(of: &AuditLine) -> String {
     let change = dated(&of.change);
     if of.role.is_empty() { change } else { format!("{}: {change}", of.actor) }
 }
 
-/// What the cluster says at one moment.
+/// The result of polling the cluster once.
 pub(crate) struct Look {
-    /// The transitions and changes that were asked for.
+    /// The recent health transitions and changes.
     pub(crate) events: BTreeSet<Event>,
-    /// What needs a look, by its words without numbers and times, which change while it stands.
+    /// The active warnings, keyed by their text without numbers and times, which change while a warning is active.
     warnings: BTreeMap<String, Event>,
     pub(crate) status: StatusReply,
 }
 
 impl Events {
-    /// Prints what was, and with `--follow` what comes.
+    /// Prints past events, and with `--follow` also new events as they occur.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, output) = (session.client()?, session.output);
         let read = self.read.params();
         let mut last = look(&client, &read, CHANGES, WITHIN).await?;
         let past = last.events.iter().rev().take(self.limit.into()).collect::<Vec<_>>();
         past.into_iter().rev().try_for_each(|event| tell(event, &utc(event.at_ms), output))?;
-        // Nobody knows since when.
+        // Warnings have no start time, so print "now" instead.
         last.warnings
             .values()
             .try_for_each(|event| tell(event, &format!("{:<20}", "now"), output))?;
@@ -96,7 +96,7 @@ impl Events {
             ticks.tick().await;
             let now = match look(&client, &read, CHANGES, WITHIN).await {
                 Ok(now) => now,
-                // It goes on as soon as a node answers.
+                // Keep polling until a node responds again.
                 Err(error @ CtlError::Unreachable(_)) => {
                     output.progress(&error.to_string());
                     continue;
@@ -111,7 +111,7 @@ impl Events {
     }
 }
 
-/// Asks for the status, all transitions that are known and so many of the latest changes.
+/// Fetches the status, all stored health transitions and the latest `changes` audit records.
 pub(crate) async fn look(
     client: &Client,
     read: &ReadParams,
@@ -149,7 +149,8 @@ pub(crate) async fn look(
     Ok(Look { events: transitions.chain(changes).collect(), warnings, status })
 }
 
-/// The words of a warning that stay the same while it stands.
+/// Returns the text of a warning without numbers and time units, which identifies the warning for as long as it is
+/// active.
 pub(crate) fn gist(warning: &str) -> String {
     const TIMES: [&str; 10] =
         ["s", "second", "seconds", "minute", "minutes", "hour", "hours", "day", "days", "ago"];

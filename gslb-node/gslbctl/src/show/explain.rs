@@ -1,4 +1,4 @@
-//! `gslbctl explain`.
+//! The `gslbctl explain` command.
 
 use crate::print::{Cell, Table, Tone};
 use crate::{Result, Session};
@@ -28,7 +28,7 @@ pub struct Explain {
     /// The client's address, the client subnet that a resolver sends, or a country such as DE.
     #[arg(long, value_name = "IP", required_unless_present = "resolver")]
     client: Option<String>,
-    /// The client's resolver, if it sends no client subnet (most do not): its location decides.
+    /// The client's resolver, if it sends no client subnet (most do not); the resolver's location then decides.
     #[arg(long, value_name = "IP")]
     resolver: Option<String>,
     /// The record type [default: A or AAAA, to match the client's address].
@@ -42,7 +42,7 @@ pub struct Explain {
 impl Explain {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, client: of, resolver, rtype, without } = self;
-        // Of whom only the resolver is known, its address is all there is.
+        // Without `--client`, use the resolver's address as the client address.
         let of = of.or_else(|| resolver.clone()).unwrap_or_default();
         let params = ExplainParams { name, client: of, resolver, rtype, without };
         let reply: ExplainReply = session.client()?.get("/v1/explain", &params).await?;
@@ -85,7 +85,8 @@ impl Explain {
     }
 }
 
-/// The steps with their positions; the last one only if the weights still set regions apart.
+/// Returns the steps with their positions. The last step is omitted if it follows a weighted step and leaves the tiers
+/// unchanged.
 fn steps<'r>(
     reasons: &'r [StepReasons],
     decision: &Explanation,
@@ -97,7 +98,7 @@ fn steps<'r>(
     reasons.iter().take(reasons.len() - usize::from(same)).enumerate()
 }
 
-/// By whose address it was decided: most resolvers do not tell whom they ask for.
+/// Explains whether the client's or the resolver's address decided the answer. Most resolvers send no ECS option.
 fn whose_address(reply: &ExplainReply) -> String {
     match reply.decided_by {
         DecidedBy::Nobody => {
@@ -128,7 +129,7 @@ fn whose_address(reply: &ExplainReply) -> String {
     }
 }
 
-/// What the decision rests on; with `is_wide` also what few need.
+/// Returns the lines that list the inputs of the decision. `is_wide` adds rarely needed details.
 fn facts(reply: &ExplainReply, decision: &Explanation, is_wide: bool) -> Vec<String> {
     let class = if is_wide { format!(", class {}", decision.class) } else { String::new() };
     let whose = if reply.decided_by == DecidedBy::Resolver { " (the resolver's)" } else { "" };
@@ -176,14 +177,14 @@ pub(crate) fn place(place: &Place) -> String {
     if parts.is_empty() { "unknown".to_owned() } else { parts.join(" ") }
 }
 
-/// A step, and the order that it left.
+/// Formats the heading of a step: its number, its filter and the resulting order of regions.
 fn heading(position: usize, step: &StepReasons, decision: &Explanation) -> String {
     let tiers = decision.steps.get(position).map(|s| s.tiers.as_slice()).unwrap_or_default();
     let order = tiers.iter().map(|tier| tier.join(" = ")).collect::<Vec<_>>().join(" > ");
     format!("{} {}: {order}", position + 1, step.filter)
 }
 
-/// Why each region stands where it does, best first.
+/// Builds the table that explains each region's rank after a step, best region first.
 fn step_table(position: usize, step: &StepReasons, decision: &Explanation) -> Table {
     let tiers = decision.steps.get(position).map(|s| s.tiers.as_slice()).unwrap_or_default();
     let mut regions: Vec<_> = step.regions.iter().collect();
@@ -200,8 +201,8 @@ fn step_table(position: usize, step: &StepReasons, decision: &Explanation) -> Ta
     table
 }
 
-/// The regions with their shares, the largest first, and the endpoints below each: those that are given take turns
-/// where an answer has no room for all.
+/// Builds the table of regions, largest share first, with each region's endpoints below it. If more than `max_answers`
+/// endpoints are eligible, the table shows that they rotate.
 fn shares(regions: &[ExplainedRegion], rtype: &str, most: u8) -> Table {
     let heads = ["REGION", "SHARE", "WEIGHT", "STATE", "ENDPOINT", "TARGET", "IN ANSWER"];
     let mut table = Table::new(&heads).spare(&["WEIGHT"]);

@@ -1,4 +1,4 @@
-//! `gslbctl health`.
+//! The `gslbctl health` command.
 
 use super::endpoints::Seen;
 use super::transitions::history;
@@ -24,10 +24,10 @@ Examples:
   gslbctl health --history
   gslbctl health --json | jq '.endpoints[] | select(.state != \"up\")'")]
 pub struct Health {
-    /// Every measurement of the probes, node by node.
+    /// List every probe measurement, for each node.
     #[arg(long, conflicts_with = "history")]
     probes: bool,
-    /// Health transitions and their reasons, newest first.
+    /// List health transitions and their reasons, newest first.
     #[arg(long, conflicts_with_all = ["region", "pool", "state"])]
     history: bool,
     #[command(flatten)]
@@ -49,7 +49,7 @@ impl Health {
             return history(client, self.read.params(), output).await;
         }
         let Only { region, pool, state } = &self.only;
-        // The API takes the words that are typed.
+        // The API uses the same state names as the command line.
         let words: Vec<PossibleValue> =
             state.iter().filter_map(ValueEnum::to_possible_value).collect();
         let params = HealthParams {
@@ -72,7 +72,7 @@ impl Health {
     }
 }
 
-/// Which endpoints are meant, with --json too.
+/// Options that filter the endpoints; they also apply to --json.
 #[derive(Debug, Args)]
 struct Only {
     /// Only endpoints of this region; repeatable, or as `fra,iad`.
@@ -86,10 +86,10 @@ struct Only {
     state: Vec<EndpointWord>,
 }
 
-/// The state of an endpoint, as it is typed.
+/// An endpoint state, as a value of `--state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum EndpointWord {
-    /// In the answers.
+    /// Included in answers.
     Up,
     /// Failing its health checks, whether clients still get it or not.
     Down,

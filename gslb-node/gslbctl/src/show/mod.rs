@@ -1,4 +1,4 @@
-//! What is happening: status, health, events, explanations, queries, the audit trail.
+//! Read-only commands that show the cluster's state: status, health, events, explanations, queries and the audit trail.
 
 pub(crate) mod audit;
 mod audit_retention;

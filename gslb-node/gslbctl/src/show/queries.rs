@@ -1,4 +1,4 @@
-//! `gslbctl queries`.
+//! The `gslbctl queries` command.
 
 use crate::client::Client;
 use crate::print::{Output, Table, Tone, ago, count, now_ms, utc};
@@ -13,12 +13,12 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A node searches for 10 s at most, and then ends the file that it is at.
+/// The request timeout. A node searches for at most 10 s, and then finishes the current file.
 const SEARCH_WITHIN: Duration = Duration::from_secs(30);
-/// Nodes that are asked at a time; there may be hundreds of observers.
+/// Number of nodes that are contacted concurrently. A cluster may have hundreds of observers.
 const AT_ONCE: usize = 64;
 
-/// Show which resolvers and client subnets asked for a name.
+/// Show which resolvers and client subnets queried a name.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Asks every node, and adds up what their query logs have. A node logs queries if its node.toml has a \
@@ -30,28 +30,28 @@ Examples:
   gslbctl queries shop.example --below --since 10m --limit 100
   gslbctl queries www.shop.example --json | jq '.resolvers.listed[].address'")]
 pub struct Queries {
-    /// The name that was asked for.
+    /// The queried name.
     name: String,
-    /// Count the names below it, too.
+    /// Also count queries for subdomains of the name.
     #[arg(long)]
     below: bool,
     /// How far to look back, such as 10m or 2d.
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "1h")]
     since: String,
-    /// Show the N resolvers and subnets that asked most.
+    /// Show the N resolvers and subnets with the most queries.
     #[arg(long, value_name = "N", default_value_t = 20)]
     limit: usize,
 }
 
-/// What all nodes have together.
+/// The combined results of all nodes.
 #[derive(Debug, Serialize)]
 struct Summary {
     queries: u64,
     resolvers: Askers,
     subnets: Askers,
-    /// Whether every query of the time was counted.
+    /// Whether every query in the period was counted.
     complete: bool,
-    /// Why not, by node.
+    /// The reasons why the counts are incomplete, by node.
     warnings: BTreeMap<String, Vec<String>>,
 }
 
@@ -67,7 +67,7 @@ impl Queries {
         };
         let searches = nodes.nodes.iter().map(async |node| (node.name.clone(), search(node).await));
         let mut replies: Vec<_> = stream::iter(searches).buffered(AT_ONCE).collect().await;
-        // What is wrong with the request is so at every node.
+        // An invalid or forbidden request fails at every node, so report the error once.
         let is_wrong =
             |reply: &Result<_>| matches!(reply, Err(CtlError::Refused { status: 400 | 403, .. }));
         if replies.iter().all(|(_, reply)| reply.is_err())

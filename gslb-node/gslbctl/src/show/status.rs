@@ -1,4 +1,4 @@
-//! `gslbctl status`.
+//! The `gslbctl status` command.
 
 use super::status_check::Verdict;
 use super::status_tables::{FEW, balancers, down, nodes, regions};
@@ -12,7 +12,7 @@ use clap::Args;
 use gslb_api::{ClientsState, DownEndpoint, OverrideScope, StatusReply, WarningCode};
 use std::collections::BTreeMap;
 
-/// Show what clients get, warnings, regions and nodes.
+/// Show the health of the answers, warnings, regions and nodes.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Covers all nodes; one that has been silent for 5 s is marked. ANSWERS and SHARE count answers of the \
@@ -60,7 +60,7 @@ fn tell(reply: &StatusReply, o: Output) {
         _ => Tone::Strong,
     };
     match reply.summary.as_str() {
-        // A node of an older version leaves it to the rest.
+        // Older nodes send no summary, so show the number of warnings instead.
         "" => o.say(tone, &many(reply.warnings.len(), "warning")),
         summary => o.say(tone, summary),
     }
@@ -95,7 +95,8 @@ fn tell(reply: &StatusReply, o: Output) {
     tell_age(o, reply.revision, &reply.read);
 }
 
-/// What needs a look, and narrower overrides; that a region is out is told by the table of regions.
+/// Prints the warnings, and the overrides of pools and endpoints. Regions that are out of service appear in the region
+/// table instead.
 fn warnings(reply: &StatusReply, o: Output) {
     let codes = reply.codes.iter().map(Some).chain(std::iter::repeat(None));
     let warnings = reply
@@ -140,7 +141,7 @@ fn headline(reply: &StatusReply) -> String {
     )
 }
 
-/// How many endpoints are down in each region, the most first.
+/// Summarizes the number of down endpoints per region, highest count first.
 fn down_by_region(down: &[DownEndpoint]) -> String {
     let mut regions: BTreeMap<&str, usize> = BTreeMap::new();
     down.iter().for_each(|of| *regions.entry(&of.region).or_default() += 1);

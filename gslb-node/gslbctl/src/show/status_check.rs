@@ -1,4 +1,5 @@
-//! `gslbctl status --check`: the state of the cluster as Nagios, Icinga, Checkmk and Sensu expect it of a plugin.
+//! `gslbctl status --check`, which reports the cluster's state in the plugin format of Nagios, Icinga, Checkmk and
+//! Sensu.
 
 use crate::print::{Output, Tone, many};
 use crate::{CtlError, Result};
@@ -8,13 +9,14 @@ use gslb_api::{
 };
 use serde::Serialize;
 
-/// A leader hears of its quorum several times within this, whatever the timers, ms.
+/// The quorum age, in ms, above which the quorum counts as lost. With any Raft timers, a leader hears from its quorum
+/// several times within this time.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
-/// The codes of warnings that somebody must be woken for.
+/// The warning codes that are critical and should page an operator.
 const CRITICAL: [WarningCode; 3] =
     [WarningCode::AllDown, WarningCode::VerdictsFrozen, WarningCode::ParentDs];
 
-/// The numbers are the exit codes.
+/// The state that the plugin reports. The discriminants are the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Severity {
@@ -29,7 +31,7 @@ pub(crate) struct Verdict {
     pub(crate) state: Severity,
     pub(crate) summary: String,
     warnings: Vec<String>,
-    /// Performance data, as `nodes_up=3;;;0;3`.
+    /// Nagios performance data, such as `nodes_up=3;;;0;3`.
     #[serde(skip)]
     figures: String,
 }
@@ -38,7 +40,8 @@ impl Verdict {
     pub(crate) fn of(reply: &StatusReply) -> Self {
         let (state, mut summary) = (severity(reply), reply.summary.clone());
         if !reply.down.is_empty() {
-            // Endpoints that are down while others of their region take the clients are no warning of `status`.
+            // `status` has no warning for down endpoints while others in their region take over, so mention them in the
+            // summary.
             let rest = released_text::without_all_well(&summary);
             summary = format!("{} down. {rest}", many(reply.down.len(), "endpoint"));
         }
@@ -54,9 +57,9 @@ impl Verdict {
         Self { state: Severity::Unknown, summary, warnings, figures: String::new() }
     }
 
-    /// Prints it, and ends with its exit code.
+    /// Prints the result. For any state but OK, returns an error that carries the exit code.
     pub(crate) fn tell(&self, output: Output) -> Result<()> {
-        // What follows a bar is taken for performance data.
+        // Remove `|` from the texts, because monitoring tools parse everything after it as performance data.
         let text = |text: &str| text.replace('|', "/").replace('\n', " ");
         output.show(self, |o| {
             let state = format!("{:?}", self.state).to_uppercase();
@@ -71,7 +74,7 @@ impl Verdict {
     }
 }
 
-/// Critical is what the alerts for Prometheus call so.
+/// Determines the severity. The critical conditions match the critical Prometheus alerts.
 fn severity(reply: &StatusReply) -> Severity {
     let asked = reply.nodes.iter().find(|node| node.node.id == reply.asked);
     let feed = asked.and_then(|node| node.report.as_ref()?.feed.as_ref());
@@ -93,7 +96,7 @@ fn severity(reply: &StatusReply) -> Severity {
         Severity::Critical
     } else if reply.warnings.is_empty()
         && reply.down.is_empty()
-        // An observer has no warning for members that it does not hear.
+        // An observer does not warn about unreachable members, so check reachability here.
         && reply.nodes.iter().all(|node| node.heard)
         && !has_region(HealthState::Unknown)
     {

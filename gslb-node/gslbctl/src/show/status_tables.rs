@@ -5,14 +5,14 @@ use crate::print::{Cell, Table, Tone, ago, many, span};
 use crate::traffic::said;
 use gslb_api::{Answers, DownEndpoint, NodeRole, NodeStatus, RegionPool, RegionStatus};
 
-/// A node that was heard longer ago has missed a heartbeat.
+/// A node that was last seen longer ago than this, in ms, has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
-/// Rows of a table that others follow, and lines of what needs a look, on a terminal.
+/// On a terminal, the maximum number of warnings, and of rows in a table that is followed by more output.
 pub(super) const FEW: usize = 8;
-/// Most pools of a region that are named on a terminal.
+/// Maximum number of a region's pools that are listed by name on a terminal.
 const POOLS: usize = 3;
 
-/// The endpoints that are down, the newest first, each with its reason.
+/// Builds the table of down endpoints with their reasons, most recent failure first.
 pub(super) fn down(down: &[DownEndpoint], now_ms: u64) -> Table {
     let heads = ["DOWN", "SINCE", "WHY", "REGION", "POOL", "TARGET"];
     let mut table = Table::new(&heads)
@@ -49,12 +49,12 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         let served = if report.served < report.revision { Tone::Warn } else { Tone::Plain };
         let served = Cell::new(served, report.served.to_string());
         let id: String = report.places.id.chars().take(8).collect();
-        // A label goes into detail behind a colon.
+        // Drop the details that follow the colon in a label.
         let label = report.places.label.split(':').next().unwrap_or_default();
         let places = format!("{label} [{id}]");
         let answers = report.answers.values().map(Answers::per_second).sum::<f64>() + 0.0;
         let (answers, uptime) = (format!("{answers:.1}"), span(report.uptime_ms));
-        // One that is silent may have said that it leads, and another does since.
+        // The last report of an unreachable node may claim leadership although another node has taken over.
         let role = match &report.role {
             NodeRole::Leader if !status.node.leads => "was leader",
             role => role.as_str(),
@@ -65,7 +65,7 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
     table
 }
 
-/// How much of its capacity a region is asked for.
+/// Builds the cell that shows a region's demand as a percentage of its capacity.
 fn used(region: &RegionStatus) -> Cell {
     let Some(used) = region.used_percent else { return "-".into() };
     let tone = if used > 100.0 { Tone::Bad } else { Tone::Plain };
@@ -89,7 +89,8 @@ pub(super) fn regions(regions: &[RegionStatus], now_ms: u64) -> Table {
     table
 }
 
-/// What the load balancers of the regions report; none: nobody asks them.
+/// Builds the table of the metrics that the regions' load balancers report. Returns `None` if no load balancer is
+/// polled.
 pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
     let heads = [
         "REGION",
@@ -122,7 +123,8 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
     (told.count() > 0).then_some(table)
 }
 
-/// The weight that counts, and what it stands over.
+/// Formats a region's effective weight, with the declared weight if a runtime weight overrides it, and any per-pool
+/// runtime weights.
 fn weight(region: &RegionStatus) -> String {
     let mut text = region.weight.to_string();
     if region.runtime.is_some() {
@@ -134,12 +136,12 @@ fn weight(region: &RegionStatus) -> String {
     text
 }
 
-/// How many endpoints are in use, and how many are healthy where that is something else.
+/// Formats the number of a pool's endpoints that are in use, and the number of healthy endpoints if that differs.
 fn up(pool: &RegionPool) -> String {
     let in_use = pool.up.max(pool.failing);
     let mut text = format!("{} {in_use} of {}", pool.pool, pool.of);
     if let Some(kept) = pool.started_per_mille {
-        // It gets its answers back step by step.
+        // The region is in slow start and gets its traffic back gradually.
         text.push_str(&format!(" at {} %", kept / 10));
     }
     if pool.sound != in_use {
@@ -148,7 +150,7 @@ fn up(pool: &RegionPool) -> String {
     text
 }
 
-/// The same where there are many pools: the first of those that lack something, and how many do not.
+/// Summarizes many pools for a terminal: lists the first pools that are not fully up, and counts the others.
 fn up_in_short(pools: &[RegionPool]) -> String {
     let is_whole =
         |of: &&RegionPool| of.up == of.of && of.sound == of.of && of.started_per_mille.is_none();

@@ -1,4 +1,4 @@
-//! `gslbctl health --history`.
+//! The output of `gslbctl health --history`.
 
 use crate::Result;
 use crate::client::Client;
@@ -6,7 +6,7 @@ use crate::print::{Cell, Output, Table, Tone, utc};
 use crate::read::tell_age;
 use gslb_api::{ReadParams, TurnsReply};
 
-/// When agreed health changed, and why.
+/// Prints the committed health transitions, with their votes and reasons.
 pub(super) async fn history(client: &Client, ask: ReadParams, output: Output) -> Result<()> {
     let reply: TurnsReply = client.get("/v1/turns", &ask).await?;
     output.show(&reply, |o| {

@@ -1,4 +1,5 @@
-//! Asking again and again: on a terminal in place, elsewhere one answer after the other.
+//! The `--watch` option, which repeats a command. A terminal is redrawn in place; other outputs get one result after
+//! another.
 //!
 //! ```text
 //! ask --> page --> draw --> wait for the rest of the interval --> ask ..
@@ -13,12 +14,12 @@ use std::io::Write as _;
 use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-/// Shortest interval: each time every node is asked.
+/// Minimum refresh interval, because each refresh contacts every node.
 const EVERY_MIN: Duration = Duration::from_secs(1);
-/// An answer that takes longer is told to be late.
+/// A response that takes longer than this is reported as late.
 const LATE: Duration = Duration::from_secs(3);
 
-/// Asking again and again.
+/// The option that repeats a command at an interval.
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct Watch {
     /// Refresh every 2 s, or at this interval, until Ctrl-C.
@@ -42,7 +43,7 @@ fn every(text: &str) -> Result<Duration, String> {
 }
 
 impl Watch {
-    /// Prints what `ask` prints, once or until Ctrl-C.
+    /// Runs `render` once, or with `--watch` repeatedly until Ctrl-C.
     pub(super) async fn run(
         self,
         output: Output,
@@ -63,11 +64,11 @@ async fn repeat(
     output: Output,
     ask: impl AsyncFn(Output) -> Result<()>,
 ) -> Result<()> {
-    // For the life of the process: what is asked for, and what is said of it.
+    // Two buffers that live as long as the process: the command's output, and the banner and footer around it.
     let [page, notes]: &'static [Page; 2] = Box::leak(Box::default());
     let notes_output = output.on(notes);
     let mut ticks = interval(every);
-    // What takes longer than the interval is not asked for twice at a time, nor in a hurry afterwards.
+    // After a slow refresh, wait a full interval instead of catching up with a burst of requests.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut last = Last::default();
     loop {
@@ -91,7 +92,7 @@ async fn repeat(
                 last = Last { is_first: last.page.is_empty(), page: answer, at_ms: now_ms() };
                 None
             }
-            // What was typed, or the context, is wrong.
+            // If the first attempt fails, the arguments or the context are probably wrong, so stop.
             Err(error) if last.page.is_empty() => return Err(error),
             Err(error) => Some(error.to_string()),
         };
@@ -111,7 +112,8 @@ struct Last {
 }
 
 impl Last {
-    /// Prints it, below why there is none since, if so; false if whoever read it has gone away, such as `head`.
+    /// Prints the last page. If `reason` is set, a banner above the page shows since when and why there is no new data.
+    /// Returns `false` if the reader, such as `head`, has closed the pipe.
     fn print(&self, on: Output, notes: &Page, every: Duration, why: Option<&str>) -> bool {
         let now = utc(now_ms());
         if let Some(why) = why {
@@ -126,11 +128,11 @@ impl Last {
                     Tone::Faint,
                     &format!("{now}, refreshed every {}; Ctrl-C to stop", span(ms(every))),
                 );
-                // What stood on the terminal before can still be scrolled back to.
+                // Push the previous terminal contents into the scrollback, so that they are not overwritten.
                 let before = if self.is_first { "\n".repeat(screen.lines) } else { String::new() };
                 before + &in_place(&shown, &notes.take(), screen)
             }
-            // A program would take it for a new answer.
+            // Do not repeat stale JSON, which a program would mistake for a new result.
             None if on.json && why.is_some() => return true,
             None if on.json => self.page.clone(),
             None => format!("--- {now}\n{shown}"),
@@ -140,8 +142,8 @@ impl Last {
     }
 }
 
-/// What draws a page over the one before, without a moment at which the screen is empty. What does not fit ends
-/// early, so that the terminal does not scroll; the foot is always there.
+/// Returns the text and escape sequences that redraw a page in place without flicker. The page is truncated so that the
+/// terminal does not scroll; the footer is always shown.
 fn in_place(page: &str, foot: &str, screen: Screen) -> String {
     let rows = |line: &str| width(line).div_ceil(screen.columns.max(1)).max(1);
     let mut room = screen.lines.saturating_sub(1 + foot.lines().map(rows).sum::<usize>());
@@ -166,7 +168,7 @@ mod tests {
             in_place("a\nb\n", "foot\n", screen),
             "\x1b[Ha\x1b[K\nb\x1b[K\nfoot\x1b[K\n\x1b[J"
         );
-        // A line that is wider than the terminal takes two of its lines; one stays free for the cursor.
+        // A line that is wider than the terminal takes two rows, and one row stays free for the cursor.
         let frame = in_place("a\n0123456789ab\nc\nd\n", "foot\n", screen);
         assert_eq!(frame, "\x1b[Ha\x1b[K\n0123456789ab\x1b[K\nfoot\x1b[K\n\x1b[J");
     }

@@ -1,4 +1,4 @@
-//! What a backup holds.
+//! Summarizes the contents of a backup.
 
 use crate::print::{Output, Table, Tone, utc};
 use crate::{CtlError, Result};
@@ -12,7 +12,7 @@ struct Contents {
     cluster_uuid: String,
     revision: String,
     format: u8,
-    /// Whether it holds secrets, sealed under the cluster's key.
+    /// Whether the backup contains secrets, which are encrypted with the cluster key.
     sealed: bool,
     made_ms: u64,
     node: String,

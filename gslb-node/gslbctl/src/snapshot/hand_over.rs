@@ -1,4 +1,4 @@
-//! Runs `gslb-node` for the work that needs a node's data folder.
+//! Runs `gslb-node` for the commands that need a node's data directory.
 
 use crate::{CtlError, Result};
 use std::ffi::OsString;
@@ -8,7 +8,7 @@ use std::process::Command;
 
 const PROGRAM: &str = "gslb-node";
 
-/// Has `gslb-node ctl` do what was typed, and ends as it ends.
+/// Runs `gslb-node ctl` with the same arguments, and passes on its exit code.
 pub(super) fn to_node(args: &[OsString]) -> Result<()> {
     let status = Command::new(program()).arg("ctl").args(args.iter().skip(1)).status();
     let status = status.map_err(|error| {
@@ -28,7 +28,7 @@ pub(super) fn to_node(args: &[OsString]) -> Result<()> {
     Err(CtlError::Ended(code.unwrap_or(1)))
 }
 
-/// The one that lies beside this program, or else the one that the shell would find.
+/// Returns the path of the `gslb-node` binary next to this executable, or else its bare name for a lookup in `PATH`.
 fn program() -> PathBuf {
     let beside = std::env::current_exe().ok().map(|own| own.with_file_name(PROGRAM));
     beside.filter(|path| path.exists()).unwrap_or_else(|| PROGRAM.into())

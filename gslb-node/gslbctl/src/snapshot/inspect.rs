@@ -1,4 +1,4 @@
-//! `gslbctl snapshot inspect`.
+//! The `gslbctl snapshot inspect` command.
 
 use super::contents::{open, tell};
 use crate::{Result, Session};

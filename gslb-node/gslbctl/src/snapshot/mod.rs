@@ -1,4 +1,4 @@
-//! Saving the agreed state, looking at what was saved, and beginning again from it.
+//! Commands that save, inspect and restore backups of the replicated state.
 
 mod contents;
 mod hand_over;
@@ -10,7 +10,7 @@ pub use contents::open;
 pub use restore::{Restore, SnapshotRestore};
 
 commands! {
-    /// Back up the agreed state, inspect a backup, or restore one.
+    /// Back up the replicated state, inspect a backup, or restore one.
     pub enum SnapshotCommand {
         Save(save::Save),
         Inspect(inspect::Inspect),

@@ -1,4 +1,4 @@
-//! `gslbctl snapshot restore`.
+//! The `gslbctl snapshot restore` command.
 
 use super::hand_over::to_node;
 use crate::print::Output;
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use std::path::PathBuf;
 
-/// Restores a backup into the data folder of a node on this machine.
+/// A function that restores a backup into the data directory of a node on this machine.
 pub type Restore = fn(SnapshotRestore, Output) -> Result<()>;
 
 /// Restore a backup on the machine of a stopped node.
@@ -43,7 +43,7 @@ pub struct SnapshotRestore {
     /// The node's node.toml.
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// The cluster's name, to confirm without being asked.
+    /// The cluster's name, to confirm without a prompt.
     #[arg(long, value_name = "CLUSTER")]
     pub confirm: Option<String>,
     /// Reason, for the audit trail.
@@ -52,13 +52,13 @@ pub struct SnapshotRestore {
     /// Your name, for the audit trail [default: your login name on this machine].
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
-    /// The cluster.key that encrypted the backup's secrets [default: that of this node].
+    /// The cluster.key that encrypted the backup's secrets [default: this node's cluster.key].
     #[arg(long, value_name = "FILE", conflicts_with = "without_secrets")]
     pub cluster_key: Option<PathBuf>,
     /// Restore without secrets, if cluster.key is lost: signed zones then get SERVFAIL.
     #[arg(long)]
     pub without_secrets: bool,
-    /// Also start above this history, if another restore created it.
+    /// Also start above this history number, if another restore created it.
     #[arg(long, value_name = "HISTORY", default_value_t = 0)]
     pub above: u32,
 }

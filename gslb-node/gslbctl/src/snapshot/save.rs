@@ -1,4 +1,4 @@
-//! `gslbctl snapshot save`.
+//! The `gslbctl snapshot save` command.
 
 use super::contents::{in_file, tell};
 use crate::read::Read;
@@ -8,7 +8,7 @@ use gslb_backup::PendingBackup;
 use std::io::Write;
 use std::path::PathBuf;
 
-/// Save a backup of the agreed state to a file.
+/// Save a backup of the replicated state to a file.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Works with any node, even without a leader. The backup contains zones, policies, weights, overrides, \

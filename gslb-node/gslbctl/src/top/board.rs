@@ -1,4 +1,4 @@
-//! The selection and input of the screen, and its keys.
+//! The input state of `gslbctl top`: the selected region, the text fields and the key handling.
 
 use crate::CtlError;
 use crate::change::ChangeForm;
@@ -6,7 +6,7 @@ use gslb_model::document::units::parse_ms;
 use gslb_model::limits::WEIGHT_MAX;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
-/// What is being typed.
+/// The input field that is being edited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field {
     Lasts,
@@ -17,7 +17,7 @@ pub(super) enum Field {
 }
 
 impl Field {
-    /// What stands before it.
+    /// Returns the prompt that precedes the field.
     pub(super) fn prompt(self) -> &'static str {
         match self {
             Self::Lasts => "for how long",
@@ -28,7 +28,7 @@ impl Field {
         }
     }
 
-    /// Whether it takes a text; all else the cluster judges.
+    /// Validates the text of a duration or a weight. The cluster validates all other fields.
     fn check(self, text: &str) -> Result<(), String> {
         match self {
             Self::Lasts => parse_ms(text).map(drop).map_err(|error| error.to_string()),
@@ -41,15 +41,15 @@ impl Field {
     }
 }
 
-/// What the keys are for just now.
+/// The input mode, which determines what the keys do.
 #[derive(Debug, Default)]
 pub(super) enum Mode {
-    /// Choosing a region and what to do.
+    /// Selecting a region and an action.
     #[default]
     Look,
-    /// Filling in a field; Enter goes on.
+    /// Editing a field. Enter moves to the next step.
     Type(Field),
-    /// Reading what a change would do; Enter makes it.
+    /// Showing the preview of a change. Enter applies the change.
     Confirm(Vec<String>),
     Read(Topic, Vec<String>),
 }
@@ -71,39 +71,39 @@ pub(super) enum Topic {
     Explanation,
 }
 
-/// What a key asks for.
+/// The action that a key press requests.
 #[derive(Debug)]
 pub(super) enum Wish {
     Nothing,
     Quit,
-    /// Say what the change would do.
+    /// Preview the effect of the change.
     Preview,
     Make,
     Explain,
 }
 
-/// The state of the keyboard, so to say.
+/// The state of the user's input.
 #[derive(Debug, Default)]
 pub(super) struct Board {
     pub(super) mode: Mode,
-    /// The region that is selected, wherever it is in the list; none yet: the first.
+    /// The ID of the selected region, which stays selected when the list is reordered. Empty selects the first region.
     pub(super) selected: String,
-    /// What is typed into the field.
+    /// The text in the current field.
     pub(super) text: String,
-    /// Whether that is a proposal, which the first letter replaces.
+    /// Whether the text is a suggested default, which the first typed character replaces.
     is_proposed: bool,
-    /// Why the field does not take what is typed.
+    /// The validation error for the current text, if there is one.
     pub(super) refused: Option<String>,
-    /// The reason that was typed last, until a change is made with it.
+    /// The last reason that the user entered. It is suggested again until a change is applied.
     reason: String,
-    /// The change as far as it is filled in.
+    /// The change, as far as the user has filled it in.
     pub(super) form: ChangeForm,
-    /// The name and the client to explain.
+    /// The DNS name and the client address to explain.
     pub(super) asked: [String; 2],
 }
 
 impl Board {
-    /// Takes a key; `regions` are the ids and weights in the list.
+    /// Handles a key press. `regions` holds the IDs and weights of the listed regions.
     pub(super) fn key(&mut self, key: KeyEvent, regions: &[(String, u16)]) -> Wish {
         if key.modifiers.contains(KeyModifiers::CONTROL) {
             return if key.code == KeyCode::Char('c') { Wish::Quit } else { Wish::Nothing };
@@ -118,7 +118,7 @@ impl Board {
                 }
                 self.text.push(c);
             }
-            // Whoever corrects a proposal keeps the rest of it.
+            // Backspace edits the suggested text instead of replacing it.
             (Mode::Type(_), KeyCode::Backspace) => {
                 self.is_proposed = false;
                 self.text.pop();
@@ -163,7 +163,7 @@ impl Board {
         Wish::Nothing
     }
 
-    /// Where the selected region is in a list.
+    /// Returns the index of the selected region in `regions`, or 0 if it is not listed.
     pub(super) fn place<'r>(&self, mut regions: impl Iterator<Item = &'r str>) -> usize {
         regions.position(|id| id == self.selected).unwrap_or(0)
     }
@@ -173,7 +173,7 @@ impl Board {
         self.refused = None;
     }
 
-    /// Takes a field that is filled in, and asks for the next.
+    /// Accepts the text of a field, and moves to the next field or returns the resulting action.
     fn entered(&mut self, field: Field) -> Wish {
         let text = self.text.trim().to_owned();
         if text.is_empty() {
@@ -244,7 +244,7 @@ mod tests {
         assert!(board.refused.is_some() && matches!(board.mode, Mode::Type(Field::Weight)));
         assert!(matches!(typed(&mut board, "<<\nINC-1\n"), Wish::Preview));
         assert_eq!((&*board.form.weight, &*board.form.reason), ("99", "INC-1"));
-        // The cluster refuses it: the next try proposes the same reason.
+        // After the cluster refuses the change, the next attempt suggests the same reason.
         board.mode = Mode::Read(Topic::Refused, Vec::new());
         assert!(matches!(typed(&mut board, "!jd\n\n"), Wish::Preview));
         assert_eq!((&*board.form.region, &*board.form.reason), ("iad", "INC-1"));

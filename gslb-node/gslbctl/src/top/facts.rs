@@ -1,4 +1,4 @@
-//! What the screen shows of the cluster.
+//! The cluster data that `gslbctl top` displays.
 
 use crate::Result;
 use crate::client::{Client, STATUS_WITHIN};
@@ -8,26 +8,26 @@ use gslb_api::{LoadParams, LoadReply, ReadParams, RegionHistory};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Past changes that are asked for.
+/// Number of past changes that each poll fetches.
 const CHANGES: usize = 50;
 
-/// Asks for all that changes from moment to moment.
+/// Fetches the frequently changing data: the status and the recent events.
 pub(super) async fn look(client: &Client) -> Result<Look> {
     events::look(client, &ReadParams::default(), CHANGES, STATUS_WITHIN).await
 }
 
-/// From next to nothing to the most.
+/// The sparkline characters, from the lowest load to the highest.
 const LEVELS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// After so long without an answer nothing on the screen is a fact of now.
+/// The time without a response after which the displayed data counts as stale.
 const LATE: Duration = Duration::from_millis(4_500);
 
 pub(super) struct Facts {
     pub(super) look: Look,
     pub(super) days: Days,
-    /// When the cluster answered last, and by which clock of its own.
+    /// The local time of the last successful poll.
     heard: Instant,
-    /// Why it does not, if the last question failed.
+    /// The error of the last poll, if that poll failed.
     failed: Option<String>,
 }
 
@@ -37,7 +37,7 @@ impl Facts {
         Ok(Self { look, days, heard: Instant::now(), failed: None })
     }
 
-    /// Takes in what came of a question.
+    /// Updates the data with the result of a poll.
     pub(super) fn take(&mut self, answer: Result<Look>) {
         match answer {
             Ok(look) => (self.look, self.heard, self.failed) = (look, Instant::now(), None),
@@ -45,7 +45,7 @@ impl Facts {
         }
     }
 
-    /// Since when nobody knows how the cluster is, and why; none: the facts are of now.
+    /// Returns a message that shows since when and why the data is stale, or `None` if the data is current.
     pub(super) fn unknown(&self) -> Option<String> {
         let is_late = self.heard.elapsed() > LATE;
         let why = self.failed.as_deref().or(is_late.then_some("no answer"))?;
@@ -54,17 +54,17 @@ impl Facts {
     }
 }
 
-/// The last day of each region, a letter an hour.
+/// A sparkline of the last day for each region, with one character per hour.
 pub(super) type Days = BTreeMap<String, String>;
 
-/// Asks for the last day; a node of an older version does not know it.
+/// Fetches the load of the last day. Returns `None` on errors, such as from older nodes that lack the load history.
 pub(super) async fn days(client: &Client) -> Option<Days> {
     let hours = LoadParams { step_minutes: 60, ..LoadParams::default() };
     let reply = client.get::<LoadReply>("/v1/load", &hours).await.ok()?;
     Some(reply.regions.iter().map(|of| (of.region.clone(), day(of))).collect())
 }
 
-/// A day against the capacity, or against its own fullest hour.
+/// Draws the sparkline of a day, scaled to the region's capacity or to the day's peak, whichever is higher.
 fn day(history: &RegionHistory) -> String {
     let most = history.answers.iter().flatten().fold(f64::MIN_POSITIVE, |a, b| a.max(*b));
     let top = history.answers_max.unwrap_or(most).max(most);

@@ -1,4 +1,4 @@
-//! `gslbctl top`: the cluster on a terminal, live, with keys to change it.
+//! The `gslbctl top` command: a live terminal view of the cluster, with keys for common changes.
 //!
 //! ```text
 //! cluster, every 2 s --> facts --> screen

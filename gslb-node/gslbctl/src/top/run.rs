@@ -1,4 +1,4 @@
-//! Runs the screen: keys and the clock on one side, the cluster on the other.
+//! The event loop of `gslbctl top`, which handles key presses, redraws and cluster polling concurrently.
 
 use super::board::{Board, Mode, Topic, Wish};
 use super::facts::{Days, Facts, days, look};
@@ -19,9 +19,9 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{MissedTickBehavior, interval};
 
 const EVERY: Duration = Duration::from_secs(2);
-/// How often the screen is drawn while nothing comes: it must say when it knows nothing any more.
+/// The redraw interval while no events arrive, so that the screen can show when its data becomes stale.
 const DRAW: Duration = Duration::from_millis(500);
-/// After so many questions the last day is asked for again.
+/// Number of polls (one minute) after which the load history is fetched again.
 const A_MINUTE: u32 = 30;
 
 /// Show the cluster live, with keys to drain regions, set weights and explain answers.
@@ -57,7 +57,7 @@ async fn follow(
     terminal: &mut DefaultTerminal,
 ) -> std::io::Result<()> {
     let (sender, keys) = mpsc::channel(16);
-    // It ends with the process: nothing else ends its waiting.
+    // This thread runs until the process exits, because its blocking read cannot be interrupted.
     std::thread::spawn(move || {
         while let Ok(event) = event::read() {
             if sender.blocking_send(event).is_err() {
@@ -73,7 +73,7 @@ async fn follow(
     }
 }
 
-/// Asks the cluster again and again: however long it takes, the screen goes on.
+/// Polls the cluster in a loop, separately from drawing, so that slow responses do not freeze the screen.
 async fn ask(client: &Client, again: &Notify, news: mpsc::Sender<News>) {
     let (mut ticks, mut count) = (interval(EVERY), 0_u32);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -108,7 +108,7 @@ async fn show(
     again: &Notify,
 ) -> std::io::Result<()> {
     let (mut board, mut ticks) = (Board::default(), interval(DRAW));
-    // What a key wished, until the cluster has answered.
+    // The request that a key press started, until the cluster responds.
     let mut wished: Option<Pin<Box<dyn Future<Output = Mode> + '_>>> = None;
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -121,7 +121,7 @@ async fn show(
                     continue;
                 }
                 if wished.is_some() {
-                    // A second wish would drop the first one on its way.
+                    // Ignore all keys but quit, because a second action would cancel the request in flight.
                     let is_ctrl_c = key.modifiers.contains(KeyModifiers::CONTROL)
                         && key.code == KeyCode::Char('c');
                     if is_ctrl_c || key.code == KeyCode::Char('q') {
@@ -158,7 +158,7 @@ async fn show(
     }
 }
 
-/// Asks the cluster for what a key wished, and says what came of it.
+/// Sends the request for an action, and returns the mode that displays the result.
 async fn fulfil(client: &Client, wish: Wish, form: ChangeForm, of: [String; 2]) -> Mode {
     let asked = match wish {
         Wish::Preview => preview(client, &form).await,

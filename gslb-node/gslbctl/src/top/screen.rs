@@ -1,4 +1,4 @@
-//! Draws the facts, and what is typed.
+//! Draws the screen of `gslbctl top` from the cluster data and the input state.
 
 use super::board::{Board, Mode, Topic};
 use super::facts::Facts;
@@ -15,7 +15,7 @@ const KEYS: &str = "↑↓ region   d drain   w weight   c clear   e explain   q
 const DIM: Style = Style::new().add_modifier(Modifier::DIM);
 const BOLD: Style = Style::new().add_modifier(Modifier::BOLD);
 
-/// The columns of the regions with their widths, which never change: those that do not fit are left out from the right.
+/// The columns of the region table, with their fixed widths. Columns that do not fit are dropped from the right.
 const COLUMNS: [(&str, u16); 8] = [
     ("REGION", 14),
     ("STATE", 11),
@@ -28,7 +28,7 @@ const COLUMNS: [(&str, u16); 8] = [
 ];
 const SPACE: u16 = 2;
 
-/// Draws everything, what is wrong first.
+/// Draws the whole screen, with problems first.
 pub(super) fn draw(frame: &mut Frame<'_>, board: &Board, facts: &Facts) {
     let status = &facts.look.status;
     let area = frame.area();
@@ -61,12 +61,12 @@ pub(super) fn draw(frame: &mut Frame<'_>, board: &Board, facts: &Facts) {
     }
     frame.render_widget(Paragraph::new(foot_line(board)), foot);
     if unknown.is_some() {
-        // Nothing of it is a fact of now.
+        // The data is stale, so remove all colours.
         frame.buffer_mut().set_style(area, Style::new().fg(Color::Reset).bg(Color::Reset));
     }
 }
 
-/// By the worst that clients get.
+/// Returns the headline colour for the worst effect on clients.
 fn tone(status: &StatusReply) -> Color {
     match status.clients.as_ref().map(|clients| clients.state) {
         Some(ClientsState::Failing) => Color::Red,
@@ -76,7 +76,7 @@ fn tone(status: &StatusReply) -> Color {
     }
 }
 
-/// The regions with what is wrong first, each with its weight.
+/// Returns the ID and weight of each region in display order, with unhealthy regions first.
 pub(super) fn in_order(regions: &[RegionStatus]) -> Vec<(String, u16)> {
     sorted(regions).into_iter().map(|region| (region.id.clone(), region.weight)).collect()
 }
@@ -147,7 +147,7 @@ fn draw_text(frame: &mut Frame<'_>, area: Rect, title: &str, lines: &[String]) {
     frame.render_widget(Paragraph::new(lines).wrap(Wrap { trim: false }).block(block), area);
 }
 
-/// What needs a look, and what happened last: beside each other where there is room.
+/// Draws the warnings and the latest events, side by side if the terminal is wide enough.
 fn draw_news(frame: &mut Frame<'_>, area: Rect, facts: &Facts) {
     let halves = [Constraint::Percentage(50), Constraint::Percentage(50)];
     let [left, right] = match area.width {
@@ -172,7 +172,7 @@ fn draw_news(frame: &mut Frame<'_>, area: Rect, facts: &Facts) {
     frame.render_widget(Paragraph::new(events).block(block), right);
 }
 
-/// What is typed, or which keys there are.
+/// Returns the footer line: the field that is being edited, or the available keys.
 fn foot_line(board: &Board) -> Line<'static> {
     match &board.mode {
         Mode::Look => Line::styled(KEYS, DIM),

@@ -1,4 +1,4 @@
-//! `gslbctl clear`.
+//! The `gslbctl clear` command.
 
 use super::set_weight::SetWeight;
 use super::standing::{standing, weight, with_hints};
@@ -35,7 +35,7 @@ pub struct Clear {
 }
 
 impl Clear {
-    /// Ends an override; where there is none but a weight set at run time, that.
+    /// Clears an override. If the target has no override but only a runtime weight, clears that weight instead.
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { target: Target { target, pool }, reason, override_safety, expect, how } = self;
         let clear = ClearRequest {

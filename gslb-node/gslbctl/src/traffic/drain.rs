@@ -1,4 +1,4 @@
-//! `gslbctl drain`.
+//! The `gslbctl drain` command.
 
 use super::target::{Over, Target};
 use crate::{Result, Session};

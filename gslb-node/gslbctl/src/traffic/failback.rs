@@ -1,4 +1,4 @@
-//! `gslbctl failback`.
+//! The `gslbctl failback` command.
 
 use super::standing::or_what_stands;
 use crate::change::PlanOrWait;

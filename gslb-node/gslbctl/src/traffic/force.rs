@@ -1,11 +1,11 @@
-//! `gslbctl force`.
+//! The `gslbctl force` command.
 
 use super::target::{Over, Target};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::OverrideWord;
 
-/// Force a region or endpoint up or down, whatever its health checks say.
+/// Force a region or endpoint up or down, regardless of its health checks.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -26,9 +26,9 @@ pub struct Force {
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum UpOrDown {
-    /// Treat it as healthy.
+    /// Treat the target as healthy.
     Up,
-    /// Treat it as failed.
+    /// Treat the target as failed.
     Down,
 }
 

@@ -1,4 +1,4 @@
-//! Commands that lead clients elsewhere at once: weights, overrides, failback.
+//! Commands that steer clients to other regions immediately: weights, overrides and failback.
 
 pub(crate) mod clear;
 pub(crate) mod drain;

@@ -1,4 +1,4 @@
-//! `gslbctl overrides`.
+//! The `gslbctl overrides` command.
 
 use crate::print::{Cell, Table, Tone, ago, span};
 use crate::read::{Read, tell_age};
@@ -20,7 +20,8 @@ pub struct Overrides {
 
 impl Overrides {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        // Of the whole answer for the node's time: ages by this machine's clock could be wrong.
+        // Fetch the whole health response, because it has the node's time. Ages based on the local clock could be
+        // wrong.
         let reply: HealthReply = session.client()?.get("/v1/health", &self.read.params()).await?;
         session.output.show(&reply.overrides, |o| {
             o.table(&table(&reply.overrides, reply.now_ms));
@@ -39,7 +40,7 @@ fn table(overrides: &[OverrideLine], now_ms: u64) -> Table {
     table
 }
 
-/// What an override is about, for people.
+/// Describes the region, pool or endpoint that an override applies to.
 pub(crate) fn target(of: &OverrideLine) -> String {
     match &of.pool {
         Some(pool) => format!("pool {pool} in {}", of.target),
@@ -55,7 +56,7 @@ pub(crate) fn word(kind: OverrideWord) -> &'static str {
     }
 }
 
-/// The same within a sentence: by whom, how long it still lasts, and why.
+/// Describes an override for use in a sentence: its kind, owner, remaining time and reason.
 pub(crate) fn said(of: &OverrideLine, now_ms: u64) -> String {
     let left = left(of, now_ms);
     let ends = if of.expires_ms.is_some() { format!("{left} left") } else { left };
@@ -66,7 +67,7 @@ pub(crate) fn said(of: &OverrideLine, now_ms: u64) -> String {
     format!("{} by {} ({ends}): {}", word(of.kind), of.owner, of.reason)
 }
 
-/// How long an override still lasts.
+/// Formats the remaining duration of an override.
 fn left(of: &OverrideLine, now_ms: u64) -> String {
     of.expires_ms.map_or_else(|| "until cleared".to_owned(), |at| span(at.saturating_sub(now_ms)))
 }

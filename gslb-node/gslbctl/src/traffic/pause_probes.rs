@@ -1,4 +1,4 @@
-//! `gslbctl pause-probes`.
+//! The `gslbctl pause-probes` command.
 
 use crate::change::PlanOrWait;
 use crate::values::duration;

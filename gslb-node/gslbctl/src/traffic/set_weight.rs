@@ -1,4 +1,4 @@
-//! `gslbctl set-weight`.
+//! The `gslbctl set-weight` command.
 
 use crate::change::{Expect, PlanOrWait};
 use crate::{Result, Session};
@@ -46,7 +46,7 @@ pub struct SetWeight {
     pub how: PlanOrWait,
 }
 
-/// A weight. A sign is refused: it may be meant as a step, and there are no steps.
+/// Parses a weight. A leading sign is rejected, because the user may mean a relative change, which is not supported.
 fn weight(text: &str) -> Result<u16, String> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());
     let weight = text.parse().ok().filter(|weight| is_plain && *weight <= WEIGHT_MAX);

@@ -1,18 +1,19 @@
-//! The overrides and weights of a region, endpoint or node, with the commands that end them: hints for errors.
+//! Hints for error messages: the overrides, weights and drills that are active on a target, and the commands that clear
+//! them.
 
 use super::overrides::word;
 use crate::client::Client;
 use crate::{CtlError, Session};
 use gslb_api::{DrillsReply, NodesReply, OverrideLine, ReadParams, WeightsReply};
 
-/// Something that an operator set, and the command that ends it.
+/// An active setting on a target, and the command that clears it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Standing {
     what: String,
     pub(super) ends_by: String,
 }
 
-/// The error of a command that found nothing to end, with what does stand there.
+/// Adds hints about the target's active settings to a "not found" error. Other errors are returned unchanged.
 pub(super) async fn or_what_stands(session: &Session, error: CtlError, target: &str) -> CtlError {
     match session.client() {
         Ok(client) if error.is_not_found() => with_hints(error, &standing(&client, target).await),
@@ -20,7 +21,7 @@ pub(super) async fn or_what_stands(session: &Session, error: CtlError, target: &
     }
 }
 
-/// What stands on a region or endpoint, each with the command that ends it, as lines behind a sentence.
+/// Returns a hint for each active setting on a region or endpoint, as lines to append to an error message.
 pub(crate) async fn what_stands(client: &Client, target: &str) -> Vec<String> {
     standing(client, target).await.iter().map(Standing::hint).collect()
 }
@@ -49,8 +50,8 @@ fn of_pool(pool: Option<&str>) -> String {
     pool.map_or_else(String::new, |pool| format!(" --pool {pool}"))
 }
 
-/// What operators set on a region, endpoint or node of that name. It is a help beside an error: what cannot be
-/// read is left out.
+/// Fetches the active settings on the region, endpoint or node called `target`. Failed requests are ignored, because
+/// the result is only a hint.
 pub(super) async fn standing(client: &Client, target: &str) -> Vec<Standing> {
     let ask = ReadParams::default();
     let overrides: Vec<OverrideLine> = client.get("/v1/overrides", &ask).await.unwrap_or_default();

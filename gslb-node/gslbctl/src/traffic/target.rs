@@ -1,4 +1,4 @@
-//! What `drain` and `force` have in common: what they are about, for how long, and why.
+//! The arguments that `drain` and `force` share: the target, the duration and the reason.
 
 use super::clear::Clear;
 use crate::change::{Expect, PlanOrWait};
@@ -19,7 +19,7 @@ pub struct Target {
     pub pool: Option<PoolId>,
 }
 
-/// The id of a region or an endpoint, as it is declared.
+/// Parses a region or endpoint ID and returns its canonical form.
 fn id(text: &str) -> Result<String, String> {
     text.parse::<EndpointId>().map(String::from).map_err(|error| error.to_string())
 }
@@ -31,7 +31,7 @@ pub struct Over {
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     #[arg(required_unless_present_any = ["permanent", "clear"], conflicts_with = "permanent")]
     pub lasts: Option<String>,
-    /// Keep it until somebody clears it.
+    /// Keep the override until it is cleared.
     #[arg(long)]
     pub permanent: bool,
     /// Same as `gslbctl clear`.
@@ -50,7 +50,7 @@ pub struct Over {
 }
 
 impl Over {
-    /// Sets an override, or without a kind ends the one that stands.
+    /// Sets an override, or clears the existing override if `kind` is `None`.
     pub(super) async fn set(
         self,
         session: &Session,

@@ -1,4 +1,4 @@
-//! `gslbctl unfreeze`.
+//! The `gslbctl unfreeze` command.
 
 use crate::change::PlanOrWait;
 use crate::{Result, Session};

@@ -1,4 +1,4 @@
-//! `gslbctl weights`.
+//! The `gslbctl weights` command.
 
 use crate::print::{Table, ago};
 use crate::read::{Read, tell_age};

@@ -1,4 +1,4 @@
-//! `gslbctl zone list`.
+//! The `gslbctl zone list` command.
 
 use crate::print::{Table, ago, now_ms, span};
 use crate::read::{Read, tell_age};
@@ -6,7 +6,7 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{PrimaryLine, ZonesReply};
 
-/// List zones with their serials, and how secondary zones stand with their primaries.
+/// List zones with their serials, and the transfer status of secondary zones.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

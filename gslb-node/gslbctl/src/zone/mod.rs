@@ -1,4 +1,4 @@
-//! `gslbctl zone`.
+//! The `gslbctl zone` commands.
 
 mod list;
 mod retransfer;
@@ -6,7 +6,7 @@ mod retransfer;
 use crate::delegation::CheckDelegation;
 
 commands! {
-    /// List zones, check their delegation to the nodes, and have secondary zones transferred again.
+    /// List zones, check their delegation to the nodes, and transfer secondary zones again.
     pub enum ZoneCommand {
         List(list::List),
         CheckDelegation(CheckDelegation),

@@ -1,11 +1,11 @@
-//! `gslbctl zone retransfer`.
+//! The `gslbctl zone retransfer` command.
 
 use crate::change::SettingArgs;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, RetransferRequest};
 
-/// Transfer a secondary zone again, whatever serial its primary has.
+/// Transfer a secondary zone again, regardless of its primary's serial.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 For a primary whose serial went back, or whose zone changed without a new one.

@@ -1,4 +1,4 @@
-//! What the readers of gdnsd, Knot and PowerDNS share.
+//! Code shared by the importers for gdnsd, Knot and PowerDNS.
 //!
 //! ```text
 //! sources: files and includes -> zone_lines: static records into the draft, dynamic ones to the reader
@@ -19,7 +19,8 @@ pub(crate) use zone_words::{absolute, seconds, strings, unescaped, words_of};
 
 use crate::{Draft, Origin};
 
-/// A GeoIP database is rolled out to the cluster; the traffic file does not name it.
+/// Notes that the GeoIP database is not imported. The traffic file cannot name a database, so the operator must roll it
+/// out to the cluster.
 pub(crate) fn note_database(draft: &mut Draft, origin: &Origin, file: &str) {
     let what =
         format!("its GeoIP database: load it into the nodes with `gslbctl geo rollout {file}`");

@@ -1,6 +1,7 @@
-//! From an order of regions for each kind of clients to filters.
+//! Converts the region order of each client group into filters.
 //!
-//! Unlike in `ranks`, the regions are given, a rule may leave some out, and clients may be matched by AS.
+//! Unlike in the `ranks` module, the regions are already defined, a rule may omit some regions, and clients may be
+//! matched by AS number.
 
 use crate::Draft;
 use crate::clients::Clients;
@@ -8,20 +9,21 @@ use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
 use geo::Selector;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Groups of equal regions, best first.
+/// Groups of equally preferred regions, best group first.
 pub(crate) type Tiers = Vec<Vec<String>>;
 pub(crate) type Rules = BTreeMap<Clients, Tiers>;
 
-/// A rule of `subnet` or `asn` has no order, so each choice takes a filter, and a policy has 16.
+/// Maximum length of the region order of a network or AS. `subnet` and `asn` rules are unordered, so each choice needs
+/// its own filter, and a policy has at most 16 filters.
 const NETWORK_CHOICES_MAX: usize = 6;
 
-/// The rule that counts for these clients: their own, or that of the nearest place around them.
+/// Returns the rule that applies to `clients`: their own rule, or else the rule of the nearest enclosing location.
 pub(crate) fn rule_for<'r, T>(rules: &'r BTreeMap<Clients, T>, clients: &Clients) -> Option<&'r T> {
     let mut around = std::iter::successors(Some(clients.clone()), Clients::wider);
     around.find_map(|clients| rules.get(&clients)).or_else(|| rules.get(&Clients::ALL))
 }
 
-/// Adds the filters of these rules to a name that has its endpoints.
+/// Adds the filters that implement `rules` to a steered name. The name must already have its endpoints.
 pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
     let count = steered.regions().len();
     let is_checked = steered.endpoints.iter().any(|endpoint| endpoint.monitor.is_some());
@@ -60,7 +62,8 @@ pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
         filters.push(Filter::tiers(usual));
     }
     steered.filters.splice(..0, filters);
-    // The daemons go on probing and answering when most endpoints fail at once.
+    // Turn the mass-failure brake off, because the source servers keep following their health checks when most
+    // endpoints fail at once.
     steered.is_brake_off = is_checked;
 }
 
@@ -76,7 +79,7 @@ fn geo_rule((clients, tiers): (&Clients, &Tiers)) -> Option<GeoRule> {
     Some(GeoRule { places: places.clone(), regions, is_order })
 }
 
-/// The rules of a filter for the first choices, of one for the second choices, and so on.
+/// Returns the rules for a series of filters: one filter for the first choices, one for the second choices, and so on.
 fn choices<C: Copy>(
     rules: &Rules,
     regions: usize,
@@ -85,11 +88,11 @@ fn choices<C: Copy>(
     let rules: Vec<(C, &Tiers)> =
         rules.iter().filter_map(|(clients, tiers)| Some((client(clients)?, tiers))).collect();
     let longest = rules.iter().map(|(_, tiers)| tiers.len()).max().unwrap_or(0);
-    // The last of all regions needs no naming.
+    // The last remaining region is chosen implicitly, so it needs no filter.
     (0..longest.min(regions.saturating_sub(1)).min(NETWORK_CHOICES_MAX)).map(move |choice| {
         let mut by_regions: BTreeMap<&Vec<String>, Vec<C>> = BTreeMap::new();
         for (client, tiers) in &rules {
-            // Without a rule, that of a wider prefix would count.
+            // Repeat the last choice, or else the rule of a wider prefix would apply to this client.
             let Some(regions) = tiers.get(choice).or(tiers.last()) else { continue };
             by_regions.entry(regions).or_default().push(*client);
         }
@@ -99,8 +102,9 @@ fn choices<C: Copy>(
     })
 }
 
-/// Keeps clients within the regions of their rule while these are down, as the daemons do. There is none where it would also
-/// keep clients from the regions of their network, or from a type of records.
+/// Builds a `fence` filter that keeps clients within the regions of their rule even when those regions are down, as the
+/// source servers do. Returns `None` if the fence would also block the regions of a network rule, or leave clients
+/// without one of the record types.
 fn fence(endpoints: &[Endpoint], rules: &Rules, count: usize) -> Option<Filter> {
     let place = |(clients, tiers): (&Clients, &Tiers)| match clients {
         Clients::Place(places) => {

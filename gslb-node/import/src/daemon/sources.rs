@@ -1,4 +1,4 @@
-//! Files that include each other, and positions in them.
+//! Reads source files that include each other, and tracks positions in those files.
 
 use crate::input::{beside, fault_in};
 use crate::{Input, Origin};
@@ -9,9 +9,9 @@ use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::rc::Rc;
 
-/// All files together, each as often as it is included.
+/// Maximum total size of all source files, in bytes. A file counts once for each time it is included.
 const BYTES_MAX: usize = 256 << 20;
-/// The least that a file counts for, which also bounds the number of includes.
+/// Minimum size that each file counts towards the total. This also limits the number of includes.
 const FILE_BYTES_MIN: usize = 4 << 10;
 
 #[derive(Clone, Debug)]
@@ -53,7 +53,8 @@ impl<'s> Sources<'s> {
         Self { input, main, open: RefCell::default(), bytes: Cell::new(0) }
     }
 
-    /// Hands the text of a file to `read`, which may include others. `from` is the line that names it.
+    /// Reads the file at `path` and passes its text to `read`, which may include other files. `from` is the position of
+    /// the line that refers to the file.
     pub(crate) fn within<T>(
         &self,
         path: &str,
@@ -88,8 +89,8 @@ impl<'s> Sources<'s> {
         self.input.files.list(path).is_some() || self.input.files.read(path).is_ok()
     }
 
-    /// The path of what `file` names. In a configuration that was copied from its server, absolute paths lead nowhere: then
-    /// their end is looked for beside the main file.
+    /// Resolves the path `named`, which appears in `file`. If an absolute path does not exist, as in a configuration
+    /// that was copied from its server, its trailing components are looked up relative to the main file.
     pub(crate) fn locate(&self, file: &str, named: &str) -> String {
         let path = beside(file, named);
         let is_there = |path: &String| match is_pattern(path) {
@@ -103,7 +104,8 @@ impl<'s> Sources<'s> {
         ends.map(|end| beside(self.main, end)).find(is_there).unwrap_or(path)
     }
 
-    /// The file itself, the files in a folder, or those that `*` and `?` in the last part stand for.
+    /// Expands `path` to a list of files: the file itself, the files in a directory, or the files that match `*` and
+    /// `?` in the last path component.
     pub(crate) fn matching(&self, path: &str) -> Vec<String> {
         let files = self.input.files;
         let (folder, pattern) = match is_pattern(path) {
@@ -126,7 +128,7 @@ fn is_pattern(path: &str) -> bool {
 
 fn matches(pattern: &str, name: &str) -> bool {
     let name: Vec<char> = name.chars().collect();
-    // How many characters of the name the pattern so far can stand for, in ascending order.
+    // Lengths of the prefixes of `name` that match the pattern read so far, in ascending order.
     let mut lengths = vec![0];
     for sign in pattern.chars() {
         let fits = |at: &usize| name.get(*at).is_some_and(|c| sign == '?' || sign == *c);

@@ -1,4 +1,5 @@
-//! From an answer for each kind of clients to regions. Knot and PowerDNS have none: a region is named after its first clients.
+//! Converts the answer of each client group into regions. Knot and PowerDNS have no regions, so each region is named
+//! after the first client group that uses it.
 
 use super::{Rules, Tiers, steer};
 use crate::Draft;
@@ -11,21 +12,22 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Answer {
-    /// The first set with an endpoint that is up counts. The endpoints have no region yet.
+    /// Endpoint sets in failover order: the first set with a healthy endpoint is used. The endpoints have no region
+    /// yet.
     pub(crate) sets: Vec<Vec<Endpoint>>,
-    /// The data of other records, by type.
+    /// Data of the non-address records, by record type.
     pub(crate) records: BTreeMap<String, Vec<String>>,
 }
 
 pub(crate) type Views = BTreeMap<Clients, Answer>;
 
-/// Which endpoints of a set a client gets.
+/// The method that selects which endpoints of a set a client gets.
 #[derive(Clone, Copy)]
 pub(crate) enum Pick<'p> {
     All,
     Random(u32),
     Sticky,
-    /// The places are those of the endpoints' addresses.
+    /// Selects the closest endpoint. The GeoIP table provides the locations of the endpoint addresses.
     Closest(&'p PlaceTable),
 }
 
@@ -73,7 +75,7 @@ pub(crate) fn steer_views(
         rules.insert(clients.clone(), tiers);
     }
     if let Pick::Closest(_) = pick {
-        // PowerDNS takes a client without a place to be at 0, 0.
+        // PowerDNS assumes coordinates 0, 0 for a client whose location is unknown.
         regions.from_nowhere.sort();
         let order = regions.from_nowhere.iter().map(|(_, region)| region.clone());
         steered.filters.extend([Filter::Proximity, Filter::order(order)]);
@@ -83,7 +85,7 @@ pub(crate) fn steer_views(
     draft.name(steered);
 }
 
-/// Each answer is a region with a weight.
+/// Adds a steered name in which each answer becomes a weighted region.
 pub(crate) fn by_weight(draft: &mut Draft, mut steered: Steered, answers: Vec<(u64, Answer)>) {
     let mut regions = Regions::default();
     for ((weight, answer), number) in answers.iter().zip(1..) {
@@ -97,7 +99,8 @@ pub(crate) fn by_weight(draft: &mut Draft, mut steered: Steered, answers: Vec<(u
     draft.name(steered);
 }
 
-/// An answer for each endpoint; an IPv6 address joins an IPv4 address of its weight.
+/// Returns one weighted answer per endpoint, except that an IPv6 address is paired with an IPv4 address of the same
+/// weight.
 fn pairs(set: &[Endpoint], records: &BTreeMap<String, Vec<String>>) -> Vec<(u64, Answer)> {
     let mut pairs: Vec<(u64, Vec<Endpoint>)> = Vec::new();
     for endpoint in set {
@@ -117,13 +120,13 @@ fn pairs(set: &[Endpoint], records: &BTreeMap<String, Vec<String>>) -> Vec<(u64,
 struct Regions<'v> {
     all: BTreeMap<String, (Vec<Endpoint>, &'v Answer)>,
     by_content: HashMap<String, String>,
-    /// How many have each label.
+    /// Number of regions that use each label.
     labels: HashMap<String, usize>,
     from_nowhere: Vec<(u32, String)>,
 }
 
 impl<'v> Regions<'v> {
-    /// Equal sets are one region.
+    /// Adds a region for an endpoint set and returns the region's name. Identical sets share one region.
     fn add(&mut self, label: &str, set: &[Endpoint], answer: &'v Answer) -> String {
         let region =
             self.by_content.entry(format!("{set:?}{:?}", answer.records)).or_insert_with(|| {

@@ -1,7 +1,7 @@
-//! Zone files with types that only their daemon knows, such as DYNA and LUA.
+//! Reads zone files that contain server-specific record types, such as DYNA and LUA.
 //!
-//! Those lines go to the reader of the format. All others are read as `apply` reads zone files; one that it would refuse is
-//! left out.
+//! Lines with those types are returned to the importer of the format. All other lines are parsed as `apply` parses zone
+//! files. A record that `apply` would reject is left out.
 
 use super::zone_words::{absolute, seconds, strings, words_of};
 use super::{At, Sources};
@@ -12,9 +12,9 @@ use std::fmt::Write as _;
 
 pub(crate) struct Dialect {
     pub(crate) dynamic_types: &'static [&'static str],
-    /// Before any `$TTL`.
+    /// Default TTL until the first `$TTL` directive, in seconds.
     pub(crate) ttl: u32,
-    /// Whether, without `$TTL`, the last TTL that was stated counts.
+    /// Whether a record without a TTL inherits the last explicit TTL when there is no `$TTL` directive.
     pub(crate) keeps_last_ttl: bool,
 }
 
@@ -23,14 +23,14 @@ pub(crate) struct DynamicLine {
     pub(crate) at: At,
     pub(crate) owner: DnsName,
     pub(crate) ttl: u32,
-    /// The second one of gdnsd's `MAX/MIN`.
+    /// Minimum TTL, from the `MAX/MIN` TTL syntax of gdnsd.
     pub(crate) ttl_min: Option<u32>,
     pub(crate) rtype: &'static str,
-    /// With their quotes and escapes.
+    /// Tokens of the record data, with their quotes and escapes intact.
     pub(crate) words: Vec<String>,
 }
 
-/// What an included file starts with, and does not change for the outer one.
+/// Parser state that an included file inherits. Changes made by the included file do not affect the including file.
 #[derive(Clone)]
 struct Context {
     origin: DnsName,
@@ -42,15 +42,17 @@ struct Context {
 struct Reader<'r> {
     dialect: &'r Dialect,
     sources: &'r Sources<'r>,
-    /// The owner of the SOA record, once that was seen.
+    /// The zone apex. Set to the owner of the SOA record once that record has been read.
     apex: DnsName,
     has_soa: bool,
-    /// Two lines each, `$ORIGIN` and the record, so that the line of a fault gives the index.
+    /// Position and text of each static record. Each text has two lines, `$ORIGIN` and the record, so the line number
+    /// of an error identifies the record.
     records: Vec<(At, String)>,
     dynamic: Vec<DynamicLine>,
 }
 
-/// Adds the static records of a file to the draft. Returns the apex, which `origin` need not be, and the other lines.
+/// Adds the static records of a zone file to the draft. Returns the apex, which may differ from `origin`, and the lines
+/// with dynamic record types.
 pub(crate) fn read_zone(
     path: &str,
     origin: &DnsName,
@@ -79,7 +81,7 @@ pub(crate) fn read_zone(
         let text: String = records.iter().map(|(_, text)| text.as_str()).collect();
         let sources = &|_: &str| Err(String::new());
         let index = |fault: &Fault| (fault.line.unwrap_or(1).saturating_sub(1) / 2) as usize;
-        // Only the attempt that succeeds is charged.
+        // Work on a copy, so that only the successful attempt counts against the `$GENERATE` budget.
         let mut budget = draft.generate_budget.clone();
         let text = ZoneText { bytes: text.as_bytes(), file: None, sources };
         let faults = match read_all(&apex, &text, &mut budget) {
@@ -143,7 +145,7 @@ impl Reader<'_> {
         })
     }
 
-    /// gdnsd's `@Z` is the zone, and `@F` the origin that the file began with.
+    /// Expands two gdnsd abbreviations in a token: `@Z` to the zone apex, and `@F` to the initial origin of the file.
     fn expanded(&self, word: &str, first_origin: &DnsName) -> String {
         for (sign, name) in [("@Z", &self.apex), ("@F", first_origin)] {
             match word.strip_suffix(sign) {
@@ -179,7 +181,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// `words` follow the owner.
+    /// Reads one record. `words` are the tokens that follow the owner name.
     fn record(&mut self, at: &At, mut words: &[String], context: &mut Context) {
         let (mut ttl, mut ttl_min) = (context.ttl, None);
         while let Some((word, rest)) = words.split_first() {

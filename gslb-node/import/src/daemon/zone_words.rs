@@ -1,12 +1,13 @@
-//! The words of zone files (RFC 1035 5.1), as far as the additions of the daemons need them read.
+//! A zone file tokenizer (RFC 1035 5.1) that covers only what the server-specific extensions need.
 
 use gslb_model::DnsName;
 use gslb_model::zone::read::take_entry;
 
-/// Most bytes of one string of a TXT record.
+/// Maximum length of one string in a TXT record, in bytes.
 const STRING_MAX: usize = 255;
 
-/// Takes the words of one entry off `rest`, with their quotes and escapes; parentheses carry it over lines.
+/// Removes the tokens of one entry from `rest` and returns them with quotes and escapes intact. Parentheses let an
+/// entry span several lines.
 pub(crate) fn words_of<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, &'static str> {
     take_entry(rest).map_err(|mark| match mark {
         '(' => "a '(' is not closed",
@@ -14,7 +15,7 @@ pub(crate) fn words_of<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, &'static 
     })
 }
 
-/// Resolves `\X` and `\DDD`.
+/// Returns the bytes of `text` with the `\X` and `\DDD` escapes decoded.
 fn bytes_of(text: &str) -> Vec<u8> {
     let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     loop {
@@ -33,7 +34,8 @@ pub(crate) fn unescaped(text: &str) -> String {
     String::from_utf8_lossy(&bytes_of(text)).into_owned()
 }
 
-/// A word of a TXT record as strings in quotes, several if it is too long for one: gdnsd and PowerDNS split it themselves.
+/// Formats a TXT token as quoted strings. A token that is too long for one string is split, as gdnsd and PowerDNS do
+/// automatically.
 pub(crate) fn strings(word: &str) -> String {
     let bare = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word);
     let escaped = |byte: &u8| match byte {
@@ -55,7 +57,7 @@ pub(crate) fn absolute(word: &str, origin: &DnsName) -> Result<DnsName, String> 
     name.map_err(|error| format!("{word:?}: {error}"))
 }
 
-/// `90`, or with units as `1h30m`.
+/// Parses a duration in seconds, written as `90` or with units as `1h30m`.
 pub(crate) fn seconds(word: &str) -> Option<u32> {
     let units = [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400), ('w', 604_800)];
     let word = word.to_ascii_lowercase();

@@ -1,4 +1,5 @@
-//! The filters of a policy, as in docs/steering.md. Regions that the name does not have are dropped from them.
+//! The filters of a policy, as described in docs/steering.md. Regions that the steered name does not use are dropped
+//! from the filters.
 
 use geo::{Prefix, Selector};
 
@@ -6,7 +7,8 @@ use geo::{Prefix, Selector};
 pub struct GeoRule {
     pub places: Selector,
     pub regions: Vec<String>,
-    /// Whether the first one that is up answers; else they are equal.
+    /// Whether `regions` is a failover order, in which the first healthy region answers. Otherwise the regions are
+    /// equally preferred.
     pub is_order: bool,
 }
 
@@ -19,7 +21,7 @@ pub struct Rule<Client, Choice = String> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tier {
     pub regions: Vec<String>,
-    /// As in a traffic file: `2` or `50%`.
+    /// Minimum healthy endpoints of the tier, in traffic file syntax: `2` or `50%`.
     pub min_healthy: Option<String>,
 }
 
@@ -30,7 +32,8 @@ pub enum Filter {
     Subnet(Vec<Rule<Prefix>>),
     Asn(Vec<Rule<u32>>),
     Failover(Vec<Tier>),
-    /// `weighted` with rules: clients as in a latency table (`DE`, `continent EU`, `AS3320`), weights in any scale.
+    /// A `weighted` filter with per-client rules. Clients are written as in a latency table (`DE`, `continent EU`,
+    /// `AS3320`), and weights may have any scale.
     WeightsByClient(Vec<Rule<String, (String, u64)>>),
     Proximity,
     Latency,
@@ -40,12 +43,12 @@ pub enum Filter {
 }
 
 impl Filter {
-    /// Failover between single regions, best first.
+    /// Builds a failover filter from single regions, best first.
     pub fn order(regions: impl IntoIterator<Item = String>) -> Self {
         Self::tiers(regions.into_iter().map(|region| vec![region]))
     }
 
-    /// Failover between groups of regions, best first.
+    /// Builds a failover filter from groups of regions, best first.
     pub fn tiers(tiers: impl IntoIterator<Item = Vec<String>>) -> Self {
         Self::Failover(
             tiers.into_iter().map(|regions| Tier { regions, min_healthy: None }).collect(),
@@ -71,7 +74,7 @@ impl Filter {
         matches!(self, Self::Proximity | Self::Latency)
     }
 
-    /// Whether it also acts on regions that it does not name.
+    /// Returns whether the filter also affects regions that it does not list.
     pub(crate) fn is_for_all_regions(&self) -> bool {
         !matches!(self, Self::Geo(_) | Self::Subnet(_) | Self::Asn(_) | Self::Failover(_))
     }

@@ -1,7 +1,7 @@
-//! The result of an import while readers fill it.
+//! The intermediate result of an import, which the format readers fill in.
 //!
-//! Readers describe each steered name by itself, and call regions by the names that the source has. Identifiers, shared
-//! pools, policies and monitors, missing zones and the ranges of weights are the writer's concern.
+//! Readers describe each steered name separately and use the region names of the source. The writer then assigns
+//! identifiers, shares pools, policies and monitors, adds missing zones and scales the weights.
 
 mod filter;
 mod monitor;
@@ -24,7 +24,7 @@ use zones::{Alias, Zone};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Site {
     pub location: Option<Point>,
-    /// Percent, -99 to 99.
+    /// Proximity bias in percent, from -99 to 99.
     pub bias: i8,
 }
 
@@ -45,12 +45,13 @@ impl Draft {
         Self { options, ..Self::default() }
     }
 
-    /// Notes something that is in the result, but may behave differently. It is written above the name of that origin.
+    /// Adds a note about something that was imported but may behave differently. The note is written above the steered
+    /// name with the same `origin`.
     pub fn guess(&mut self, origin: &Origin, text: impl Into<String>) {
         self.note(Note { kind: NoteKind::Guess, origin: origin.clone(), text: text.into() });
     }
 
-    /// Notes what is missing from the result, and why.
+    /// Adds a note about something that was not imported, with the reason.
     pub fn left_out(&mut self, origin: &Origin, text: impl Into<String>) {
         self.note(Note { kind: NoteKind::LeftOut, origin: origin.clone(), text: text.into() });
     }
@@ -61,9 +62,10 @@ impl Draft {
         }
     }
 
-    /// Says where a region is, and returns the name to use for it: another one if this name stands elsewhere already.
+    /// Records the location of a region and returns the region name to use. The name gets a numeric suffix if it is
+    /// already registered with a different location or bias.
     ///
-    /// Regions that nobody places are looked up in [`crate::cloud`] by their name.
+    /// Regions without a recorded location are looked up by name in [`crate::cloud`].
     pub fn region(&mut self, name: &str, site: Site) -> String {
         let (mut free, mut number) = (name.to_owned(), 1);
         while *self.sites.entry(free.clone()).or_insert(site) != site {
@@ -73,7 +75,8 @@ impl Draft {
         free
     }
 
-    /// Adds a steered name. A name may come twice: once with its IPv4 and once with its IPv6 endpoints.
+    /// Adds a steered name. The same name may be added twice: once with its IPv4 endpoints and once with its IPv6
+    /// endpoints.
     pub fn name(&mut self, steered: Steered) {
         if steered.endpoints.is_empty() {
             return self.left_out(&steered.origin, "it has no address or host name to answer with");

@@ -1,4 +1,5 @@
-//! A monitor, by the fields of docs/reference/fields.md. Fields that `apply` would refuse are dropped with a note.
+//! A monitor, described by the fields in docs/reference/fields.md. Fields that `apply` would reject are dropped with a
+//! note.
 
 use crate::write::quoted;
 use gslb_model::document::units::format_ms;
@@ -8,11 +9,11 @@ use toml::Value;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Monitor {
     pub(crate) kind: &'static str,
-    /// The values as TOML.
+    /// Field values by field name, formatted as TOML.
     pub(crate) fields: BTreeMap<&'static str, String>,
-    /// What a calculated monitor combines.
+    /// The monitors that a calculated monitor combines.
     pub(crate) of: Vec<Self>,
-    /// What the source calls it.
+    /// Name of the monitor in the source configuration.
     pub(crate) name: Option<String>,
 }
 
@@ -21,7 +22,8 @@ impl Monitor {
         Self { kind, fields: BTreeMap::new(), of: Vec::new(), name: None }
     }
 
-    /// Up while `need` of these are: `all`, `any` or a number. They cannot be calculated themselves.
+    /// Builds a calculated monitor that is up while `need` of `children` are up. `need` is `all`, `any` or a number.
+    /// The children must not be calculated monitors themselves.
     pub fn calculated(of: Vec<Self>, need: &str) -> Self {
         Self { of, ..Self::new("calculated") }.with("need", need)
     }

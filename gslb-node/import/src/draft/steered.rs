@@ -1,4 +1,4 @@
-//! A steered name with all that it is answered by.
+//! A steered name with the endpoints, filters and settings that determine its answers.
 
 use super::{Filter, Monitor};
 use crate::Origin;
@@ -10,16 +10,18 @@ use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// Shares within a region are multiples of 1/64, so one below 1/32 is noticeably off.
+/// Denominator of the smallest accurate endpoint share. Shares within a region are multiples of 1/64, so a share below
+/// 1/32 has a noticeable rounding error.
 const SHARE_MIN: u64 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     pub region: String,
     pub target: Target,
-    /// Within its region, in any scale.
+    /// Weight of the endpoint within its region, in any scale.
     pub weight: Option<u64>,
-    /// A pool has one monitor: the writer takes the most common one, and notes where that is a guess.
+    /// Health check of the endpoint. A pool has only one monitor, so the writer uses the most common monitor and adds a
+    /// note if the endpoints differ.
     pub monitor: Option<Monitor>,
     pub probe: Option<ProbeAddress>,
 }
@@ -29,7 +31,7 @@ impl Endpoint {
         Self { region: region.into(), target, weight: None, monitor: None, probe: None }
     }
 
-    /// An address if the text is one, else a host name.
+    /// Parses `text` as an IP address, or else as a host name.
     pub fn target_of(text: &str) -> Result<Target, String> {
         let text = text.trim();
         if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
@@ -40,7 +42,8 @@ impl Endpoint {
         name.map(Target::Alias).ok_or_else(|| format!("{text:?} is not an IP address or host name"))
     }
 
-    /// The guess to note if these endpoints of a region cannot get the shares that their weights ask for.
+    /// Returns the text of a note if rounding would noticeably distort the weighted shares of the endpoints of one
+    /// region.
     pub(crate) fn rounding(region: &[Self]) -> Option<&'static str> {
         let weights = || region.iter().map(|of| of.weight.unwrap_or(1)).filter(|of| *of > 0);
         let is_off =
@@ -64,7 +67,7 @@ pub enum AllDown {
     LastGood,
     Nodata,
     Servfail,
-    /// Written as `fallback` addresses if that is enough, else as a pool.
+    /// Fallback endpoints. They are written as `fallback` addresses if possible, otherwise as a fallback pool.
     Fallback(Vec<Endpoint>),
 }
 
@@ -72,23 +75,24 @@ pub enum AllDown {
 pub struct Steered {
     pub name: DnsName,
     pub origin: Origin,
-    /// What the source calls the pool and the policy, if it has names for them.
+    /// Names of the pool and the policy in the source configuration, if the source names them.
     pub pool_name: Option<String>,
     pub policy_name: Option<String>,
     pub ttl: u32,
     pub ttl_min: Option<u32>,
     pub endpoints: Vec<Endpoint>,
-    /// Of regions, in any scale; empty: all are equal.
+    /// Weight of each region, in any scale. Empty if all regions have the same weight.
     pub weights: BTreeMap<String, u64>,
-    /// As in a traffic file: `2` or `50%`.
+    /// Minimum healthy endpoints of a region, in traffic file syntax: `2` or `50%`.
     pub min_healthy: Option<String>,
     pub partial_weight: bool,
-    /// For sources that follow their health checks when most endpoints fail at once.
+    /// Whether to turn the mass-failure brake off, for sources that keep following their health checks when most
+    /// endpoints fail at once.
     pub is_brake_off: bool,
     pub filters: Vec<Filter>,
     pub max_answers: Option<u32>,
     pub all_down: AllDown,
-    /// Other records, by type word and region.
+    /// Data of the non-address records, by type mnemonic and then by region.
     pub records: BTreeMap<String, BTreeMap<String, Vec<String>>>,
 }
 
@@ -120,7 +124,7 @@ impl Steered {
         }
     }
 
-    /// The regions of its pool, without those of the fallback.
+    /// Returns the regions of the name's pool, excluding fallback regions.
     pub fn regions(&self) -> BTreeSet<&str> {
         self.endpoints.iter().map(|endpoint| endpoint.region.as_str()).collect()
     }
@@ -147,10 +151,12 @@ impl Steered {
         }
     }
 
-    /// Joins the same name for the other address family; returns what had to be guessed.
+    /// Merges the declaration of the same name for the other address family. Returns the text of a note if the merge is
+    /// inexact.
     ///
-    /// A and AAAA are answered from the regions that have such addresses. So if the families are steered differently, the
-    /// second one gets regions of its own, and each filter orders only the regions of its family.
+    /// A and AAAA queries are answered from the regions that have addresses of that type. If the two families are
+    /// steered differently, the second family therefore gets its own regions, and each filter orders only the regions
+    /// of its family.
     pub(super) fn add_family(
         &mut self,
         mut other: Self,
@@ -196,13 +202,14 @@ impl Steered {
             false => region.to_owned(),
         });
         let ordering = other.filters.drain(..).filter(|filter| !filter.is_for_all_regions());
-        // A draw ends the ordering, so the other family's filters go first.
+        // A filter that picks a region ends the ordering, so the filters of the other family must come first.
         self.filters.splice(..0, ordering);
     }
 }
 
 const UNALIKE: &str = "A and AAAA are steered differently: both follow the first of them";
 
-/// What regions end in that [`Steered::add_family`] set apart; they are where their namesakes are.
+/// Suffixes of the regions that [`Steered::add_family`] splits off. Such a region has the location of the region
+/// without the suffix.
 pub(crate) const V4: &str = "-ipv4";
 pub(crate) const V6: &str = "-ipv6";

@@ -9,13 +9,14 @@ use gslb_model::{DnsName, Fault, Record, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// The records of each owner.
+/// The records of a zone, by owner name.
 pub(crate) type Zone = BTreeMap<DnsName, Vec<Record>>;
 
-/// Stands in a zone that has no name server: it can never be a real one (RFC 2606).
+/// Placeholder for a zone without a name server. The reserved `.invalid` TLD ensures that it is never a real server
+/// (RFC 2606).
 const NO_SERVER: &str = "ns1.invalid";
 
-/// Most aliases in a row; more are taken for a loop.
+/// Maximum length of an alias chain. A longer chain is treated as a loop.
 const ALIAS_CHAIN_MAX: usize = 16;
 
 #[derive(Debug)]
@@ -26,12 +27,12 @@ pub(super) struct Alias {
 }
 
 impl Draft {
-    /// Declares a zone. It gets SOA and NS records at the end if it has none.
+    /// Declares a zone. Missing SOA and NS records are added when the draft is finished.
     pub fn zone(&mut self, apex: &DnsName) {
         self.zones.entry(apex.clone()).or_default();
     }
 
-    /// The closest zone around a name, of those declared so far.
+    /// Returns the closest enclosing zone of `name` among the zones declared so far.
     pub fn zone_of(&self, name: &DnsName) -> Option<DnsName> {
         std::iter::successors(Some(name.clone()), DnsName::parent)
             .find(|apex| self.zones.contains_key(apex))
@@ -42,7 +43,8 @@ impl Draft {
         zone.entry(record.owner.clone()).or_default().push(record);
     }
 
-    /// Adds a record by its type and data as in a zone file (`MX 10 mail.example.com`, with full names), or notes why not.
+    /// Adds a record from its type and data in zone file syntax (`MX 10 mail.example.com`, with fully qualified names).
+    /// Adds a note instead if the record is invalid.
     pub fn record(
         &mut self,
         origin: &Origin,
@@ -65,7 +67,7 @@ impl Draft {
     /// Adds the records and ALIAS lines of a zone file.
     ///
     /// # Errors
-    /// Its first fault.
+    /// Returns the first error in the zone file.
     pub fn zone_file(&mut self, apex: &DnsName, text: &ZoneText<'_>) -> Result<(), Fault> {
         let read = read_all(apex, text, &mut self.generate_budget).map_err(|faults| {
             faults.0.into_iter().next().unwrap_or_else(|| Fault::new("", "not a zone file"))
@@ -93,12 +95,12 @@ impl Draft {
         }
     }
 
-    /// An ALIAS or ANAME record: the owner is answered as the target is.
+    /// Adds an ALIAS or ANAME record: queries for `owner` get the same answers as queries for `target`.
     pub fn alias(&mut self, origin: &Origin, owner: &DnsName, ttl: u32, target: DnsName) {
         self.aliases.insert(owner.clone(), Alias { origin: origin.clone(), ttl, target });
     }
 
-    /// Takes the static records of a name and type out of its zone.
+    /// Removes the static records of a name and type from their zone, and returns them.
     pub fn take_records(&mut self, owner: &DnsName, rtype: u16) -> Vec<Record> {
         match self.zone_of(owner) {
             Some(apex) => self.take_from(&apex, owner, rtype),
@@ -128,12 +130,12 @@ impl Draft {
         }
     }
 
-    /// Gives every steered name a zone, and takes out the static records that it replaces.
+    /// Ensures that every steered name has a zone, and removes the static records that the steered name replaces.
     pub(crate) fn place_names(&mut self) {
         self.options.zones.clone().iter().for_each(|apex| self.zone(apex));
         let homeless = self.names.keys().filter(|name| self.zone_of(name).is_none());
         let parent = |name: &DnsName| name.parent().filter(|parent| parent.depth() >= 2);
-        // In canonical order a zone comes before those below it.
+        // In canonical order, a parent zone comes before its child zones.
         let guessed: BTreeSet<DnsName> =
             homeless.map(|name| parent(name).unwrap_or_else(|| name.clone())).collect();
         for apex in guessed {
@@ -161,7 +163,7 @@ impl Draft {
         }
     }
 
-    /// Gives every zone its SOA and NS records.
+    /// Ensures that every zone has SOA and NS records.
     pub(crate) fn complete_zones(&mut self) {
         let servers = self.options.name_servers.clone();
         for apex in self.zones.keys().cloned().collect::<Vec<_>>() {
@@ -181,7 +183,7 @@ impl Draft {
                 self.guess(&origin, why);
             }
             old.into_iter().for_each(|record| self.add_record(&apex, record));
-            // Where the parent is imported too, its delegation would still lead to the old servers.
+            // If the parent zone is imported too, replace its delegation, which would still point to the old servers.
             let parent = apex.parent().and_then(|above| self.zone_of(&above));
             let parent = parent.filter(|parent| {
                 !servers.is_empty() && !self.take_from(parent, &apex, rtype::NS).is_empty()
@@ -202,7 +204,7 @@ impl Draft {
             let data = format!("SOA {primary} hostmaster.{apex} 1 7200 900 1209600 60");
             return self.record(&Origin::of(format!("zone {apex}")), apex, apex, 3600, &data);
         };
-        // MNAME is the first field, and ends with the root label (RFC 1035 3.3.13).
+        // MNAME is the first field of the SOA data and ends with the root label (RFC 1035 3.3.13).
         let end = soa.rdata.iter().position(|byte| *byte == 0);
         if let (Some(primary), Some(end)) = (primary, end) {
             soa.rdata.splice(..=end, primary.name.wire().iter().copied());

@@ -1,11 +1,11 @@
-//! The objects of a configuration by kind and name.
+//! The objects of a BIG-IP configuration, indexed by kind and name.
 
 use super::tmsh::{Block, Object, is_type};
 use crate::{Draft, Origin};
 use std::collections::HashMap;
 use std::net::IpAddr;
 
-/// `tmsh list` prints ports by these names.
+/// Service names that `tmsh list` prints instead of port numbers.
 const SERVICES: &str = "any 0,* 0,ftp 21,ssh 22,telnet 23,smtp 25,domain 53,http 80,kerberos 88,pop3 110,ntp 123,\
     imap 143,snmp 161,ldap 389,https 443,microsoft-ds 445,urd 465,smtps 465,isakmp 500,syslog 514,shell 514,\
     submission 587,ldaps 636,ftps 990,imaps 993,pop3s 995,ms-sql-s 1433,ncube-lm 1521,radius 1812,radius-acct 1813,\
@@ -31,14 +31,14 @@ impl Declared<'_> {
 #[derive(Default)]
 pub(super) struct Gtm<'g> {
     pub(super) datacenters: HashMap<&'g str, &'g Block>,
-    /// By the names of server and virtual server.
+    /// Virtual servers, keyed by server name and virtual server name.
     virtual_servers: HashMap<(&'g str, &'g str), VirtualServer<'g>>,
     pub(super) pools: HashMap<(&'g str, &'g str), Declared<'g>>,
     pub(super) monitors: HashMap<&'g str, Declared<'g>>,
     pub(super) regions: HashMap<&'g str, Declared<'g>>,
     pub(super) records: Vec<Declared<'g>>,
     pub(super) wide_ips: Vec<Declared<'g>>,
-    /// `global-settings load-balancing`
+    /// The `global-settings load-balancing` block, if the configuration has one.
     defaults: Option<&'g Block>,
 }
 
@@ -106,12 +106,13 @@ impl<'g> Gtm<'g> {
         }
     }
 
-    /// The wide IP if it turns a setting on, or else the global settings if these do.
+    /// Returns the block that enables the setting `key`: the wide IP, or else the global settings. Returns `None` if
+    /// neither enables it.
     pub(super) fn enabling(&self, wide_ip: &'g Block, key: &str) -> Option<&'g Block> {
         [wide_ip].into_iter().chain(self.defaults).find(|body| body.is_on(key))
     }
 
-    /// That of a pool member, `SERVER:VIRTUAL`; either name may have colons itself.
+    /// Looks up the virtual server of a pool member named `SERVER:VIRTUAL`. Both parts may themselves contain colons.
     pub(super) fn virtual_server(&self, member: &'g str) -> Option<VirtualServer<'g>> {
         member.match_indices(':').find_map(|(at, _)| {
             let (server, own) = (member.get(..at)?, member.get(at + 1..)?);
@@ -120,18 +121,20 @@ impl<'g> Gtm<'g> {
     }
 }
 
-/// Files have `/Common/web`; listings have `web`, or `Common/web` if they are of all partitions.
+/// Strips the `Common` partition from a name. Configuration files write `/Common/web`, while listings write `web`, or
+/// `Common/web` if they cover all partitions.
 pub(super) fn short(name: &str) -> &str {
     let name = name.trim_start_matches('/');
     name.strip_prefix("Common/").unwrap_or(name)
 }
 
-/// The name without its partition and folder.
+/// Returns an object name without its partition and BIG-IP folder.
 pub(super) fn base(name: &str) -> &str {
     name.rsplit('/').next().unwrap_or(name)
 }
 
-/// `192.0.2.1:80`, `2001:db8::1.https` or `*:*`; each part is `None` if it is open or not understood.
+/// A destination such as `192.0.2.1:80`, `2001:db8::1.https` or `*:*`. The address and the port are `None` if they are
+/// wildcards or cannot be parsed.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Destination {
     pub(super) address: Option<IpAddr>,
@@ -154,7 +157,8 @@ impl Destination {
     }
 }
 
-/// Without its route domain (`%2`); `None` also for `any`, `0.0.0.0` and `::`.
+/// Parses an address, ignoring its route domain (`%2`). Returns `None` for invalid addresses and for `any`, `0.0.0.0`
+/// and `::`.
 pub(super) fn address(text: &str) -> Option<IpAddr> {
     let address: IpAddr = text.split('%').next()?.parse().ok()?;
     Some(address.to_canonical()).filter(|address| !address.is_unspecified())

@@ -1,4 +1,4 @@
-//! F5 BIG-IP DNS (GTM): `bigip_gtm.conf`, or what `tmsh list gtm` prints.
+//! Imports F5 BIG-IP DNS (GTM) from `bigip_gtm.conf` or from the output of `tmsh list gtm`.
 //!
 //! ```text
 //! text -> tmsh: objects -> gtm: by kind and name -> wide_ip -> pool -> members with their monitor
@@ -42,9 +42,9 @@ struct Reader<'r> {
     gtm: &'r Gtm<'r>,
     topology: topology::Topology<'r>,
     draft: &'r mut Draft,
-    /// The wide IP that is being read; notes are written above its name.
+    /// Origin of the wide IP that is being read. Notes are written above the name of that wide IP.
     origin: Origin,
-    /// Those that each receive string matches; many monitors have the same.
+    /// Cache of the HTTP status codes that each receive string matches. Many monitors share the same receive string.
     status_codes: HashMap<&'r str, Option<Vec<u16>>>,
 }
 

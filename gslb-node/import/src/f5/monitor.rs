@@ -1,4 +1,4 @@
-//! The monitors of a pool member.
+//! Converts the BIG-IP monitors of a pool member.
 
 use super::Reader;
 use super::gtm::{Destination, base, short};
@@ -9,13 +9,13 @@ use gslb_model::limits::{RISE_FALL_MAX, TIMEOUT_MS_MAX};
 use gslb_model::monitor::BodyMatch;
 use std::net::IpAddr;
 
-/// Parents of a monitor that are followed; more are taken for a loop.
+/// Maximum length of a monitor's `defaults-from` chain. A longer chain is treated as a loop.
 const PARENTS_MAX: usize = 16;
 
 const OVER_UDP: [&str; 7] =
     ["udp", "radius", "radius-accounting", "sip", "snmp", "snmp-link", "wap"];
 
-/// Those that receive strings are seen to name.
+/// HTTP reason phrases that commonly appear in receive strings.
 const REASONS: [(u16, &str); 11] = [
     (200, "OK"),
     (204, "No Content"),
@@ -30,7 +30,7 @@ const REASONS: [(u16, &str); 11] = [
     (503, "Service Unavailable"),
 ];
 
-/// A monitor and those that it takes its defaults from.
+/// The settings of a monitor, including the parent monitors from which it inherits defaults.
 struct Settings<'g> {
     name: &'g str,
     kind: String,
@@ -46,13 +46,14 @@ impl<'g> Settings<'g> {
         self.text(key).and_then(|text| text.parse::<u32>().ok()).map_or(default, u64::from).max(1)
     }
 
-    /// With the line ends that `\r` and `\n` stand for.
+    /// Returns the send string with its escaped CR and LF characters decoded.
     fn sent(&self) -> Option<String> {
         Some(self.text("send")?.replace("\\r", "\r").replace("\\n", "\n"))
     }
 }
 
-/// The monitors of a rule such as `a and b`, and how many must be up unless that is all.
+/// Parses a monitor rule such as `a and b`. Returns the monitor names and the number that must be up, which is `None`
+/// if all must be up.
 fn rule(body: &Block) -> (Vec<&str>, Option<&str>) {
     match body.words("monitor").as_slice() {
         ["min", need, "of", names @ ..] => (names.to_vec(), Some(*need)),
@@ -64,7 +65,9 @@ fn rule(body: &Block) -> (Vec<&str>, Option<&str>) {
 }
 
 impl<'r> Reader<'r> {
-    /// A member's rule replaces that of its pool; that of the virtual server holds too; that of the server is the default.
+    /// Sets the monitor and probe address of an endpoint. The monitor rule of the member overrides the rule of its
+    /// pool, and the rule of the virtual server applies in addition. The rule of the server is used only if there is no
+    /// other rule.
     pub(super) fn check(
         &mut self,
         endpoint: &mut Endpoint,
@@ -112,7 +115,8 @@ impl<'r> Reader<'r> {
         };
     }
 
-    /// With the address that it probes instead of the member's.
+    /// Converts one monitor. Also returns the alias address, if the monitor probes that address instead of the
+    /// member's.
     fn monitor(&mut self, name: &'r str, member: Destination) -> Option<(Monitor, Option<IpAddr>)> {
         let parent = |body: &&'r Block| {
             Some(self.gtm.monitors.get(short(body.text("defaults-from")?))?.body)
@@ -120,7 +124,7 @@ impl<'r> Reader<'r> {
         let declared = self.gtm.monitors.get(name);
         let chain =
             std::iter::successors(declared.map(|of| of.body), parent).take(PARENTS_MAX).collect();
-        // Those that come with BIG-IP are in no file, and are called after their kind.
+        // Built-in BIG-IP monitors appear in no file and are named after their kind.
         let kind =
             declared.map_or(name.trim_end_matches("_head_f5"), |of| of.kind).replace('_', "-");
         let settings = Settings { name: base(name), kind, chain };
@@ -167,7 +171,8 @@ impl<'r> Reader<'r> {
                 "{key} of monitor {name}: set `headers` of the monitor, or [probes] in node.toml"
             ));
         }
-        // BIG-IP marks a member down after `timeout` without a success, and up after the first one.
+        // BIG-IP marks a member down after `timeout` seconds without a successful probe, and up after the first
+        // successful probe.
         let interval = settings.seconds("interval", 30);
         let timeout = settings.seconds("timeout", if settings.kind == "bigip" { 90 } else { 120 });
         let fall = (timeout / interval).clamp(1, RISE_FALL_MAX.into()) as i64;
@@ -221,7 +226,8 @@ impl<'r> Reader<'r> {
             .with_some("headers", Some(headers).filter(|all| !all.is_empty()))
     }
 
-    /// Status codes, and an expression for the body. BIG-IP looks for `recv` in the whole response, and without one takes any.
+    /// Returns the accepted status codes and a regular expression for the body. BIG-IP searches the whole response for
+    /// `recv`, and accepts any response if `recv` is not set.
     fn expected(&mut self, settings: &Settings<'r>) -> (Vec<String>, Option<String>) {
         let listed = settings.text("recv-status-code").unwrap_or("200-599");
         let listed: Vec<String> =
@@ -252,12 +258,14 @@ impl<'r> Reader<'r> {
     }
 }
 
-/// The codes whose status line an expression matches; `None` if it is not one.
+/// Returns the status codes whose status line matches the regular expression `source`. Returns `None` if `source` is
+/// not a valid regular expression.
 fn status_codes(source: &str) -> Option<Vec<u16>> {
     let regex = BodyMatch::Regex(source.to_owned()).regex().ok()?;
     let matches = |code: &u16| {
         let reason = REASONS.iter().find(|(of, _)| of == code).map_or("", |(_, reason)| reason);
-        // Words such as `available` are meant for the body, though a reason phrase has them too.
+        // Include the reason phrase only for 200 and for codes that the expression names. A word such as `available` is
+        // meant for the body, although it also occurs in a reason phrase.
         let reason = if *code == 200 || source.contains(&code.to_string()) { reason } else { "" };
         [0, 1]
             .iter()

@@ -1,4 +1,4 @@
-//! A pool: its members, and the order that its load balancing modes put them in.
+//! Converts a BIG-IP pool: its members, and the order that its load balancing modes give them.
 
 use super::Reader;
 use super::gtm::{Declared, Destination, address, base, short};
@@ -9,22 +9,22 @@ use crate::ranks::Ranks;
 use gslb_model::Target;
 use std::net::IpAddr;
 
-/// The region of what stands in no data centre.
+/// Region name for endpoints that belong to no data centre.
 const FIXED: &str = "fixed";
 
-/// The modes that need no measurements.
+/// Load balancing modes that need no measurements.
 const STATIC_MODES: [&str; 5] =
     ["round-robin", "ratio", "global-availability", "topology", "static-persistence"];
-/// The modes that choose no member.
+/// Load balancing modes that select no pool member.
 const LAST_MODES: [&str; 4] = ["none", "return-to-dns", "drop-packet", "fallback-ip"];
 
 pub(super) struct Pool<'g> {
     pub(super) declared: Declared<'g>,
-    /// With their ratios as weights, if the mode goes by them.
+    /// The pool members. Their ratios become weights if the load balancing mode uses ratios.
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) ranks: Ranks,
     pub(super) is_sticky: bool,
-    /// All of its members are left out, and its fallback IP stands for them.
+    /// Whether all members of the pool were left out, so that only its fallback IP remains.
     pub(super) is_emptied: bool,
 }
 
@@ -32,7 +32,7 @@ pub(super) fn max_answers(pool: &Block) -> u32 {
     pool.number("max-answers-returned").or(pool.number("max-address-returned")).unwrap_or(1)
 }
 
-/// Preferred, alternate and fallback.
+/// Returns the preferred, alternate and fallback load balancing modes of a pool.
 pub(super) fn modes(pool: &Block) -> [&str; 3] {
     [
         pool.word("load-balancing-mode").unwrap_or("round-robin"),
@@ -41,7 +41,7 @@ pub(super) fn modes(pool: &Block) -> [&str; 3] {
     ]
 }
 
-/// What the mode `fallback-ip` answers, if the pool has that mode.
+/// Returns the fallback addresses of a pool, or an empty list if the pool does not use the `fallback-ip` mode.
 pub(super) fn fallback_ips(pool: &Block) -> Vec<Endpoint> {
     let keys = ["fallback-ip", "fallback-ipv4", "fallback-ipv6"];
     let addresses = keys.into_iter().filter_map(|key| address(pool.word(key)?));
@@ -49,7 +49,8 @@ pub(super) fn fallback_ips(pool: &Block) -> Vec<Endpoint> {
     addresses.map(|address| Endpoint::new(FIXED, Target::Address(address))).collect()
 }
 
-/// The entries of a list, by their number under `key`. Listings leave a 0 out.
+/// Returns the entries of a list, sorted by their number under `key`. A missing number counts as 0, because listings
+/// omit zeros.
 pub(super) fn in_order<'b>(list: &'b Block, key: &str) -> Vec<(&'b str, &'b Block)> {
     let mut entries: Vec<_> = list.entries().collect();
     entries.sort_by_cached_key(|(_, body)| body.number(key).or(body.number("order")).unwrap_or(0));
@@ -57,7 +58,7 @@ pub(super) fn in_order<'b>(list: &'b Block, key: &str) -> Vec<(&'b str, &'b Bloc
 }
 
 impl<'r> Reader<'r> {
-    /// `None` if it has nothing to answer with.
+    /// Converts a pool. Returns `None` if the pool has no endpoint to answer with.
     pub(super) fn pool(&mut self, declared: Declared<'r>) -> Option<Pool<'r>> {
         let (body, name) = (declared.body, declared.name);
         let [preferred, alternate, fallback] = modes(body);
@@ -93,9 +94,10 @@ impl<'r> Reader<'r> {
                  `limits` of regions"
             ));
         }
-        // Topology leaves members without a score to the alternate mode.
+        // In topology mode, the alternate mode orders the members that have no score.
         let plain = if mode == "topology" { second.unwrap_or("round-robin") } else { mode };
-        // Several answers in the order of the members are all of them, if there is room.
+        // Global availability returns all members if they fit into one answer, so the order matters only if they do not
+        // fit.
         let is_ordered =
             plain == "global-availability" && (max_answers(body) as usize) < endpoints.len();
         let rank = |at: usize| match (is_ordered, plain, ratios.get(at)) {
@@ -176,7 +178,8 @@ impl<'r> Reader<'r> {
         Some((endpoint, candidate))
     }
 
-    /// Each is a region, so that its ratio is a weight that can be changed at run time.
+    /// Returns an endpoint for a host name. Each host name gets its own region, so that its ratio becomes a weight that
+    /// can be changed at run time.
     fn host(&mut self, name: &str) -> Option<Endpoint> {
         let target = Endpoint::target_of(name).map_err(|why| self.left_out(why)).ok()?;
         Some(Endpoint::new(name.trim_end_matches('.'), target))
@@ -206,7 +209,8 @@ impl<'r> Reader<'r> {
     }
 }
 
-/// The address behind a NAT. Clients get the `destination`.
+/// Returns the translation address of a virtual server, which is the private address behind NAT. Clients get the
+/// `destination` address.
 fn translation(virtual_server: &Block) -> Option<IpAddr> {
     address(virtual_server.word("translation-address")?)
 }

@@ -1,4 +1,4 @@
-//! BIG-IP names states and provinces; place data has their ISO 3166-2 codes.
+//! Maps the state and province names that BIG-IP uses to the ISO 3166-2 codes that GeoIP databases use.
 
 use geo::{Country, Selector};
 
@@ -35,7 +35,7 @@ const STATES: [(&str, &str); 4] = [
     ),
 ];
 
-/// The place of `US/New York`.
+/// Parses a state such as `US/New York` into a location selector.
 pub(super) fn state(text: &str) -> Option<Selector> {
     let (country, name) = text.split_once('/')?;
     let country = Country::named(country)?;

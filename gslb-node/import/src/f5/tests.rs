@@ -73,7 +73,7 @@ fn with_servers(text: &str) -> Imported {
     import("f5", &[("bigip_gtm.conf", SERVERS), ("partitions/Shop/bigip_gtm.conf", text)])
 }
 
-/// `www.example.com` with one pool.
+/// Imports a wide IP `www.example.com` with one pool that has the given settings.
 fn with_pool(settings: &str, more: &str) -> Imported {
     with_servers(&format!(
         "gtm pool a /Shop/web {{\n{settings}\n}}\n{more}\ngtm wideip a /Shop/{WWW} {{ pools {{ /Shop/web {{ }} }} }}"
@@ -314,7 +314,7 @@ fn send_and_receive_strings_become_the_fields_of_a_monitor() {
     }
 }
 
-/// Version 11, on one line each and with all properties, as a terminal's log has it.
+/// A terminal log of a BIG-IP version 11 listing, with one object per line and all properties.
 const LISTING: &str = "[admin@gtm1:Active] ~ # tmsh list gtm one-line all-properties\r
 Display all 5 items? (y/n) y\r
 gtm server \"lb one\" { datacenter east description disabled enabled monitor none virtual-servers { web { destination 192.0.2.1:http enabled } six { destination 2001:db8::1.http } } }\r

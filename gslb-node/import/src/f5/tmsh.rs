@@ -1,23 +1,23 @@
-//! The syntax of tmsh: objects such as `gtm pool a NAME { key value ... }`, on one line or on many.
+//! Parses tmsh syntax: objects such as `gtm pool a NAME { key value ... }`, on one line or on several.
 
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// Braces within braces; the deepest object of BIG-IP DNS has six.
+/// Maximum nesting depth of braces. The deepest BIG-IP DNS object has six levels.
 const DEPTH_MAX: usize = 32;
 
-/// Objects whose body is a Tcl program, in which quotes need not be in pairs.
+/// Object kinds whose body is a Tcl script, in which quotes need not be balanced.
 const PROGRAMS: [&str; 3] = ["rule", "script", "template"];
 
 const TYPES: [&str; 8] = ["a", "aaaa", "cname", "mx", "srv", "naptr", "svcb", "https"];
 
-/// What follows `last-resort-pool` in a listing, where the fields are sorted.
+/// Fields that can follow `last-resort-pool` in a listing, which sorts the fields by name.
 const AFTER_LAST_RESORT: [&str; 5] =
     ["load-balancing-decision-log-verbosity", "metadata", "minimal-response", "partition", "pools"];
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Object {
-    /// The words before the brace.
+    /// The words that precede the opening brace of the object.
     pub(super) head: Vec<String>,
     pub(super) line: usize,
     pub(super) body: Block,
@@ -38,7 +38,8 @@ pub(super) struct SyntaxError {
     pub(super) what: &'static str,
 }
 
-/// Lines without a brace between objects are skipped: a terminal's log has prompts and questions there.
+/// Parses the objects in `text`. Lines without a brace between objects are skipped, because a terminal log has prompts
+/// and questions there.
 pub(super) fn parse(text: &str) -> Result<Vec<Object>, SyntaxError> {
     let mut reader = Reader { rest: text.chars().peekable(), line: 1 };
     let mut objects = Vec::new();
@@ -76,7 +77,7 @@ impl Reader<'_> {
         next
     }
 
-    /// False at the end of the text.
+    /// Skips whitespace. Returns `false` at the end of the text.
     fn skip_space(&mut self) -> bool {
         while self.rest.peek().is_some_and(|c| c.is_whitespace()) {
             self.next();
@@ -124,7 +125,8 @@ impl Reader<'_> {
         Err(Self::unclosed(opened))
     }
 
-    /// A backslash stays where it may mean something later: `\r` in a request, `\.` in an expression.
+    /// Reads one word. A backslash is kept where it may be significant later, such as `\r` in a send string or `\.` in
+    /// a regular expression.
     fn word(&mut self) -> Result<String, SyntaxError> {
         let (line, mut word, mut is_quoted) = (self.line, String::new(), false);
         if self.rest.next_if_eq(&'}').is_some() {
@@ -169,7 +171,7 @@ impl Item {
 static EMPTY: Block = Block(Vec::new());
 
 impl Block {
-    /// Each key with what belongs to it.
+    /// Returns each key of the block with the items that form its value.
     fn fields(&self) -> impl Iterator<Item = (&str, &[Item])> {
         let mut rest = self.0.as_slice();
         std::iter::from_fn(move || {
@@ -197,7 +199,7 @@ impl Block {
         self.field(key).is_some()
     }
 
-    /// As it is written, also if that is `none`.
+    /// Returns the first word of the value of `key` verbatim, even if that word is `none`.
     pub(super) fn word(&self, key: &str) -> Option<&str> {
         self.field(key)?.first()?.word()
     }
@@ -214,7 +216,7 @@ impl Block {
         matches!(self.word(key), Some("enabled" | "yes" | "true"))
     }
 
-    /// The words of a value, also those in braces.
+    /// Returns the words of the value of `key`, including words inside braces.
     pub(super) fn words(&self, key: &str) -> Vec<&str> {
         let mut words = Vec::new();
         for item in self.field(key).unwrap_or_default() {
@@ -229,21 +231,22 @@ impl Block {
         self.field(key).and_then(|value| value.first()?.block()).unwrap_or(&EMPTY)
     }
 
-    /// A list such as `one { ... } two { ... } three`.
+    /// Returns the names and bodies in a list such as `one { ... } two { ... } three`.
     pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &Self)> {
         self.0.iter().enumerate().filter_map(|(at, item)| {
             Some((item.word()?, self.0.get(at + 1).and_then(Item::block).unwrap_or(&EMPTY)))
         })
     }
 
-    /// A list whose entries have several words, such as `not country DE { }`.
+    /// Returns the entries of a list in which each entry has several words, such as `not country DE { }`.
     pub(super) fn phrases(&self) -> impl Iterator<Item = Vec<&str>> {
         let phrases = self.0.split(|item| item.block().is_some()).filter(|words| !words.is_empty());
         phrases.map(|words| words.iter().filter_map(Item::word).collect())
     }
 }
 
-/// How many items are the value of a key. On one line nothing but the key tells.
+/// Returns the number of items that form the value of `key`. In one-line syntax, only the key determines where the
+/// value ends.
 fn value_length(key: &str, line: usize, rest: &[Item]) -> usize {
     let word = |at: usize| match rest.get(at) {
         Some(Item::Word { text, line: own }) if *own == line => Some(text.as_str()),
@@ -252,7 +255,7 @@ fn value_length(key: &str, line: usize, rest: &[Item]) -> usize {
     let length = match (key, word(0)) {
         ("enabled" | "disabled", _) => 0,
         (_, None) => usize::from(rest.first().is_some_and(|item| item.block().is_some())),
-        // `min 1 of { a b }`, `require 1 from 2 { a }`
+        // These rules end with a block, as in `min 1 of { a b }` and `require 1 from 2 { a }`.
         ("monitor", Some("min" | "require")) => {
             rest.iter().take(5).position(|item| item.block().is_some()).map_or(1, |at| at + 1)
         }

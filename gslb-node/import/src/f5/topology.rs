@@ -1,5 +1,5 @@
-//! Topology records. For a client, each pool or member gets the score of the first record that matches both; the
-//! highest score wins.
+//! Evaluates BIG-IP topology records. Each pool or member gets the score of the first record that matches both it and
+//! the client. The highest score wins.
 
 use super::gtm::{Declared, Gtm, short};
 use super::states::state;
@@ -11,12 +11,13 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::rc::Rc;
 
-/// Regions within regions; more are taken for a loop.
+/// Maximum nesting depth of topology regions. Deeper nesting is treated as a loop.
 const NESTING_MAX: usize = 8;
-/// Regions with exceptions that one region is made of, each as often as it is looked into.
+/// Maximum number of nested regions with exceptions in one topology region. A nested region counts once for each time
+/// it is evaluated.
 const PARTS_MAX: usize = 100;
 
-/// What a record can prefer.
+/// A pool or pool member that a topology record can score.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Candidate<'g> {
     pub(super) pool: Option<&'g str>,
@@ -31,18 +32,19 @@ enum Term<'g> {
     Datacenter(&'g str),
 }
 
-/// One side of a record, with its regions resolved.
+/// The client side or the server side of a topology record, with its regions resolved.
 #[derive(Default)]
 struct Set<'g> {
     terms: HashSet<Term<'g>>,
-    /// Regions in it that have exceptions themselves.
+    /// Nested regions that have exceptions of their own.
     nested: Vec<Rc<Self>>,
-    /// What is listed with `not`. A set of nothing else holds all the rest.
+    /// Entries listed with `not`. A set that has only exceptions matches everything else.
     except: Vec<Rc<Self>>,
 }
 
 impl<'g> Set<'g> {
-    /// `terms` are all that is true of a client or candidate.
+    /// Returns whether the set matches a client or candidate. `terms` lists all terms that apply to that client or
+    /// candidate.
     fn holds(&self, terms: &[Term<'g>]) -> bool {
         let is_rest = self.terms.is_empty() && self.nested.is_empty() && !self.except.is_empty();
         let is_listed = terms.iter().any(|term| self.terms.contains(term))
@@ -68,10 +70,11 @@ impl<'g> Set<'g> {
     }
 }
 
-/// The number of a set of clients, and their score.
+/// The index of a client set, and the score that a topology record gives for those clients.
 type Score = (usize, u32);
 
-/// The records of one candidate, each as its position and score. Thousands of them may name a subnet each.
+/// An index of the topology records of one candidate, storing the position and score of each record. There may be
+/// thousands of records with one subnet each.
 #[derive(Default)]
 struct Index<'s, 'g> {
     by_term: HashMap<&'s Term<'g>, (usize, u32)>,
@@ -94,7 +97,7 @@ impl<'s, 'g> Index<'s, 'g> {
         index
     }
 
-    /// That of the first record that holds these clients, or 0.
+    /// Returns the score of the first record that matches the client `terms`, or 0 if no record matches.
     fn score(&self, terms: &[Term<'g>]) -> u32 {
         let listed = terms.iter().filter_map(|term| self.by_term.get(term));
         let other = self.with_exceptions.iter().find(|(set, _)| set.holds(terms));
@@ -106,17 +109,18 @@ impl<'s, 'g> Index<'s, 'g> {
 pub(super) struct Topology<'g> {
     clients: Vec<Rc<Set<'g>>>,
     scores: Vec<Score>,
-    /// Records by what their server side lists; those with exceptions there are in `others`.
+    /// Record indexes, keyed by the terms on their server side. Records with exceptions on the server side are in
+    /// `others`.
     by_term: HashMap<Term<'g>, Vec<usize>>,
     others: Vec<(usize, Rc<Set<'g>>)>,
-    /// Most wide IPs choose among the same data centres.
+    /// Cache of computed ranks. Most wide IPs choose among the same data centres.
     known: HashMap<Vec<Vec<Score>>, Rc<Ranks>>,
 }
 
 impl<'g> Topology<'g> {
     pub(super) fn new(gtm: &'g Gtm<'g>, draft: &mut Draft) -> Self {
         let mut records: Vec<&Declared<'g>> = gtm.records.iter().collect();
-        // BIG-IP keeps `order` sorted by longest match, if that is on.
+        // If longest match is enabled, BIG-IP has already sorted the `order` values accordingly.
         records.sort_by_cached_key(|record| record.body.number("order").unwrap_or(u32::MAX));
         let mut sets = Sets { gtm, draft, regions: HashMap::new() };
         let (mut topology, mut numbers) = (Self::default(), HashMap::new());
@@ -152,7 +156,7 @@ impl<'g> Topology<'g> {
         topology
     }
 
-    /// Those without a score have the rank `u32::MAX`.
+    /// Ranks the candidates for each client group. Candidates without a score get the rank `u32::MAX`.
     pub(super) fn ranks(&mut self, candidates: &[Candidate<'g>]) -> Rc<Ranks> {
         let scores: Vec<Vec<Score>> = candidates.iter().map(|of| self.scores_of(of)).collect();
         let sets = &self.clients;
@@ -182,7 +186,7 @@ impl<'g> Topology<'g> {
         records.into_iter().filter_map(|at| self.scores.get(*at).copied()).collect()
     }
 
-    /// Whether some client may match both a record for its subnet and one for its place.
+    /// Returns whether a client could match both a subnet record and a location record.
     pub(super) fn mixes_kinds(ranks: &Ranks) -> bool {
         let is_place = |of: &Clients| matches!(of, Clients::Place(_)) && *of != Clients::ALL;
         ranks.0.keys().any(is_place) && ranks.0.keys().any(|of| matches!(of, Clients::Network(_)))
@@ -196,7 +200,7 @@ struct Sets<'g, 'd> {
 }
 
 impl<'g> Sets<'g, '_> {
-    /// `words` are such as `not country DE`.
+    /// Parses one side of a topology record, or one region member, from words such as `not country DE`.
     fn of(&mut self, words: &[&'g str], depth: usize) -> Result<Rc<Set<'g>>, String> {
         let place = |place: Option<Selector>| {
             let why = || format!("{} is not a place that is known here", words.join(" "));

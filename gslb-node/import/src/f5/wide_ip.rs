@@ -1,4 +1,5 @@
-//! A wide IP: first a pool is chosen, then a member of it. Here both choices become one order of all members.
+//! Converts a wide IP. BIG-IP first chooses a pool and then a member of that pool. The import merges both choices into
+//! one ranking of all members.
 
 use super::Reader;
 use super::gtm::{Declared, base, short};
@@ -13,10 +14,10 @@ use gslb_model::DnsName;
 use gslb_model::limits::TTL_DEFAULT;
 use std::collections::{BTreeSet, HashMap};
 
-/// Shares are parts of this, which every number up to 16 divides.
+/// Denominator for member shares. It is divisible by every number up to 16.
 const WHOLE: u64 = 720_720;
 
-/// A pool as a wide IP lists it.
+/// A pool with the settings that a wide IP gives it.
 struct Choice<'g> {
     pool: Pool<'g>,
     ratio: u64,
@@ -37,7 +38,7 @@ impl<'r> Reader<'r> {
             for rule in wide_ip.body.words("rules") {
                 self.left_out(format!("iRule {}: answers are those without it", short(rule)));
             }
-            // A host name stands for both address families, so one of the two wide IPs brings it in.
+            // A CNAME pool serves both address families, so only one of the A and AAAA wide IPs of a name imports it.
             let has_hosts =
                 kind != "aaaa" || twin("a").is_none_or(|of| of.words("pools-cname").is_empty());
             let steered = match kind {
@@ -58,7 +59,7 @@ impl<'r> Reader<'r> {
                 self.draft.name(Steered { name, ..steered });
             }
         }
-        // The name of a wide IP goes before the alias of another.
+        // Add aliases last, so that the name of a wide IP takes precedence over an alias of another wide IP.
         aliases.into_iter().for_each(|alias| self.draft.name(alias));
     }
 
@@ -72,7 +73,7 @@ impl<'r> Reader<'r> {
         owner.map_err(|why| self.left_out(format!("the name {name}: {why}"))).ok()
     }
 
-    /// Without its name yet.
+    /// Converts a wide IP to a steered name. The caller fills in the domain name.
     fn steered(&mut self, wide_ip: &Declared<'r>, has_hosts: bool) -> Option<Steered> {
         let choices = self.choices(wide_ip, has_hosts);
         let Some(first) = choices.first().map(|choice| choice.pool.declared) else {
@@ -209,7 +210,8 @@ impl<'r> Reader<'r> {
         ranks
     }
 
-    /// `return-to-dns` asks the BIND of the BIG-IP, which has the addresses of all members.
+    /// Returns the answer for the case that all members are down. The `return-to-dns` mode maps to all endpoints,
+    /// because it queries BIND on the BIG-IP, which has the addresses of all members.
     fn all_down(&mut self, wide_ip: &'r Block, choices: &[Choice<'r>]) -> AllDown {
         let last_resort = choices.iter().filter(|of| of.is_last_resort);
         for pool in last_resort.chain(choices).map(|of| of.pool.declared.body) {
@@ -240,7 +242,7 @@ impl<'r> Reader<'r> {
     }
 }
 
-/// By the rank of the pool, then by the position of the member in it.
+/// Ranks all members, first by the rank of their pool and then by their position within the pool.
 fn member_ranks(of_pools: &Ranks, choices: &[Choice<'_>]) -> Ranks {
     let all = choices.iter().map(|choice| &choice.pool.ranks).chain([of_pools]);
     let all: BTreeSet<&Clients> = all.flat_map(|ranks| ranks.0.keys()).collect();
@@ -256,13 +258,14 @@ fn member_ranks(of_pools: &Ranks, choices: &[Choice<'_>]) -> Ranks {
     Ranks(all.into_iter().map(row).collect())
 }
 
-/// The same order as 0, 1, 2.
+/// Renumbers ranks as 0, 1, 2 and so on, keeping their order and ties.
 fn positions<T: Ord>(ranks: &[T]) -> Vec<u64> {
     let sorted: Vec<&T> = ranks.iter().collect::<BTreeSet<_>>().into_iter().collect();
     ranks.iter().map(|rank| sorted.partition_point(|of| *of < rank) as u64).collect()
 }
 
-/// The members of all pools. Those of equal rank in a pool share the ratio of that pool.
+/// Returns the members of all pools as weighted endpoints. Members of equal rank in a pool share the ratio of that
+/// pool.
 fn weighted(choices: &[Choice<'_>], mode: &str) -> Vec<Endpoint> {
     let mut all = Vec::new();
     for Choice { pool, ratio, .. } in choices {

@@ -1,4 +1,4 @@
-//! The plugins that hold addresses: multifo, simplefo and weighted.
+//! Converts the gdnsd plugins that contain addresses: multifo, simplefo and weighted.
 
 use super::resolved::Resolved;
 use super::resources::Settings;
@@ -11,11 +11,11 @@ use gslb_model::Target;
 pub(super) struct Addresses<'a, 'c> {
     pub(super) services: &'a Services<'c>,
     pub(super) resolved: &'a mut Resolved,
-    /// That of geoip or metafo which the resource serves.
+    /// The geoip or metafo data centre that this resource serves, if any.
     pub(super) datacenter: Option<&'a str>,
 }
 
-/// `addrs_v4`, `addrs_v6`, or a resource that has neither.
+/// The addresses of an `addrs_v4` or `addrs_v6` section, or of a whole resource that has neither section.
 struct Family<'c> {
     node: &'c Node,
     settings: Settings<'c>,
@@ -43,7 +43,7 @@ impl<'c> Family<'c> {
 pub(super) fn target(node: &Node) -> Result<Target, String> {
     let text = node.text().unwrap_or_default();
     match Endpoint::target_of(text).map_err(|why| format!("{}: {why}", node.at))? {
-        // gdnsd 2 appended the origin of the DYNC record.
+        // gdnsd 2 completed a relative name with the origin of the DYNC record.
         Target::Alias(_) if !text.ends_with('.') => Err(format!(
             "{}: {text:?} is a relative name: write it in full, with a final dot",
             node.at
@@ -74,7 +74,7 @@ impl<'c> Addresses<'_, 'c> {
         if own.is_empty() { vec![node] } else { own }.into_iter().map(family).collect()
     }
 
-    /// Notes `up_thresh` of addresses that are one region.
+    /// Records the `up_thresh` setting of addresses that form one region.
     fn threshold(&mut self, family: &Family<'_>) -> Result<(), String> {
         let share: f64 = family.settings.get("up_thresh").map_or(Ok(0.5), Node::number)?;
         if family.service.monitor.is_some() {
@@ -156,7 +156,8 @@ impl<'c> Addresses<'_, 'c> {
         Ok(vec![tier])
     }
 
-    /// A group of IPv6 addresses joins the region of the IPv4 group at its position, if their weights are equal.
+    /// Adds one region per weighted group. A group of IPv6 addresses joins the region of the IPv4 group at the same
+    /// position if both have the same weight.
     fn in_own_regions(
         &mut self,
         tier: &mut Vec<String>,

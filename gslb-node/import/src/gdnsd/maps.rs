@@ -1,4 +1,4 @@
-//! The maps of the geoip plugin: an order of data centres for each place and network.
+//! Reads the maps of the gdnsd geoip plugin, which give a data centre order for each location and network.
 
 use super::syntax::{self, Node};
 use crate::Draft;
@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 
 const MAP_KEYS: [&str; 7] =
     ["geoip2_db", "datacenters", "map", "nets", "ignore_ecs", "auto_dc_coords", "auto_dc_limit"];
-/// The default of gdnsd.
+/// The gdnsd default for `auto_dc_limit`.
 const AUTO_DC_LIMIT: usize = 3;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Order {
     Listed(Vec<String>),
-    /// Those with coordinates, by distance.
+    /// The data centres that have coordinates, ordered by distance from the client.
     Auto,
 }
 
@@ -35,7 +35,7 @@ struct Reader<'r> {
 }
 
 impl Map {
-    /// One order for all clients, as metafo has it.
+    /// Builds a map with one data centre order for all clients, as the metafo plugin uses.
     pub(super) fn of(datacenters: Option<&Node>) -> Self {
         let datacenters: Vec<String> =
             datacenters.into_iter().flat_map(Node::texts).map(str::to_owned).collect();
@@ -43,7 +43,8 @@ impl Map {
         Self { datacenters, orders, ..Self::default() }
     }
 
-    /// `main` is the file `config`: files that maps name are in `geoip/` beside it.
+    /// Reads a geoip map. `main` is the path of the `config` file. Files that the map refers to are in the `geoip/`
+    /// directory next to that file.
     pub(super) fn read(
         name: &str,
         node: &Node,
@@ -100,7 +101,8 @@ impl Map {
 }
 
 impl Reader<'_> {
-    /// `table` is about `places`, or about a part of `country` that place data here does not have.
+    /// Reads a nested map table. The table covers `location`. If `location` is `None`, the table covers a part of
+    /// `country` that rules cannot match.
     fn places(&mut self, places: Option<&Selector>, country: Option<Country>, table: &Node) {
         for (key, node) in table.entries() {
             let is_code =

@@ -1,4 +1,4 @@
-//! gdnsd: its configuration folder, with `config` and `zones/`.
+//! Imports a gdnsd configuration directory, which contains `config` and `zones/`.
 //!
 //! ```text
 //! config --syntax--> tables --maps, services--+
@@ -19,10 +19,11 @@ use gslb_model::{DnsName, Fault};
 use resources::Plugins;
 use syntax::{Node, Value};
 
-/// The other options only say how the daemon runs.
+/// The gdnsd options that the import reads. All other options only control how the gdnsd process runs.
 const READ_OPTIONS: [&str; 4] = ["zones_default_ttl", "edns_client_subnet", "state_dir", "run_dir"];
 
-/// The first path is the folder or its `config`. Further ones are zone files or their folders, instead of `zones/`.
+/// Imports a gdnsd configuration. The first path is the configuration directory or its `config` file. Further paths are
+/// zone files or zone directories to use instead of `zones/`.
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let Some((first, zones)) = input.paths.split_first() else { return Ok(()) };
     let is_folder = input.files.list(first).is_some();
@@ -45,7 +46,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     }
     let zones = if zones.is_empty() { usual.as_slice() } else { zones };
     for path in zones.iter().flat_map(|path| sources.matching(path)) {
-        // The name of the file is that of the zone; `@` stands for the slash of RFC 2317.
+        // The file name is the zone name, with `@` in place of the slash in RFC 2317 names.
         let name = match path.rsplit('/').next().unwrap_or_default() {
             "ROOT_ZONE" => Ok(DnsName::root()),
             name => name.replace('@', "/").parse(),

@@ -1,4 +1,4 @@
-//! A resource with its references resolved, and the steered name that it becomes.
+//! A gdnsd resource with its references resolved, and its conversion to a steered name.
 
 use super::services::Service;
 use crate::Draft;
@@ -10,16 +10,16 @@ use gslb_model::Target;
 use gslb_model::record::rtype;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The regions of a resource and of those that it refers to.
+/// The regions and endpoints of a resource, including those of the resources that it refers to.
 #[derive(Debug, Default)]
 pub(super) struct Resolved {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) weights: BTreeMap<String, u64>,
-    /// Of regions that are chosen by distance, in the order for clients without a place.
+    /// Coordinates of the regions that are chosen by distance, in the order used for clients with an unknown location.
     pub(super) locations: Vec<(String, Point)>,
-    /// Addresses in an answer, for each region that has several; `None`: all.
+    /// Number of addresses per answer, for each region with several addresses. `None` means all addresses.
     pub(super) sizes: BTreeSet<Option<u32>>,
-    /// Percent of its addresses that keep a region up, for each that has several.
+    /// Percentage of addresses that must be healthy for a region to be up, for each region with several addresses.
     pub(super) thresholds: BTreeSet<u32>,
     pub(super) seconds_to_fail: Option<u32>,
     pub(super) always_down: BTreeSet<String>,
@@ -28,7 +28,7 @@ pub(super) struct Resolved {
 }
 
 impl Resolved {
-    /// A name that no other region of the resource has.
+    /// Returns a region name based on `name` that is unique within the resource.
     pub(super) fn new_region(&mut self, name: &str) -> String {
         let (mut region, mut number) = (name.to_owned(), 1);
         while !self.regions.insert(region.clone()) {
@@ -106,7 +106,8 @@ impl Resolved {
     }
 }
 
-/// A data centre without a health check that is everybody's last choice becomes the fallback: a pool checks all or none.
+/// Turns a data centre into the fallback if it has no health check and is the last choice of all clients. This is
+/// needed because a pool checks either all of its endpoints or none.
 fn set_last_resort_apart(steered: &mut Steered, rules: &mut Rules) {
     let Some([last]) = rules.get(&Clients::ALL).and_then(|tiers| tiers.last()).map(Vec::as_slice)
     else {

@@ -1,4 +1,4 @@
-//! Follows `plugin!resource` through geoip and metafo down to addresses.
+//! Resolves a `plugin!resource` reference through the geoip and metafo plugins down to addresses.
 
 use super::addresses::{Addresses, target};
 use super::maps::{Map, Order};
@@ -13,17 +13,18 @@ use gslb_model::zone::type_word;
 use gslb_model::{DnsName, Fault, Target};
 use std::collections::{BTreeMap, HashMap};
 
-/// Resources that refer to one another in a row; more are taken for a loop.
+/// Maximum length of a chain of resource references. A longer chain is treated as a loop.
 const DEPTH_MAX: usize = 8;
-/// Resources that one name leads to.
+/// Maximum number of resources that one name may refer to, directly or indirectly.
 const RESOURCES_MAX: usize = 1_000;
 
-/// What a table hands down to those within it.
+/// The settings that a gdnsd table passes on to its nested tables.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Settings<'c>(BTreeMap<&'c str, &'c Node>);
 
 impl<'c> Settings<'c> {
-    /// The first ones do not pass from geoip and metafo on to their data centres.
+    /// Setting keys. The data centres of geoip and metafo resources inherit the `INHERITED` keys, but not the `OWN`
+    /// keys.
     const OWN: [&'static str; 5] = ["plugin", "map", "datacenters", "dcmap", "skip_first"];
     const INHERITED: [&'static str; 4] = ["service_types", "up_thresh", "ignore_health", "multi"];
 
@@ -108,7 +109,7 @@ struct Walk<'w, 'c> {
     resolved: Resolved,
     depth: usize,
     count: usize,
-    /// The first map used gives the policy its name.
+    /// Name of the first geoip map used, which becomes the name of the policy.
     map: Option<&'c str>,
 }
 
@@ -117,7 +118,7 @@ fn for_all(tiers: Tiers) -> Rules {
 }
 
 impl<'c> Walk<'_, 'c> {
-    /// `text` is `PLUGIN!RESOURCE`, for geoip and metafo perhaps with `/DATACENTER`.
+    /// Resolves a reference of the form `PLUGIN!RESOURCE`. For geoip and metafo, `/DATACENTER` may follow.
     fn reference(&mut self, text: &str, datacenter: Option<&str>) -> Result<Rules, String> {
         let (plugin, resource) = text.split_once('!').unwrap_or((text, ""));
         let (resource, only) =
@@ -184,7 +185,7 @@ impl<'c> Walk<'_, 'c> {
         }
     }
 
-    /// The entry `name` of the `dcmap` in `settings`, as `region`.
+    /// Resolves the entry `name` of the `dcmap` in `settings`, and names the resulting region `region`.
     fn datacenter(
         &mut self,
         name: &str,
@@ -278,7 +279,7 @@ impl<'c> Walk<'_, 'c> {
                     let skipped = usize::from(skips && all.len() > 1);
                     all.into_iter().skip(skipped).flatten().cloned().collect()
                 }
-                // `locations` orders the regions of one data centre.
+                // Put all regions into one tier. The order within a data centre comes from `locations`.
                 Order::Auto => vec![
                     map.coordinates.keys().filter_map(of).flatten().flatten().cloned().collect(),
                 ],

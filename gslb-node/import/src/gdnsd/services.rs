@@ -1,4 +1,4 @@
-//! `service_types` as monitors.
+//! Converts gdnsd `service_types` to monitors.
 
 use super::syntax::Node;
 use crate::Draft;
@@ -9,7 +9,7 @@ use std::collections::HashMap;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Service {
     pub(super) monitor: Option<Monitor>,
-    /// The least time until an address that is up is down, which gdnsd gives as the TTL.
+    /// Minimum time for a healthy address to be marked down, in seconds. gdnsd uses this time as the TTL.
     pub(super) seconds_to_fail: Option<u32>,
     pub(super) is_always_down: bool,
 }
@@ -31,7 +31,7 @@ impl<'c> Services<'c> {
         Self(all)
     }
 
-    /// An address is up while all of these are.
+    /// Combines the named service types into one. An address is up only while all of the service types report it up.
     pub(super) fn combined(&self, names: Option<&Node>) -> Result<Service, String> {
         let known = |name: &str| {
             self.0.get(name).ok_or_else(|| format!("there is no service type {name:?}"))

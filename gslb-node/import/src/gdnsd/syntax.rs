@@ -1,10 +1,10 @@
-//! The syntax of gdnsd's configuration: scalars, arrays and hashes, with `$include{}`.
+//! Parses the gdnsd configuration syntax: scalars, arrays and hashes, with `$include{}`.
 
 use crate::daemon::{At, Sources, unescaped};
 use gslb_model::Fault;
 use std::collections::HashSet;
 
-/// Nesting of hashes and arrays, across included files.
+/// Maximum nesting depth of hashes and arrays, counted across included files.
 const DEPTH_MAX: usize = 32;
 
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl Node {
         if let Value::Text(text) = &self.value { Some(text) } else { None }
     }
 
-    /// One value stands for a list of one.
+    /// Returns the items of a list. A single value is treated as a list with one item.
     pub(super) fn list(&self) -> &[Self] {
         if let Value::List(list) = &self.value { list } else { std::slice::from_ref(self) }
     }
@@ -91,7 +91,7 @@ impl<'p> Parser<'p> {
         passed
     }
 
-    /// White space, comments, and commas, which mean nothing.
+    /// Skips whitespace, comments and commas, which are not significant.
     fn skip(&mut self) {
         loop {
             let after = self.rest.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
@@ -165,7 +165,8 @@ impl<'p> Parser<'p> {
         Ok(node)
     }
 
-    /// Up to the brace that closes the one `opened` there, or to the end of the file.
+    /// Parses the entries of a hash, up to the brace that closes the brace at `opened`. If `opened` is `None`, parses
+    /// to the end of the file.
     fn table(&mut self, opened: Option<&At>) -> Result<Value, Fault> {
         let mut entries = Vec::new();
         while !(opened.is_some() && self.takes("}")) {

@@ -1,4 +1,5 @@
-//! What the objects of all clusters say of each host. Versions of k8gb keep addresses in different places.
+//! Collects the data about each host from the Kubernetes objects of all clusters. Different k8gb versions store the
+//! addresses in different fields.
 
 use super::objects::Object;
 use crate::yaml::Node;
@@ -7,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 #[derive(Default, PartialEq, Eq)]
 pub(super) struct Strategy<'o> {
-    /// In lower case; empty if it is not known.
+    /// Strategy type in lower case. Empty if the type is unknown.
     pub(super) kind: &'static str,
     pub(super) primary: Option<&'o str>,
     pub(super) weights: BTreeMap<&'o str, u64>,
@@ -18,20 +19,22 @@ pub(super) struct Strategy<'o> {
 pub(super) struct Host<'o> {
     pub(super) origin: Origin,
     pub(super) strategy: Strategy<'o>,
-    /// Addresses or host names by geo tag.
+    /// Addresses or host names of each cluster, by geo tag.
     pub(super) clusters: BTreeMap<&'o str, BTreeSet<&'o str>>,
-    /// All that are known to belong to one of these clusters, also those behind host names.
+    /// All addresses that are known to belong to one of the clusters, including the addresses behind host names.
     pub(super) own_addresses: BTreeSet<&'o str>,
-    /// What k8gb answered with when the objects were exported.
+    /// The addresses that k8gb was answering with when the objects were exported.
     pub(super) answered: BTreeSet<&'o str>,
     pub(super) has_tls: bool,
     pub(super) path: Option<&'o str>,
-    /// That of a service which does not speak HTTP.
+    /// Port of the service, if the service does not use HTTP.
     pub(super) port: Option<u16>,
 }
 
 impl Host<'_> {
-    /// The name of a file does not tell: one cluster may have several files, and two may have files of one name.
+    /// Returns whether the host already has the cluster of `object`. If the cluster was guessed from the file name,
+    /// compares addresses instead: one cluster may have several files, and two clusters may have files with the same
+    /// name.
     fn has_cluster_of<'t>(
         &self,
         object: &Object,
@@ -44,7 +47,8 @@ impl Host<'_> {
     }
 }
 
-/// Objects by cluster, namespace, kind, and a label with its value; the name counts as the label without a name.
+/// Objects keyed by cluster, namespace, kind, label name and label value. The object name is indexed as a label with an
+/// empty name.
 type Index<'o> = HashMap<[&'o str; 5], Vec<&'o Object>>;
 
 pub(super) fn find<'o>(objects: &'o [Object], draft: &mut Draft) -> BTreeMap<&'o str, Host<'o>> {
@@ -80,7 +84,7 @@ fn labels<'o>(node: &'o Node, path: &str) -> impl Iterator<Item = (&'o str, &'o 
     node.entries_of(path).filter_map(|(label, value)| Some((label, value.as_text()?)))
 }
 
-/// The Ingress, Service or route that a Gslb is about.
+/// Returns the Ingress, Service or route that a Gslb object refers to. Any other object is its own target.
 fn target<'o>(object: &'o Object, index: &Index<'o>) -> Option<&'o Object> {
     if object.kind() != "Gslb" {
         return Some(object);
@@ -131,7 +135,8 @@ fn add<'o>(
     let [balancer_names, balancer_addresses] =
         ["hostname", "ip"].map(|key| balancers().filter_map(|of| of.text(key)).collect());
     let exposed = object.node.texts("status.loadBalancer.exposedIps").collect();
-    // The name of a cloud's load balancer outlasts the addresses that k8gb found behind it.
+    // Address sources in order of preference. The host name of a cloud load balancer stays valid longer than the
+    // addresses that k8gb resolved it to.
     let sources: [BTreeSet<&str>; 5] =
         [hostnames, annotated, balancer_names, exposed, balancer_addresses];
     for name in names {
@@ -172,7 +177,7 @@ fn add<'o>(
     }
 }
 
-/// Of a Service, and a guess for routes that are not for HTTP.
+/// Returns the first port of a Service. If no port is listed, assumes 443 for Services and non-HTTP routes.
 fn port(object: &Object, target: Option<&Object>) -> Option<u16> {
     let ports = target.into_iter().flat_map(|of| of.node.items("spec.ports"));
     let kind = object.node.text("spec.resourceRef.kind");
@@ -187,7 +192,7 @@ fn strategy(object: &Object) -> Strategy<'_> {
     let listed = object.annotation("weights").unwrap_or_default().split(',');
     let weights = labels(&object.node, "spec.strategy.weight")
         .chain(listed.filter_map(|of| of.split_once(':')));
-    // Early versions had percentages.
+    // Early k8gb versions wrote weights as percentages.
     let number = |text: &str| text.trim_matches([' ', '%']).parse::<u32>().ok();
     Strategy {
         kind: ["roundrobin", "failover", "geoip"]
@@ -203,7 +208,8 @@ fn strategy(object: &Object) -> Strategy<'_> {
     }
 }
 
-/// `localtargets-HOST` has the addresses of the cluster itself, and labels `weight-TAG-NUMBER-WEIGHT` those of all.
+/// Reads one DNSEndpoint record. A record named `localtargets-HOST` has the addresses of the local cluster. Labels
+/// named `weight-TAG-NUMBER-WEIGHT` have the addresses of all clusters.
 fn add_record<'o>(
     object: &'o Object,
     record: &'o Node,

@@ -1,4 +1,4 @@
-//! k8gb: Kubernetes objects of several clusters. Each cluster is a region, called by its geo tag.
+//! Imports k8gb from the Kubernetes objects of several clusters. Each cluster becomes a region named after its geo tag.
 //!
 //! ```text
 //! files -> objects: each with its cluster -> hosts: strategy, and addresses by cluster -> steered names
@@ -15,7 +15,7 @@ use gslb_model::{DnsName, Fault};
 use hosts::Host;
 use std::collections::BTreeSet;
 
-/// The region of addresses whose cluster is in none of the files.
+/// Region name for addresses whose cluster is not in any input file.
 const ELSEWHERE: &str = "other-clusters";
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
@@ -43,7 +43,7 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
     let is_known = |address: &&str| host.own_addresses.contains(address);
     let others: BTreeSet<&str> = host.answered.iter().copied().filter(|of| !is_known(of)).collect();
     if !others.is_empty() {
-        // A standby cluster answers with the addresses of the primary one.
+        // A standby cluster answers with the addresses of the primary cluster.
         let primary = strategy
             .primary
             .filter(|tag| strategy.kind == "failover" && !clusters.contains_key(tag));
@@ -83,7 +83,8 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
         }
         "roundrobin" => steered.filters = vec![Filter::All],
         "failover" => {
-            // A primary cluster that is up answers with its own addresses only.
+            // A healthy primary cluster answers only with its own addresses, so its export does not reveal the standby
+            // clusters.
             if clusters.len() == 1 {
                 draft.guess(origin, "it has no cluster to fail over to: export the others too");
             }
@@ -102,7 +103,8 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
     draft.name(steered);
 }
 
-/// An ingress controller answers 502 or 503 for a service without a ready pod; anything below 500 comes from one.
+/// Builds the monitor for a host. An ingress controller answers 502 or 503 for a service without a ready pod, so any
+/// status below 500 counts as healthy.
 fn monitor(name: &DnsName, host: &Host<'_>) -> Monitor {
     if let Some(port) = host.port {
         return Monitor::new("tcp").with("port", i64::from(port));

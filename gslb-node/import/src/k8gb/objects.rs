@@ -1,4 +1,4 @@
-//! The objects of all files, each with the cluster that it is from.
+//! Reads the Kubernetes objects of all input files, and determines the cluster of each object.
 
 use crate::yaml::{self, Node};
 use crate::{Input, Origin};
@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 pub(super) struct Object {
     pub(super) node: Node,
-    /// The geo tag.
+    /// Geo tag of the cluster that the object belongs to.
     pub(super) cluster: String,
-    /// Whether that is only the name of the file.
+    /// Whether `cluster` was guessed from the file name.
     pub(super) is_cluster_guessed: bool,
     file: String,
 }
@@ -27,7 +27,7 @@ impl Object {
         self.node.text("metadata.namespace").unwrap_or("default")
     }
 
-    /// One of `k8gb.io/`.
+    /// Returns the value of the annotation `k8gb.io/NAME`.
     pub(super) fn annotation(&self, name: &str) -> Option<&str> {
         let mut all = self.node.entries_of("metadata.annotations");
         all.find(|(key, _)| key.strip_prefix("k8gb.io/") == Some(name))?.1.as_text()
@@ -39,7 +39,8 @@ impl Object {
     }
 }
 
-/// Only a Gslb says which cluster it is in; other objects are in that of the Gslbs of their list, or else of their file.
+/// Reads the objects of all input files. Only Gslb objects state their cluster. Other objects get the cluster of the
+/// Gslb objects in the same list, or else in the same file.
 pub(super) fn read(input: &Input<'_>) -> Result<Vec<Object>, Fault> {
     let mut objects = Vec::new();
     for file in input.texts(&[".yaml", ".yml", ".json"])? {

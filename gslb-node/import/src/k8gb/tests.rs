@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 const APP: &str = "app.cloud.example.com";
 
-/// What kubectl prints of a cluster.
+/// Returns the output that kubectl would print for one cluster.
 fn export(tag: &str, addresses: &str, strategy: &str) -> String {
     format!(
         "apiVersion: v1\nkind: List\nitems:
@@ -68,7 +68,7 @@ fn geoip_becomes_the_nearest_cluster() {
     imported.assert_guessed(&["GeoIP file"]);
 }
 
-/// An early version: no addresses in the status, percentages as weights.
+/// Objects of an early k8gb version, with no addresses in the status and with percentages as weights.
 const ONE_CLUSTER: &str = "
 kind: Gslb
 metadata: {name: app}

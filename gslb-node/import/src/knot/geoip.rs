@@ -1,4 +1,4 @@
-//! mod-geoip: for each name, views by place, by network or by weight.
+//! Converts Knot's mod-geoip, which selects a view for each name by location, by network or by weight.
 
 use super::syntax::{self, Item, Section};
 use crate::Draft;
@@ -23,7 +23,7 @@ enum Mode {
 pub(super) struct Module {
     mode: Mode,
     ttl: u32,
-    /// What the parts of `geo` are, as paths in the database.
+    /// GeoIP database paths that correspond to the fields of a `geo` value.
     keys: Vec<String>,
     names: BTreeMap<DnsName, Section>,
 }
@@ -112,7 +112,8 @@ impl Module {
     }
 }
 
-/// Adds the names of a zone that its modules have. The first module with a view for a client answers, then the zone file.
+/// Adds the steered names that the modules of a zone define. In Knot, the first module with a view for the client
+/// answers, and the zone file is the last resort.
 pub(super) fn add_names(apex: &DnsName, modules: &[&Module], draft: &mut Draft) {
     let mut by_name: BTreeMap<&DnsName, Vec<(&Module, &Section)>> = BTreeMap::new();
     for module in modules {
@@ -150,7 +151,7 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
             );
             continue;
         }
-        // Only networks before places is the order that the filters have too.
+        // The filters preserve the module order only if subnet modules precede geodb modules.
         if sections
             .iter()
             .take(position)
@@ -172,7 +173,8 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
         return views;
     };
     views.retain(|clients, own| !matches!(clients, Clients::Network(all) if all.length() == 0 && *own == usual));
-    // `*` stands for clients that the database has; all others get the records of the zone.
+    // In Knot, `*` matches only clients that are in the GeoIP database. All other clients get the records of the zone
+    // file.
     if let Some(known) = views.insert(Clients::ALL, usual.clone()).filter(|known| *known != usual) {
         for continent in Continent::ALL {
             views
@@ -183,7 +185,7 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
     views
 }
 
-/// The views of a name, each with what `key` makes of it.
+/// Returns the answer of each view of a name, paired with the result of calling `key` on the view.
 fn answers<K>(
     name: &DnsName,
     section: &Section,
@@ -223,7 +225,7 @@ fn answer<'r>(
     Ok(Answer { sets: vec![set], records: others })
 }
 
-/// In a view, a name in record data is relative to the owner of the record.
+/// Qualifies the target name in record data. In a view, that name is relative to the owner of the record.
 fn qualified(rtype: &str, data: &str, owner: &DnsName) -> Result<String, String> {
     let mut words: Vec<String> = data.split(' ').map(str::to_owned).collect();
     let target = match rtype {
@@ -237,7 +239,8 @@ fn qualified(rtype: &str, data: &str, owner: &DnsName) -> Result<String, String>
     Ok(words.join(" "))
 }
 
-/// Takes the records out of the zone that views replace. Without an address in any view, the name is not steered.
+/// Removes the static records that the views replace from the zone, and returns them as an answer. Removes nothing if
+/// no view has an address, because the name is then not steered.
 fn take_from_zone<'v>(
     name: &DnsName,
     views: impl Iterator<Item = &'v Answer>,

@@ -1,4 +1,4 @@
-//! Knot DNS: knot.conf, the zone files that it names, and the files of mod-geoip.
+//! Imports Knot DNS: knot.conf, the zone files that it refers to, and the mod-geoip files.
 
 mod geoip;
 mod syntax;
@@ -11,7 +11,7 @@ use gslb_model::{DnsName, Fault};
 use std::collections::HashMap;
 use syntax::{Item, Section};
 
-/// Settings of a zone that a traffic file does not have, and what to do instead.
+/// Zone settings that have no equivalent in a traffic file, each with advice for the operator.
 const ELSEWHERE: [(&str, &str); 6] = [
     (
         "dnssec-signing",
@@ -33,7 +33,7 @@ const ELSEWHERE: [(&str, &str); 6] = [
     ("acl", "who may transfer and update it (docs/zone-transfers.md, docs/records.md)"),
 ];
 
-/// Each path is a knot.conf, or the folder of one.
+/// Imports Knot DNS configurations. Each path is a knot.conf or a directory that contains one.
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     for path in input.paths {
         let main = match input.files.list(path) {
@@ -119,7 +119,8 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
     Ok(())
 }
 
-/// Fills in `%s` (the zone), `%c[N]` and `%c[N-M]` (its characters), and `%l[N]` (a label, from the right).
+/// Expands the placeholders in a zone file name: `%s` (the zone name), `%c[N]` and `%c[N-M]` (characters of the zone
+/// name), and `%l[N]` (a label, counted from the right).
 fn file_name(mut pattern: &str, apex: &DnsName) -> String {
     let whole = apex.to_string().replace('/', "\\047");
     let zone = whole.trim_end_matches('.');

@@ -1,4 +1,5 @@
-//! The syntax of knot.conf and of the files of mod-geoip. It looks like YAML, but keys repeat, and indentation says little.
+//! Parses knot.conf and the mod-geoip files. The syntax resembles YAML, but keys may repeat and indentation is mostly
+//! insignificant.
 
 use crate::daemon::{At, Sources};
 use gslb_model::Fault;
@@ -7,14 +8,14 @@ use gslb_model::Fault;
 pub(super) struct Section {
     pub(super) name: String,
     pub(super) at: At,
-    /// One for each dash; a section without dashes has one.
+    /// The items of the section, one per dash. A section without dashes has a single item.
     pub(super) items: Vec<Item>,
 }
 
 #[derive(Debug)]
 pub(super) struct Item {
     pub(super) at: At,
-    /// A key with several values stands once for each.
+    /// Key-value pairs. A key with several values appears once per value.
     pub(super) values: Vec<(String, String)>,
 }
 
@@ -69,7 +70,8 @@ pub(super) fn read(
     })
 }
 
-/// One value or a list in brackets, up to a comment. Escapes stay, but for those of quotes: record data needs them.
+/// Parses one value or a bracketed list, up to a comment. Escapes other than escaped quotes are kept, because record
+/// data needs them.
 fn values(text: &str) -> Result<Vec<String>, &'static str> {
     let listed = text.trim_start().strip_prefix('[');
     let mut chars = listed.unwrap_or(text).chars();

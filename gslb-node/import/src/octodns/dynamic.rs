@@ -1,6 +1,7 @@
-//! Dynamic records, and the older ones with `geo`. Each pool becomes a region.
+//! Converts octoDNS dynamic records and the older `geo` records. Each octoDNS pool becomes a region.
 //!
-//! The first rule that matches names a pool; after it come its fallbacks, then the record's own values.
+//! The first matching rule selects a pool. If that pool is down, its fallback pools are used, and finally the record's
+//! own values.
 
 use super::Record;
 use crate::Draft;
@@ -11,10 +12,10 @@ use crate::yaml::Node;
 use geo::{Country, Selector};
 use std::collections::{BTreeMap, HashMap};
 
-/// The region of the record's own values.
+/// Region name for the record's own values.
 const DEFAULT: &str = "default-values";
 
-/// The pools that some clients get, best first.
+/// The pools of each client group, in failover order.
 type Chains<'r> = BTreeMap<Clients, Vec<&'r str>>;
 
 pub(super) fn add(record: &Record, draft: &mut Draft) {
@@ -53,7 +54,8 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
         let unchecked = defaults.iter().map(|of| Endpoint { monitor: None, ..of.clone() });
         steered.all_down = AllDown::Fallback(unchecked.collect());
     }
-    // The fallback of a policy comes after all pools; some clients get these values before that.
+    // A policy's fallback is used only after all pools are down. Clients whose chain omits a pool must get the default
+    // values sooner, so those values also become a region.
     if endpoints.is_empty() || chains.values().any(|chain| chain.len() < pools.len()) {
         let is_checked = endpoints.iter().any(|of| of.monitor.is_some());
         let own = |of: Endpoint| Endpoint { monitor: of.monitor.filter(|_| is_checked), ..of };
@@ -98,7 +100,8 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
             all.push(("", Ok(Clients::ALL)));
         }
         for (code, clients) in all {
-            // octoDNS has some countries on another continent: a rule for EU does not hide AS-CY.
+            // octoDNS assigns some countries to a different continent than the nodes do, so a rule for EU must not
+            // shadow AS-CY.
             let has_rule = |wider: Clients| match wider {
                 Clients::Place(Selector::Continent(of))
                     if code.get(..2).and_then(|own| own.parse().ok()) != Some(of) =>
@@ -108,7 +111,7 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
                 _ => chains.contains_key(&wider),
             };
             match clients {
-                // An earlier rule has these clients already.
+                // An earlier rule already matches these clients.
                 Ok(clients) if clients.and_wider().any(has_rule) => {}
                 Ok(clients) => drop(chains.insert(clients, chain.clone())),
                 Err(why) => draft.left_out(&record.origin, why),
@@ -118,7 +121,7 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
     chains
 }
 
-/// A place falls back to the wider ones.
+/// Builds the failover chains of a `geo` record. Each location falls back to its enclosing locations.
 fn by_places<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
     let mut codes = BTreeMap::new();
     for (code, _) in record.data.entries_of("geo") {
@@ -132,7 +135,7 @@ fn by_places<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
     codes.keys().map(|clients| (clients.clone(), chain(clients))).collect()
 }
 
-/// `NA`, `NA-US` or `NA-US-CA`.
+/// Parses an octoDNS location code such as `NA`, `NA-US` or `NA-US-CA`.
 fn place(code: &str) -> Result<Clients, String> {
     let place = match code.split('-').collect::<Vec<_>>().as_slice() {
         [continent] => continent.parse().ok().map(Selector::Continent),
@@ -147,7 +150,8 @@ fn place(code: &str) -> Result<Clients, String> {
         .ok_or_else(|| format!("{code}: expected a place such as EU, NA-US or NA-US-CA"))
 }
 
-/// With the defaults of octoDNS. As Route 53 does, it takes redirects and any certificate.
+/// Builds the monitor of a record with the octoDNS defaults. Like Route 53, the monitor accepts redirect status codes
+/// and any certificate.
 fn monitor(record: &Record, draft: &mut Draft) -> Monitor {
     let settings = record.data.get("octodns.healthcheck").cloned().unwrap_or(Node::NULL);
     let port = settings.text("port").and_then(|text| text.parse::<i64>().ok()).unwrap_or(443);
@@ -165,7 +169,7 @@ fn monitor(record: &Record, draft: &mut Draft) -> Monitor {
         }
     };
     let own = record.owner.to_string();
-    // `host: null` asks for the address instead of the record's name.
+    // `host: null` means that the probe sends the address instead of the record's name as the Host header.
     let host = match settings.entries().find(|(key, _)| *key == "host") {
         Some((_, host)) => host.as_text(),
         None => Some(own.trim_end_matches('.').trim_start_matches("*.")),

@@ -1,4 +1,4 @@
-//! octoDNS: the YAML files of its zones, or its main configuration, which says where they are.
+//! Imports octoDNS from its YAML zone files, or from the main configuration that refers to those files.
 //!
 //! ```text
 //! sources: files with their zone -> records by name and type -> rdata: static, or dynamic: steered
@@ -13,7 +13,7 @@ use crate::{Draft, Input, Origin};
 use gslb_model::{DnsName, Fault};
 use std::collections::BTreeMap;
 
-/// The keys under `octodns` that are not about one DNS provider.
+/// Keys under `octodns` that are not specific to one DNS provider.
 const SETTINGS: [&str; 5] = ["healthcheck", "ignored", "included", "excluded", "lenient"];
 
 struct Record {

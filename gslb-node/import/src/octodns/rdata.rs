@@ -1,10 +1,10 @@
-//! The value of an octoDNS record as it stands in a zone file.
+//! Converts the value of an octoDNS record to zone file syntax.
 
 use crate::yaml::Node;
 use std::fmt::Write as _;
 
-/// The fields of each type in the order of the zone file. `a|b`: an older name; `=x`: a default; `"`: in quotes;
-/// `.`: a host name.
+/// The fields of each record type, in zone file order. In `a|b`, `b` is an older name of the field. `=x` gives a
+/// default. A leading `"` marks a quoted string, and a leading `.` marks a host name.
 const FIELDS: [(&str, &[&str]); 10] = [
     ("MX", &["preference|priority", ".exchange|value"]),
     ("SRV", &["priority", "weight", "port", ".target"]),
@@ -34,10 +34,10 @@ const FIELDS: [(&str, &[&str]); 10] = [
     ),
 ];
 
-/// Early versions gave DS records the field names of DNSKEY.
+/// Field names of DS records in early octoDNS versions, which used the names of the DNSKEY fields.
 const OLD_DS: &[&str] = &["flags", "protocol", "algorithm", "public_key"];
 
-/// The error says why it cannot be carried over.
+/// Returns the record data in zone file syntax, or the reason why the record cannot be imported.
 pub(super) fn rdata(kind: &str, value: &Node) -> Result<String, String> {
     let text = || value.as_text().ok_or("expected a text as its value");
     let fields = match kind {
@@ -78,7 +78,7 @@ fn field(described: &str, value: &Node) -> Result<String, String> {
     })
 }
 
-/// Whatever it holds, it stays one word of a zone file.
+/// Escapes `text` and strips its whitespace, so that it forms exactly one zone file token.
 fn word(text: &str) -> String {
     let mut word = String::new();
     for c in text.chars().filter(|c| !c.is_whitespace() && !c.is_control()) {
@@ -87,12 +87,13 @@ fn word(text: &str) -> String {
     word
 }
 
-/// octoDNS knows no relative names: a missing final dot is only tolerated.
+/// Returns a host name with a final dot. octoDNS has no relative names and only tolerates a missing final dot.
 pub(super) fn host(text: &str) -> String {
     format!("{}.", word(text).trim_end_matches('.'))
 }
 
-/// A text in strings of 255 bytes (RFC 1035 3.3). octoDNS drops the quotes of one that is split already.
+/// Splits a text into quoted strings of at most 255 bytes (RFC 1035 3.3). Like octoDNS, first removes the quotes from a
+/// text that is already split.
 fn strings(text: &str) -> String {
     let text = text.replace("\\;", ";");
     let bare = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(&text);

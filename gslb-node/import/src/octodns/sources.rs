@@ -1,4 +1,5 @@
-//! Which files hold which zone. A file does not say: its name does, or that of its folder.
+//! Determines which files contain which zone. An octoDNS file does not state its zone, so the zone is derived from the
+//! file name or the directory name.
 
 use crate::input::{beside, fault_in};
 use crate::yaml::{self, Node};
@@ -7,7 +8,7 @@ use gslb_model::limits::INCLUDES_MAX;
 use gslb_model::{DnsName, Fault};
 use std::collections::{BTreeSet, HashMap};
 
-/// That of octoDNS.
+/// The default TTL of octoDNS, in seconds.
 const DEFAULT_TTL: u32 = 3600;
 
 pub(super) struct Source {
@@ -16,7 +17,7 @@ pub(super) struct Source {
     pub(super) default_ttl: u32,
 }
 
-/// A file with what it includes.
+/// Loads a YAML file with its includes resolved.
 pub(super) fn load(input: &Input<'_>, path: &str) -> Result<Node, Fault> {
     load_at(input, path, 0, &mut HashMap::new())
 }
@@ -59,7 +60,7 @@ fn load_at(
 
 pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, Fault> {
     let files = input.texts(&[".yaml", ".yml"])?;
-    // The file for the apex of a split zone is called `$ZONE.yaml`.
+    // The file for the apex of a split zone is named `$ZONE.yaml`.
     let split: HashMap<&str, &str> = (files.iter())
         .filter_map(|file| Some((parts(&file.path).0, parts(&file.path).1.strip_prefix('$')?)))
         .collect();
@@ -98,7 +99,7 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
             ),
         }
     }
-    // Notes tell more, and an import of nothing fails with them.
+    // If there are notes, the import fails later and prints them, which is more informative than this error.
     if sources.is_empty() && draft.notes.is_empty() {
         let what = "no zone found: expected files such as example.com.yaml, or folders such as example.com./";
         return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
@@ -106,7 +107,7 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
     Ok(sources)
 }
 
-/// Folder, name without its ending, and name.
+/// Splits a path into the directory, the file name without its YAML extension, and the full file name.
 fn parts(path: &str) -> (&str, &str, &str) {
     let path = path.trim_end_matches('/');
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
@@ -117,7 +118,7 @@ fn zone_named(name: &str) -> Option<DnsName> {
     name.parse().ok().filter(|zone: &DnsName| zone.depth() >= 2)
 }
 
-/// The files of the zones of a main configuration.
+/// Returns the zone files that a main configuration refers to.
 fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> Vec<Source> {
     let zones: HashMap<&str, &Node> = main.entries_of("zones").collect();
     let providers: HashMap<&str, _> =
@@ -142,7 +143,7 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
                     continue;
                 }
             };
-            // `*` stands for the zones that the sources have and that are not listed by name.
+            // `*` matches all zones of the sources that are not listed by name.
             let is_own = |zone: &String| !zones.contains_key(zone.as_str());
             let found: Vec<String> = match name.starts_with('*') {
                 true => provider.zones().into_iter().filter(is_own).collect(),
@@ -174,17 +175,18 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
     sources
 }
 
-/// A `YamlProvider`.
+/// An octoDNS `YamlProvider`, which reads zones from a directory.
 struct Provider<'p> {
     settings: &'p Node,
     folder: String,
     paths: BTreeSet<String>,
-    /// What the folders of split zones end in.
+    /// Suffix of the directory names of split zones.
     split: Option<&'p str>,
 }
 
 impl<'p> Provider<'p> {
-    /// octoDNS goes by the working directory, which is most often that of the configuration or the one above.
+    /// Reads the settings of a provider and finds its directory. octoDNS resolves the path against the working
+    /// directory, which is usually the directory of the configuration or its parent.
     fn of(input: &Input<'_>, main: &str, settings: &'p Node) -> Result<Self, &'static str> {
         let class = settings.text("class").filter(|class| class.ends_with("YamlProvider"));
         let class = class.ok_or("it is not a folder of YAML files; use octodns-dump")?;
@@ -198,7 +200,7 @@ impl<'p> Provider<'p> {
             let paths = input.files.list(&folder)?.into_iter().collect();
             Some(Self { settings, folder, paths, split })
         };
-        // `.` is found everywhere, so the first that has zones counts.
+        // The path `.` exists relative to every base, so prefer the first directory that contains zones.
         let found = folders.into_iter().filter_map(at).min_by_key(|of| of.zones().is_empty());
         found.ok_or(
             "its `directory` is not found: run the import in the folder that octoDNS runs in",

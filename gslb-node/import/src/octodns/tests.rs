@@ -120,7 +120,7 @@ fn rules_choose_a_pool_then_come_its_fallbacks_and_the_default_values() {
 
 #[test]
 fn a_narrow_rule_is_not_lost_to_that_of_a_continent() {
-    // Clients with a place have an address in this subnet.
+    // The test helper gives clients with a location an address in this subnet.
     let subnet = DYNAMIC.replace("[10.0.0.0/8], pool: office", "[100.128.0.0/24], pool: iad");
     let imported = import("octodns", &[("example.com.yaml", &subnet)]);
     assert_eq!(imported.preference("www.example.com", "DE", 2), ["198.51.100.1", "203.0.113.99"]);

@@ -1,13 +1,14 @@
-//! Turns a decision, where the first test that matches counts, into rules, of which the narrowest counts.
+//! Converts a first-match decision function into rules in which the narrowest match wins.
 //!
-//! The decision is tried for an unknown client, then for a client of every place and network that it has asked about.
+//! The function is evaluated for an unknown client, and then for a client in every location and network that the
+//! function tested.
 
 use crate::clients::Clients;
 use geo::{Place, Prefix, Selector};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Pairs of a network and a place that are tried together.
+/// Maximum number of network and location combinations to evaluate.
 const PAIRS_MAX: usize = 500;
 
 #[derive(Default)]
@@ -27,7 +28,7 @@ impl Client {
         let is_among = match &clients {
             Clients::Place(places) => places.matches(&self.place),
             Clients::Asn(asn) => self.place.asn == Some(*asn),
-            // It stands for everybody else, whatever the family of the client.
+            // A /0 prefix matches all remaining clients, regardless of their address family.
             Clients::Network(prefix) if prefix.length() == 0 => return true,
             Clients::Network(prefix) => self.network.is_some_and(|own| {
                 own.length() >= prefix.length() && prefix.contains(own.address())
@@ -40,7 +41,7 @@ impl Client {
 
 pub(super) type Branches<T> = BTreeMap<Clients, T>;
 
-/// What `decide` gives each kind of clients, beginning with those that are `known` to matter.
+/// Returns the result of `decide` for each client group that it distinguishes, starting with the groups in `known`.
 pub(super) fn explore<T>(
     known: impl IntoIterator<Item = Clients>,
     mut decide: impl FnMut(&Client) -> Result<T, String>,
@@ -57,7 +58,7 @@ pub(super) fn explore<T>(
     Ok(branches)
 }
 
-/// Whether some clients of a network are told apart by place, which no rule can say.
+/// Returns whether the result for some network also depends on the client's location, which rules cannot express.
 pub(super) fn mixes_networks_and_places<T: PartialEq>(
     branches: &Branches<T>,
     mut decide: impl FnMut(&Client) -> Result<T, String>,

@@ -1,4 +1,5 @@
-//! The YAML of the geoip backend: records, some with weights, and services that choose among their names.
+//! Reads the YAML files of the PowerDNS geoip backend: records, optionally weighted, and services that select among the
+//! record names.
 
 use super::branches::Client;
 use super::lua::{Decision, Item, Picked, Scripts, Selector};
@@ -14,10 +15,10 @@ use gslb_model::{DnsName, Fault};
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 
-/// The records of one name, without its scripts.
+/// The records of one name, excluding LUA records.
 struct Records {
     origin: Origin,
-    /// By type, each with its least TTL.
+    /// Record sets by type, each with its lowest TTL.
     sets: BTreeMap<String, (u32, Picked)>,
 }
 
@@ -86,7 +87,7 @@ impl Zone {
                     draft.left_out(&records.origin, why);
                 }
             }
-            // One weight makes PowerDNS draw one record of every type.
+            // If any record of a name has a weight, PowerDNS picks one random record of every type.
             if records.sets.values().any(|(_, picked)| picked.selector != Selector::All) {
                 records
                     .sets
@@ -143,7 +144,7 @@ impl Zone {
         Ok(())
     }
 
-    /// What the records of a name answer.
+    /// Returns the answer that the records of `name` give to `client`.
     fn decide(&self, name: &DnsName, client: &Client) -> Result<Decision, String> {
         let sets = self.records.get(name).into_iter().flat_map(|records| &records.sets);
         let mut decision: Decision =
@@ -201,7 +202,7 @@ impl Zone {
                 })
             };
             service.guesses.iter().for_each(|what| draft.guess(origin, *what));
-            // The name gets the least TTL of the records that it leads to.
+            // Evaluate the service for all clients, so that the name gets the lowest TTL of its target records.
             let all = service.clients.iter().cloned().chain([Clients::ALL]);
             all.for_each(|of| drop(decide(&Client::of(&of))));
             let ttl = ttl.get().unwrap_or(self.ttl);
@@ -210,14 +211,16 @@ impl Zone {
         }
     }
 
-    /// The name itself or its wildcard: PowerDNS follows its own CNAME there.
+    /// Returns the records of `name`, or else of the closest matching wildcard. PowerDNS follows its own CNAME to those
+    /// records.
     fn holder(&self, name: &DnsName) -> Option<(&DnsName, &Records)> {
         let above = std::iter::successors(name.parent(), DnsName::parent);
         let mut all = [name.clone()].into_iter().chain(above.filter_map(|of| of.wildcard_below()));
         all.find_map(|of| self.records.get_key_value(&of))
     }
 
-    /// Static types keep their own TTL; those that are drawn or scripted make a steered name.
+    /// Adds the records of one name. Static records keep the TTL of their type. Weighted or scripted records become a
+    /// steered name.
     fn add_records(&self, name: &DnsName, records: &Records, names: &Names<'_>, draft: &mut Draft) {
         let steered = |ttl| Steered { ttl, ..Steered::new(name.clone(), records.origin.clone()) };
         let is_drawn = records.sets.values().any(|(_, picked)| picked.selector != Selector::All);

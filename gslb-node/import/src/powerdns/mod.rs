@@ -1,4 +1,4 @@
-//! PowerDNS: zones with LUA records, and the YAML of the geoip backend.
+//! Imports PowerDNS: zones with LUA records, and the YAML files of the geoip backend.
 //!
 //! ```text
 //! pdns.conf --settings--> named.conf --> zone files --> LUA records --lua--+
@@ -23,7 +23,7 @@ use names::Names;
 use settings::{Settings, ZoneFile};
 use std::collections::BTreeMap;
 
-/// The second is LUA as servers write it that do not know the type.
+/// The PowerDNS zone file dialect. Servers that do not support the LUA type write it as `TYPE65402`.
 const DIALECT: Dialect =
     Dialect { dynamic_types: &["LUA", "TYPE65402"], ttl: 3600, keeps_last_ttl: true };
 

@@ -1,4 +1,5 @@
-//! From what a name answers each kind of clients to a steered name, or to static records if it is always the same.
+//! Converts the answers of a name for each client group to a steered name, or to static records if the answer never
+//! varies.
 
 use super::branches::{Client, explore, mixes_networks_and_places};
 use super::lua::{Check, Decision, Item, Picked, Selector};
@@ -13,7 +14,7 @@ use gslb_model::{DnsName, Target};
 use std::cell::OnceCell;
 
 const ADDRESS_TYPES: [&str; 3] = ["A", "AAAA", "CNAME"];
-/// Options of checks that are carried over, or change nothing here.
+/// Health check options that are either imported or have no effect on the nodes.
 const KNOWN_OPTIONS: [&str; 8] = [
     "timeout",
     "interval",
@@ -28,7 +29,8 @@ const KNOWN_OPTIONS: [&str; 8] = [
 pub(super) struct Names<'n> {
     settings: &'n Settings,
     files: &'n dyn Files,
-    /// Loaded for the first `pickclosest`; with whether it is the data of PowerDNS.
+    /// GeoIP table, loaded for the first `pickclosest` call. The flag is true if the table comes from the PowerDNS
+    /// database files.
     places: OnceCell<(PlaceTable, bool)>,
 }
 
@@ -37,7 +39,8 @@ impl<'n> Names<'n> {
         Self { settings, files, places: OnceCell::new() }
     }
 
-    /// `known` are clients that `decide` tells apart without asking about them.
+    /// Adds a name whose answers `decide` computes. `known` lists the client groups that `decide` distinguishes without
+    /// testing for them explicitly.
     pub(super) fn add(
         &self,
         apex: &DnsName,
@@ -114,7 +117,8 @@ impl<'n> Names<'n> {
         Ok(())
     }
 
-    /// The first sets of A, AAAA and CNAME together are one set, and so on.
+    /// Converts a decision to an answer. The first A, AAAA and CNAME sets are merged into one set, then the second
+    /// sets, and so on.
     fn answer(
         &self,
         decision: &Decision,
@@ -231,7 +235,8 @@ impl<'n> Names<'n> {
     }
 }
 
-/// By default PowerDNS then gives one address of any set at random, whatever `selector` is.
+/// Sets the answer for the case that all addresses are down. By default, PowerDNS then returns one random address from
+/// any set, regardless of `selector`.
 fn set_all_down(picked: &Picked, steered: &mut Steered, draft: &mut Draft) {
     let Some(check) = &picked.check else { return };
     let is_alike = match picked.sets.as_slice() {
@@ -275,7 +280,7 @@ fn endpoint(rtype: &str, item: &Item) -> Result<Endpoint, String> {
     Ok(Endpoint { probe: probe.transpose()?, ..Endpoint::new("", target) })
 }
 
-/// As in a zone file: PowerDNS puts the quotes around a text itself.
+/// Returns record content in zone file syntax. PowerDNS adds missing quotes around TXT content automatically.
 fn data(rtype: &str, content: &str) -> String {
     match ["TXT", "SPF"].contains(&rtype) && !content.starts_with('"') {
         true => strings(&content.replace('\\', "\\\\").replace('"', "\\034")),

@@ -1,6 +1,8 @@
-//! Services of the geoip backend: names with placeholders such as `%co.%cn.www.example.com`, tried in turn.
+//! Converts the services of the geoip backend. A service is a list of name formats with placeholders, such as
+//! `%co.%cn.www.example.com`, which are tried in order.
 //!
-//! The names of the records say which clients a service tells apart: `de.eu.www.example.com` stands for Germany.
+//! The record names reveal which clients a service distinguishes. For example, `de.eu.www.example.com` implies a rule
+//! for Germany.
 
 use super::branches::Client;
 use crate::clients::Clients;
@@ -10,16 +12,17 @@ use gslb_model::DnsName;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
-/// Continent, country (twice), subdivision, city, network, and what `custom_mapping` makes of these.
+/// Supported placeholders: continent, country (two forms), subdivision, city, AS number, and the result of
+/// `custom_mapping`.
 const PLACEHOLDERS: [&str; 7] = ["cn", "co", "cc", "re", "ci", "as", "mp"];
-/// Those of the address, its provider and position, and of the time.
+/// Unsupported placeholders, which expand to the client's address, provider or coordinates, or to the current time.
 const OTHERS: [&str; 11] = ["af", "na", "ip", "lat", "lon", "loc", "hh", "yy", "dd", "wd", "mo"];
-/// Stands for any country, say, that no name is about.
+/// Stand-in for a placeholder value, such as a country, that no record name mentions.
 const OTHER: &str = "any--other";
 
-/// What the services of a zone have in common.
+/// The record names and mappings that all services of a zone share.
 pub(super) struct Formats<'f> {
-    /// The names of records, by each of their words.
+    /// Record names, indexed by each of their words.
     by_word: HashMap<String, Vec<Rc<str>>>,
     lookups: Vec<&'f str>,
     mapping: HashMap<&'f str, &'f str>,
@@ -27,11 +30,11 @@ pub(super) struct Formats<'f> {
 
 #[derive(Default)]
 pub(super) struct Service<'f> {
-    /// The narrowest network first.
+    /// The name formats for each client network, narrowest network first.
     networks: Vec<(Clients, Vec<&'f str>)>,
     pub(super) clients: Vec<Clients>,
     pub(super) guesses: BTreeSet<&'static str>,
-    /// `%co` has three letters with the old databases of MaxMind.
+    /// Three-letter country codes, which `%co` expands to with legacy MaxMind databases.
     long_codes: HashMap<Country, String>,
 }
 
@@ -63,7 +66,7 @@ impl<'f> Formats<'f> {
             .any(|rest| PLACEHOLDERS.iter().chain(&OTHERS).any(|of| rest.starts_with(of)))
     }
 
-    /// Those that have the rarest word of a format.
+    /// Returns the record names that could match `format`, which are the names that contain its rarest fixed word.
     fn names_like(&self, format: &str) -> Vec<&str> {
         let fixed = words(format).filter(|word| !word.contains('%'));
         let lists = fixed.map(|word| self.by_word.get(word).map_or(&[][..], Vec::as_slice));
@@ -74,7 +77,8 @@ impl<'f> Formats<'f> {
     }
 }
 
-/// What the placeholders of a format stand for in a text, if it has that form.
+/// Matches `text` against `format` and returns the value of each placeholder. Returns `None` if the text does not
+/// match.
 fn values<'t>(format: &'t str, text: &'t str) -> Option<HashMap<&'t str, &'t str>> {
     let mut parts = format.split('%');
     let (mut rest, mut values) = (text.strip_prefix(parts.next()?)?, HashMap::new());
@@ -119,7 +123,7 @@ impl<'f> Service<'f> {
         Ok(service)
     }
 
-    /// Notes the clients that these texts are about, as far as they have the format.
+    /// Records the client groups implied by each text in `texts` that matches `format`.
     fn learn(&mut self, format: &str, texts: &[&str]) -> Result<(), String> {
         let is_known = |rest: &&str| PLACEHOLDERS.iter().any(|of| rest.starts_with(of));
         if let Some(rest) = format.split('%').skip(1).find(|rest| !is_known(rest)) {
@@ -161,7 +165,7 @@ impl<'f> Service<'f> {
         Ok(())
     }
 
-    /// The first name that `exists`, or the last one.
+    /// Expands the formats for `client` and returns the first name that `exists`, or else the last name.
     pub(super) fn target(
         &self,
         client: &Client,
@@ -180,7 +184,7 @@ impl<'f> Service<'f> {
         last
     }
 
-    /// Whether a name differs from client to client, although they are of one kind.
+    /// Returns whether an expanded name would differ between clients of the same group.
     pub(super) fn is_vague(name: &DnsName) -> bool {
         name.to_string().contains(OTHER)
     }

@@ -1,4 +1,5 @@
-//! Which files make up a PowerDNS server: pdns.conf, the named.conf of its bind backend, and what these name.
+//! Finds the files of a PowerDNS server: pdns.conf, the named.conf of its bind backend, and the files that those two
+//! refer to.
 
 use crate::daemon::{At, Sources, note_database};
 use crate::{Draft, Input, Origin};
@@ -7,7 +8,7 @@ use std::collections::BTreeMap;
 
 pub(super) struct ZoneFile {
     pub(super) path: String,
-    /// For names in it that are relative.
+    /// Origin for the relative names in the zone file.
     pub(super) origin: DnsName,
 }
 
@@ -15,17 +16,18 @@ pub(super) struct Settings {
     pub(super) zones: Vec<ZoneFile>,
     pub(super) geoip_files: Vec<String>,
     pub(super) databases: Vec<String>,
-    /// Seconds.
+    /// Default interval of LUA health checks, in seconds.
     pub(super) check_interval: u32,
-    /// The pdns.conf that does not turn client subnets on.
+    /// Origin of a pdns.conf that does not enable EDNS Client Subnet (ECS), if there is one.
     pub(super) ignores_subnets: Option<Origin>,
 }
 
-/// The last value of each setting.
+/// The last value of each pdns.conf setting, with its position.
 type Values = BTreeMap<String, (At, String)>;
 
 impl Settings {
-    /// A folder stands for its pdns.conf or, without one, for all of its files. Files are told apart by their names.
+    /// Reads the settings from the input paths. For a directory, reads its pdns.conf, or all of its files if it has no
+    /// pdns.conf. The type of each file is detected from its name.
     pub(super) fn read(
         input: &Input<'_>,
         sources: &Sources<'_>,
@@ -146,7 +148,8 @@ impl Settings {
     }
 }
 
-/// The one zone that the operator named, or the name of the file without what is usual around it.
+/// Returns the origin of a zone file: the zone that the operator specified if there is exactly one, or else the file
+/// name without common prefixes and suffixes.
 fn origin_of(file: &str, input: &Input<'_>) -> DnsName {
     if let [zone] = input.options.zones.as_slice() {
         return zone.clone();
@@ -179,7 +182,7 @@ fn read_values(path: &str, sources: &Sources<'_>, values: &mut Values) -> Result
     })
 }
 
-/// The words of a named.conf with their lines; one in quotes keeps the first of them.
+/// Splits a named.conf into tokens with their line numbers. A quoted token keeps its opening quote.
 fn bind_words(mut rest: &str) -> Vec<(usize, &str)> {
     let (mut words, mut line) = (Vec::new(), 1);
     while let Some(first) = rest.chars().next() {

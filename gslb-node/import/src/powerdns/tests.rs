@@ -2,7 +2,7 @@ use crate::Imported;
 use crate::testing::{damaged, import, seeded, try_import};
 use proptest::prelude::*;
 
-/// As `pdnsutil list-zone` writes it.
+/// A zone in the format that `pdnsutil list-zone` writes.
 const ZONE: &str = r#"$ORIGIN .
 example.com 3600 IN SOA ns1.example.net host.example.com 1 2 3 4 5
 settings.example.com 60 IN LUA LUA "sites={eu={'192.0.2.1'}, ['us']={'192.0.2.2'}} --[[ two ]] options={timeout=1, source='192.0.2.53'}"

@@ -1,4 +1,4 @@
-//! Exports of cli53: a zone file with aliases in a class of their own, and routing in comments.
+//! Reads cli53 exports: zone files with aliases in the custom class `AWS`, and with routing settings in comments.
 //!
 //! ```text
 //! www  86400 AWS ALIAS A lb.example.net. Z0123 true ; AWS routing="WEIGHTED" weight=3 identifier="blue"
@@ -59,7 +59,8 @@ pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fau
     Ok(sets)
 }
 
-/// The values of one set stand in a line each.
+/// Adds a record set, merging it into the previous set if both have the same name, type and identifier. cli53 writes
+/// each value of a set on its own line.
 fn add(sets: &mut Vec<RecordSet>, set: RecordSet) {
     let last = sets
         .last_mut()
@@ -123,7 +124,7 @@ fn routed(
     let words: Vec<&str> = record.split_whitespace().collect();
     let set = match words[..] {
         [owner, .., "AWS", "ALIAS", rtype, target, _zone, evaluates] => {
-            // Both names are relative to the zone, as those of a CNAME record are.
+            // The owner and the target of an alias are relative to the zone, so parse them as a CNAME record.
             let set = one(&format!("{owner} 60 CNAME {target}"))?;
             let Data::Values(values) = &set.data else { return Ok(set) };
             let target = values.concat().parse().map_err(|why| format!("{target}: {why}"))?;
@@ -157,7 +158,7 @@ fn routed(
     })
 }
 
-/// `key=value` and `key="value"`, the keys in lower case.
+/// Parses `key=value` and `key="value"` pairs. Keys are converted to lower case.
 fn pairs(mut rest: &str) -> HashMap<String, String> {
     let mut pairs = HashMap::new();
     while let Some((key, after)) = rest.split_once('=') {

@@ -1,7 +1,7 @@
-//! From a routing tree to regions and a list of filters.
+//! Converts a Route 53 routing tree into regions and a list of filters.
 //!
-//! Each answer becomes a region. A filter only orders what those before it left tied, so the choices at one depth of the
-//! tree become one filter. Weights multiply down the tree, and are drawn last.
+//! Each answer in the tree becomes a region. A filter only orders the regions that earlier filters left tied, so the
+//! choices at one depth of the tree become one filter. Weights are multiplied down the tree and applied last.
 
 use super::record_set::{RecordSet, Routing};
 use super::tree::{Branch, Tree};
@@ -11,7 +11,7 @@ use geo::{Point, Selector};
 use gslb_model::Target;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the choices at one depth ask for.
+/// The routing choices at one depth of the tree.
 #[derive(Default)]
 struct Level {
     places: BTreeMap<Selector, Vec<String>>,
@@ -21,16 +21,16 @@ struct Level {
     by_distance: Option<Filter>,
 }
 
-/// The way from the name to a branch.
+/// The path from the root of the routing tree to a branch.
 #[derive(Clone)]
 struct Way {
     depth: usize,
     label: String,
-    /// Where a latency or geoproximity record says that it is.
+    /// Location given by a latency or geoproximity record on the path.
     site: Option<Site>,
-    /// Of the weighted records on the way; `None` if there is none.
+    /// Product of the shares of the weighted records on the path. `None` if the path has no weighted record.
     share: Option<f64>,
-    /// The weight as it is written, if just one record on the way has one.
+    /// The weight from the source, used if only one record on the path has a weight.
     weight: u64,
 }
 
@@ -67,7 +67,8 @@ fn is_by_distance(tree: &Tree) -> bool {
     branches.iter().any(|of| of.routings.iter().any(is_own) || is_by_distance(&of.tree))
 }
 
-/// The answers of a tree that has nothing but failover, best first, with the identifiers of their sets.
+/// Returns the answers of a failover-only tree in order of preference, each with its set identifier. Returns `None` if
+/// the tree has other routing.
 fn order_of<'t>(tree: &'t Tree, id: &'t str) -> Option<Vec<(&'t str, &'t Tree)>> {
     let Tree::Choice(branches) = tree else { return Some(vec![(id, tree)]) };
     let mut all = Vec::new();
@@ -80,7 +81,8 @@ fn order_of<'t>(tree: &'t Tree, id: &'t str) -> Option<Vec<(&'t str, &'t Tree)>>
 }
 
 impl Flat<'_> {
-    /// Geolocation over failover is an order of the same few regions for each place.
+    /// Converts geolocation routing over failover routing into one order of shared regions per location. Returns
+    /// `false` if the tree has another shape.
     fn as_orders(&mut self, tree: &Tree, start: &Way) -> bool {
         let Tree::Choice(branches) = tree else { return false };
         let is_geo =
@@ -90,7 +92,7 @@ impl Flat<'_> {
             .map(|of| Some(of).filter(is_geo).and_then(|of| order_of(&of.tree, &of.id)));
         let Some(orders) = orders.collect::<Option<Vec<_>>>() else { return false };
         self.note_choice(branches, start);
-        // A region is named after the clients that prefer it.
+        // Visit the first choices first, so that each region is named after the clients that prefer it.
         let firsts = orders.iter().filter_map(|order| order.first());
         let mut regions: Vec<(Vec<&Endpoint>, Vec<String>)> = Vec::new();
         for (id, answer) in firsts.chain(orders.iter().flatten()) {
@@ -119,7 +121,8 @@ impl Flat<'_> {
         true
     }
 
-    /// A secondary without a health check is answered whenever the primary is down.
+    /// Converts a failover secondary without a health check into the fallback, because Route 53 returns it whenever the
+    /// primary is down. Returns `false` if the tree has another shape.
     fn as_fallback(&mut self, tree: &Tree, start: &Way) -> bool {
         let Tree::Choice(branches) = tree else { return false };
         let role = |is_primary| {
@@ -144,7 +147,7 @@ impl Flat<'_> {
         true
     }
 
-    /// Returns the regions of a tree.
+    /// Adds the regions and choices of a tree, and returns the names of its regions.
     fn walk(&mut self, tree: &Tree, way: &Way) -> Vec<String> {
         let branches = match tree {
             Tree::Answer { endpoints, ttl } => {
@@ -193,7 +196,8 @@ impl Flat<'_> {
         }
     }
 
-    /// Weights are drawn once, among all regions that are left, which shows only when one of them fails.
+    /// Adds a note if flattening the weights changes the behaviour. Weights are applied once, across all remaining
+    /// regions, which makes a difference only when a region fails.
     fn note_weights(&mut self, branches: &[Branch], way: &Way) {
         self.weighted_choices += 1;
         let zeros = branches.iter().filter(|of| of.routings == [Routing::Weighted(0)]).count();
@@ -214,7 +218,8 @@ impl Flat<'_> {
         let label = aws_region(endpoints).filter(|_| way.site.is_none()).unwrap_or(&way.label);
         let mut label = if label.is_empty() { "default".to_owned() } else { label.to_lowercase() };
         let mut site = way.site;
-        // The filter by distance acts on all regions. It leaves those tied that are at one place.
+        // The distance filter applies to all regions, but leaves regions at the same location tied. Regions without a
+        // location therefore all get the same dummy location.
         if site.is_none() && self.is_by_distance {
             label.push_str("-anywhere");
             site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
@@ -322,7 +327,8 @@ impl Level {
         let rule = |(places, regions)| GeoRule { places, regions, is_order: false };
         if filters.iter().any(|of| matches!(of, Filter::Failover(_))) && !self.primaries.is_empty()
         {
-            // A policy has one failover filter with tiers; a rule for all clients prefers regions just as well.
+            // A policy can have only one failover filter with tiers. A `geo` rule for all clients expresses the same
+            // preference.
             filters.push(Filter::Geo(vec![rule((Selector::Anywhere, self.primaries))]));
         } else if !self.primaries.is_empty() {
             filters.push(Filter::tiers([self.primaries, self.secondaries]));
@@ -337,7 +343,8 @@ impl Level {
     }
 }
 
-/// A pool has one monitor, and the Host header of one endpoint would fail just the others.
+/// Removes the Host header from the health checks if the endpoints use different values. A pool has one monitor, and
+/// the Host header of one endpoint would make the other endpoints fail.
 fn drop_own_hosts(steered: &mut Steered, draft: &mut Draft) {
     let hosts = steered.endpoints.iter().filter_map(|of| of.monitor.as_ref()?.fields.get("host"));
     if hosts.collect::<BTreeSet<_>>().len() > 1 {
@@ -348,7 +355,8 @@ fn drop_own_hosts(steered: &mut Steered, draft: &mut Draft) {
     }
 }
 
-/// The host names of AWS services have their region as a label.
+/// Returns the AWS region of the first endpoint, if its host name has the region as a label, as the host names of AWS
+/// services do.
 fn aws_region(endpoints: &[Endpoint]) -> Option<&'static str> {
     let Target::Alias(host) = &endpoints.first()?.target else { return None };
     let mut known = cloud::all().iter().filter(|of| of.provider == "aws").map(|of| of.code);

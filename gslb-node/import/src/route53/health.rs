@@ -1,4 +1,5 @@
-//! Health checks. Route 53 checks one host for a record set, whatever its values are; here that is the `probe` address.
+//! Converts Route 53 health checks. Route 53 checks one host per record set, regardless of the set's values. That host
+//! becomes the `probe` address.
 
 use super::json::Object;
 use crate::draft::Monitor;
@@ -19,7 +20,7 @@ pub(super) enum HealthCheck {
         need: Option<usize>,
         is_inverted: bool,
     },
-    /// Why it is left out.
+    /// A health check that cannot be imported, with the reason.
     Unusable(String),
 }
 
@@ -38,7 +39,8 @@ impl HealthCheck {
             .to_owned());
         }
         let kind = config.text("Type").unwrap_or_default().to_uppercase();
-        // Route 53 allows 4 seconds to connect and 2 for the reply, 10 for a TCP check, and verifies no certificate.
+        // Route 53 allows 4 seconds to connect and 2 seconds for an HTTP response, and 10 seconds for a TCP check. It
+        // does not verify certificates.
         let web =
             |kind| Monitor::new(kind).with("status", vec!["200-399"]).with_ms("timeout", 6_000);
         let mut monitor = match kind.trim_end_matches("_STR_MATCH") {
@@ -80,7 +82,7 @@ impl HealthCheck {
     }
 }
 
-/// The check of this id; what is lost of it is noted.
+/// Returns the probe for the health check `id`, and adds notes about the parts that cannot be imported.
 pub(super) fn probe(
     checks: &HashMap<String, HealthCheck>,
     id: &str,
@@ -120,7 +122,7 @@ pub(super) fn probe(
                     "a calculated health check counts only its direct checks of one host",
                 );
             }
-            // Those that are missing count as up.
+            // Child checks that were not imported count as up.
             let need = need
                 .unwrap_or(children.len())
                 .saturating_sub(children.len() - same.len())

@@ -1,5 +1,5 @@
-//! The output of the AWS command line. Objects are recognised by their fields, so it may have passed through
-//! `--query`, jq or a loop over zones, and may be a change batch.
+//! Reads the output of the AWS CLI. Objects are recognised by their fields, so the output may have been processed with
+//! `--query`, jq or a loop over zones, and may also be a change batch.
 
 use super::Account;
 use super::health::HealthCheck;
@@ -10,7 +10,7 @@ use geo::Point;
 use gslb_model::{DnsName, Fault};
 use serde_json::Value;
 
-/// An object whose keys may be in any letter case, and whose numbers may be texts.
+/// A JSON object whose keys are matched case-insensitively, and whose numbers may be written as strings.
 #[derive(Clone, Copy)]
 pub(super) struct Object<'v>(pub(super) &'v Value);
 
@@ -42,7 +42,8 @@ impl<'v> Object<'v> {
         self.text(key).is_some_and(|text| text.eq_ignore_ascii_case("true"))
     }
 
-    /// The items of a list: texts, or objects with this field.
+    /// Returns the items of the list under `key`. Each item is either a string, or an object from which `field` is
+    /// taken.
     pub(super) fn texts(self, key: &str, field: &str) -> Vec<String> {
         let items =
             self.get(key).and_then(|list| list.0.as_array()).into_iter().flatten().map(Self);
@@ -50,7 +51,7 @@ impl<'v> Object<'v> {
     }
 }
 
-/// `None`: it is neither JSON nor YAML.
+/// Parses a file as JSON or YAML documents. Returns `None` if the file is in neither format.
 pub(super) fn documents(text: &Text) -> Result<Option<Vec<Value>>, Fault> {
     let start = text.text.trim_start();
     if start.starts_with(['{', '[']) {
@@ -135,7 +136,7 @@ pub(super) fn read(
         return Err(text.fault(None, why));
     }
     let sets = sets.get_mut(first..).unwrap_or_default();
-    // Sets are listed by name, so those of the apex stand together, the SOA record among them.
+    // Record sets are listed by name, so the sets of a zone apex, including its SOA record, are adjacent.
     for of_name in sets.chunk_by_mut(|a, b| a.name == b.name) {
         zone = of_name.iter().find(|set| set.rtype == "SOA").map(|set| set.name.clone()).or(zone);
         of_name.iter_mut().for_each(|set| set.zone.clone_from(&zone));
@@ -214,7 +215,7 @@ fn geoproximity(object: Object<'_>) -> Result<Routing, String> {
     let region = object.text("AWSRegion").or_else(|| object.text("LocalZoneGroup"));
     let point = object.get("Coordinates").unwrap_or(object);
     let degrees = point.parsed("Latitude")?.zip(point.parsed("Longitude")?);
-    // A local zone has its metro area behind its parent region: us-east-1-mia-1.
+    // The name of a local zone has the metro area after the parent region, as in us-east-1-mia-1.
     let known = |code: &String| cloud::find(code).or_else(|| cloud::find(code.split('-').nth(3)?));
     let location = match degrees {
         Some((lat, lon)) => Point::from_degrees(lat, lon),
@@ -226,7 +227,7 @@ fn geoproximity(object: Object<'_>) -> Result<Routing, String> {
     })
 }
 
-/// Route 53 escapes bytes in octal, zone files in decimal (RFC 1035 5.1).
+/// Converts the octal byte escapes of Route 53 to the decimal escapes of zone files (RFC 1035 5.1).
 fn decimal_escapes(text: &str) -> String {
     let (mut out, mut rest) = (String::with_capacity(text.len()), text);
     while let Some((before, after)) = rest.split_once('\\') {

@@ -1,4 +1,4 @@
-//! Amazon Route 53: what the AWS command line prints, and exports of cli53.
+//! Imports Amazon Route 53 from the output of the AWS CLI and from cli53 exports.
 //!
 //! ```text
 //! json, cli53 --> record sets, health checks --[tree: follows aliases]--> routing tree --[flatten]--> steered name
@@ -19,22 +19,23 @@ use health::HealthCheck;
 use record_set::{Data, RecordSet, Routing};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// What all files say together.
+/// The combined contents of all input files.
 #[derive(Default)]
 struct Account {
-    /// By name and type.
+    /// Record sets, keyed by name and type.
     sets: BTreeMap<(DnsName, String), Vec<RecordSet>>,
     checks: HashMap<String, HealthCheck>,
     locations: HashMap<String, CidrLocation>,
 }
 
-/// All of one name: a list of blocks does not say which collection it is of.
+/// All CIDR locations with the same name. They are merged, because an exported list of blocks does not identify its
+/// collection.
 #[derive(Default)]
 struct CidrLocation {
     blocks: Vec<Prefix>,
-    /// Those that list its blocks.
+    /// The files that list blocks for this location.
     files: BTreeSet<String>,
-    /// Those that record sets name with it.
+    /// The CIDR collections that record sets refer to together with this location.
     collections: BTreeSet<String>,
 }
 
@@ -60,7 +61,8 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Two zones of one name are refused: joined, they would publish the records of a private zone.
+/// Returns the apexes of the exported zones. Fails if two hosted zones have the same name, because merging them could
+/// publish the records of a private zone.
 fn exported_zones(sets: &[RecordSet]) -> Result<BTreeSet<DnsName>, Fault> {
     let mut zones: BTreeMap<DnsName, &RecordSet> = BTreeMap::new();
     let primary = |set: &RecordSet| match &set.data {
@@ -81,7 +83,7 @@ fn exported_zones(sets: &[RecordSet]) -> Result<BTreeSet<DnsName>, Fault> {
     Ok(zones.into_keys().collect())
 }
 
-/// Whether it stands in the export of one zone, at or below the apex of another one.
+/// Returns whether a record set was exported with a parent zone, but is at or below the apex of an exported child zone.
 fn is_of_parent(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
     let mut above = std::iter::successors(Some(set.name.clone()), DnsName::parent);
     let closest = above.find(|apex| exported.contains(apex));
@@ -90,7 +92,8 @@ fn is_of_parent(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
         .is_some_and(|zone| set.name.is_in(zone) && closest.is_some_and(|of| of != *zone))
 }
 
-/// An export that was filtered has no SOA record. Its zone is taken to be the last two labels of its names.
+/// Declares zones for record sets that have none, as in a filtered export without an SOA record. The zone is assumed to
+/// be the last two labels of the name.
 fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
     for set in sets {
         let above = std::iter::successors(Some(set.name.clone()), DnsName::parent);
@@ -114,7 +117,8 @@ impl Account {
         }
     }
 
-    /// A delegation, its glue, or what a zone kept when the one below it was split off.
+    /// Handles a record set of a parent zone that lies within a child zone. Such a set is a delegation, glue, or a
+    /// leftover from before the child zone was split off.
     fn keep_in_parent(&self, set: &RecordSet, draft: &mut Draft) {
         let is_cut = ["NS", "DS"].contains(&set.rtype.as_str());
         let below = self.sets.get(&(set.name.clone(), set.rtype.clone()));
@@ -128,7 +132,7 @@ impl Account {
         }
     }
 
-    /// The record sets of one name and type.
+    /// Imports the record sets of one name and type.
     fn carry_over(&self, sets: &[RecordSet], draft: &mut Draft) {
         let Some(first) = sets.first() else { return };
         if let Some(plain) = self.plain(first) {
@@ -172,7 +176,8 @@ impl Account {
         self.sets.get(&(name.clone(), rtype.to_owned()))?.first()
     }
 
-    /// The set whose values all clients get: this one, or the one at the end of its aliases.
+    /// Returns the set whose values all clients get: `set` itself, or the set at the end of its alias chain. Returns
+    /// `None` if any set in the chain uses routing.
     fn plain<'a>(&'a self, set: &'a RecordSet) -> Option<&'a RecordSet> {
         let next = |set: &&'a RecordSet| match &set.data {
             Data::Alias { target, .. } => self.simple(target, &set.rtype),
@@ -185,7 +190,7 @@ impl Account {
     }
 }
 
-/// Gives the name of `set` the values of `source`.
+/// Adds the values of `source` as static records at the name of `set`.
 fn add_records(set: &RecordSet, source: &RecordSet, draft: &mut Draft) {
     let Some(apex) = draft.zone_of(&set.name) else {
         return draft.left_out(&set.origin, "it is in none of the zones");

@@ -1,17 +1,17 @@
-//! A resource record set of Route 53, however it was exported.
+//! A Route 53 resource record set, independent of the export format.
 
 use crate::Origin;
 use crate::draft::Site;
 use geo::{Country, Selector};
 use gslb_model::DnsName;
 
-/// Route 53 answers aliases of its load balancers and distributions with this TTL.
+/// The TTL that Route 53 uses for aliases to AWS load balancers and distributions, in seconds.
 pub(super) const ALIAS_TTL: u32 = 60;
 
 #[derive(Clone, Debug)]
 pub(super) struct RecordSet {
     pub(super) origin: Origin,
-    /// The zone whose export it stands in, if that is known.
+    /// The zone whose export contains this record set, if known.
     pub(super) zone: Option<DnsName>,
     pub(super) name: DnsName,
     pub(super) rtype: String,
@@ -25,7 +25,7 @@ pub(super) struct RecordSet {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Data {
-    /// As in a zone file.
+    /// Record values in zone file syntax.
     Values(Vec<String>),
     Alias {
         target: DnsName,
@@ -44,7 +44,7 @@ pub(super) enum Routing {
     Geolocation(Selector),
     /// The name of a location in a CIDR collection; `*` is the default.
     Cidr(String),
-    /// An AWS region.
+    /// Latency routing to the named AWS region.
     Latency(String),
     Geoproximity {
         region: Option<String>,
@@ -62,7 +62,7 @@ impl Routing {
         }
     }
 
-    /// `code` gives the value of `ContinentCode`, `CountryCode` or `SubdivisionCode`.
+    /// Builds geolocation routing. `code` returns the value of `ContinentCode`, `CountryCode` or `SubdivisionCode`.
     pub(super) fn geolocation(code: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
         let [continent, country, part] = ["ContinentCode", "CountryCode", "SubdivisionCode"]
             .map(|key| code(key).map(|of| of.to_uppercase()));
@@ -88,7 +88,7 @@ impl Routing {
             .ok_or_else(|| format!("the location {:?} is not known", shown()))
     }
 
-    /// Largest for the set that most clients get.
+    /// Returns a score that is highest for the record set that most clients get.
     pub(super) fn preference(&self) -> u64 {
         match self {
             Self::Weighted(weight) => *weight,

@@ -71,7 +71,7 @@ fn each_routing_policy_gives_the_answers_that_route_53_documents() {
         ("lb", "DE", &[], "lb-1.eu-west-1.elb.example.net"),
         ("lb", "DE", &["lb-1.eu-west-1.elb.example.net"], "lb-2.us-east-1.elb.example.net"),
         ("near", "50.1,8.7", &[], "192.0.2.1"),
-        // Dublin is 1,400 km from Munich; the bias makes 5,400 km to Ashburn count as 1,100.
+        // The client in Dublin is 1,400 km from Munich. The bias makes the 5,400 km to Ashburn count as 1,100 km.
         ("near", "53.3,-6.3", &[], "198.51.100.1"),
         ("office", "203.0.113.9", &[], "192.0.2.7"),
         ("office", "DE", &[], "192.0.2.8"),
@@ -216,7 +216,7 @@ two 60 AWS ALIAS A lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=1 id
 two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2 identifier="a"
 "#;
     let done = imported(&cli53("example.com", "a.example.org", records));
-    // Route 53 would give 192.0.2.2.
+    // Route 53 would return 192.0.2.2, so this is a known difference.
     assert_eq!(done.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.3");
     done.assert_guessed(&[
         "zero (records:7): a record of weight 0",

@@ -1,4 +1,4 @@
-//! The routing of a name, with its aliases into the exported zones followed.
+//! The routing tree of a name, with aliases into the exported zones resolved.
 
 use super::Account;
 use super::health::{Probe, probe};
@@ -9,12 +9,12 @@ use geo::Prefix;
 use gslb_model::Target;
 use gslb_model::limits::REGIONS_MAX;
 
-/// Aliases in a row; more are taken for a loop.
+/// Maximum length of an alias chain. A longer chain is treated as a loop.
 pub(super) const DEPTH_MAX: usize = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Tree {
-    /// Endpoints that are answered together; they have no region yet.
+    /// Endpoints that are returned together in one answer. They have no region yet.
     Answer {
         endpoints: Vec<Endpoint>,
         ttl: u32,
@@ -25,7 +25,7 @@ pub(super) enum Tree {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Branch {
     pub(super) id: String,
-    /// Several if record sets for different clients lead to the same.
+    /// The routing settings of the branch. There are several if record sets for different clients have the same target.
     pub(super) routings: Vec<Routing>,
     pub(super) blocks: Vec<Prefix>,
     pub(super) tree: Tree,
@@ -34,7 +34,7 @@ pub(super) struct Branch {
 struct Builder<'a> {
     account: &'a Account,
     draft: &'a mut Draft,
-    /// Of the name that is built.
+    /// Origin of the name whose tree is being built.
     origin: &'a Origin,
     sets_left: usize,
 }
@@ -62,7 +62,8 @@ impl Tree {
 }
 
 impl Builder<'_> {
-    /// `above` is the check of the alias that leads here.
+    /// Builds the tree for the record sets of one name. `parent_check` is the health check of the alias that points to
+    /// these sets.
     fn choice(
         &mut self,
         sets: &[RecordSet],

@@ -1,4 +1,4 @@
-//! Finds the heading of a table, and what its columns mean.
+//! Finds the header row of a table and determines the meaning of each column.
 
 use crate::Text;
 use crate::write::slug;
@@ -11,7 +11,7 @@ pub(super) enum Column {
     Name,
     Region,
     Address,
-    /// A second column of addresses.
+    /// A second address column, for IPv6 addresses.
     Ipv6,
     Weight,
     Priority,
@@ -22,13 +22,14 @@ pub(super) enum Column {
     Zone,
     Latitude,
     Longitude,
-    /// Of the record, in exports of whole zones.
+    /// The record type, which appears in exports of whole zones.
     Type,
-    /// For people.
+    /// A free-text column that the import ignores.
     Comment,
 }
 
-/// Headings in lower case without signs; the first of each is the one in the manual.
+/// Accepted headings of each column, in lower case without punctuation. The first heading of each column is the one
+/// that the manual uses.
 const HEADINGS: [(Column, &str); 15] = [
     (
         Column::Name,
@@ -56,7 +57,7 @@ const HEADINGS: [(Column, &str); 15] = [
     (Column::Comment, "comment comments note notes description owner"),
 ];
 
-/// Titles and empty rows may stand above the heading.
+/// Maximum number of rows to search for the header row. Titles and empty rows may precede the header row.
 const ROWS_ABOVE_MAX: usize = 20;
 
 impl Column {
@@ -74,16 +75,16 @@ impl Column {
 pub(super) struct Columns {
     meanings: Vec<Option<Column>>,
     pub(super) unknown: Vec<String>,
-    /// Of the heading.
+    /// Line number of the header row.
     pub(super) line: usize,
 }
 
-/// The rows below the heading that are not empty, with their lines.
+/// The non-empty rows below the header row, with their line numbers.
 type Lines = Vec<(usize, StringRecord)>;
 
 impl Columns {
     pub(super) fn find(text: &Text) -> Result<(Self, Lines), Fault> {
-        // Full-width letters and digits, and accents that stand apart from their letters.
+        // Normalize full-width letters and digits, and combining accents.
         let plain = ComposingNormalizerBorrowed::new_nfkc().normalize(&text.text);
         for delimiter in *b",;\t|" {
             let mut reader = ReaderBuilder::new();
@@ -103,7 +104,7 @@ impl Columns {
                 !cells.iter().all(is_rule) && !is_comment && *cells != heading
             };
             let mut lines: Lines = records.collect();
-            // The reader takes the rest of the file for the cell.
+            // After an unclosed quote, the CSV reader treats the rest of the file as one cell.
             let is_open = |cells: &StringRecord| {
                 cells.iter().next_back().is_some_and(|last| last.contains('\n'))
                     && !plain.trim_end().ends_with('"')
@@ -132,7 +133,7 @@ impl Columns {
         (columns.has(Column::Name) && has_addresses).then_some(columns)
     }
 
-    /// The first cell to the right of the last column.
+    /// Returns the first non-empty cell to the right of the last column.
     pub(super) fn surplus<'r>(&self, cells: &'r StringRecord) -> Option<&'r str> {
         cells.iter().skip(self.meanings.len()).find(|cell| !cell.is_empty())
     }
@@ -144,7 +145,7 @@ impl Columns {
     pub(super) fn cell<'r>(&self, cells: &'r StringRecord, column: Column) -> &'r str {
         let at = self.meanings.iter().position(|meaning| *meaning == Some(column));
         let cell = at.and_then(|at| cells.get(at)).unwrap_or_default();
-        // How spreadsheets keep a cell from being taken for a number or a formula.
+        // Spreadsheets use `="..."` or a leading apostrophe to keep a cell from being treated as a number or a formula.
         let cell = cell.strip_prefix("=\"").and_then(|of| of.strip_suffix('"')).unwrap_or(cell);
         let cell = cell
             .trim_start_matches('\'')
@@ -153,7 +154,8 @@ impl Columns {
     }
 }
 
-/// The reader's own line of a record is that of the empty lines before it.
+/// Computes the line number of each CSV record. The CSV reader's own line number points to the empty lines before the
+/// record.
 #[derive(Default)]
 struct LineCounter {
     byte: usize,

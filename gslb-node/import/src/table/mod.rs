@@ -1,4 +1,4 @@
-//! A table of names, regions, addresses and weights, as spreadsheets save it.
+//! Imports a table of names, regions, addresses and weights, as saved by a spreadsheet.
 //!
 //! ```text
 //! CSV --[columns: which heading means what]--> rows --[row]--> endpoints by name --> steered names
@@ -41,7 +41,7 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
     let (mut rows, mut above) = (Vec::new(), [String::new(), String::new()]);
     for (line, cells) in lines {
         let cell = |column| columns.cell(&cells, column);
-        // Merged cells are saved as empty ones.
+        // Spreadsheets save merged cells as empty cells, so an empty name or region repeats the previous value.
         if !cell(Column::Name).is_empty() {
             above = [cell(Column::Name).to_owned(), String::new()];
         }
@@ -66,7 +66,8 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
     Ok(rows)
 }
 
-/// Weights, priorities and clients choose between regions, so a row without a region that has any becomes one.
+/// Gives a row without a region its own region if the row has a weight, a priority or clients, because those settings
+/// choose between regions.
 fn set_apart(rows: &mut [Row], draft: &mut Draft) {
     let is_chosen = rows.iter().any(|row| row.policy.is_some_and(|of| of != "all"));
     let mut number = 0;
@@ -98,7 +99,7 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
     if rows.iter().filter_map(|row| row.policy).collect::<BTreeSet<_>>().len() > 1 {
         draft.guess(&first.origin, "its rows have different policies: the first is used");
     }
-    // What holds for a name is often written in its first row alone.
+    // Settings for a whole name are often written only in its first row.
     let monitor = rows.iter().find_map(|row| row.monitor.clone());
     for row in rows {
         for mut endpoint in row.endpoints.clone() {
@@ -130,7 +131,8 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
     Some(steered)
 }
 
-/// A weight that all rows of a region repeat is that of the region; weights that differ are those of the rows, and add up.
+/// Sets the region weights. If all rows of a region have the same weight, that is the weight of the region. If the
+/// weights differ, the region gets their sum.
 fn weigh(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
     let mut by_region: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     rows.iter().for_each(|row| by_region.entry(&row.region).or_default().extend(row.weight));
@@ -155,7 +157,7 @@ fn weigh(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
         };
         steered.weights.insert(region.to_owned(), weight);
     }
-    // They were read in hundredths.
+    // Weights were parsed in hundredths. Scale them back if all are whole numbers.
     if steered.weights.values().all(|weight| weight % 100 == 0) {
         steered.weights.values_mut().for_each(|weight| *weight /= 100);
     }

@@ -1,4 +1,4 @@
-//! One row of a table.
+//! Parses one row of an imported table.
 
 use super::columns::Column;
 use crate::draft::{Endpoint, Monitor, Site};
@@ -27,7 +27,7 @@ pub(super) struct Row {
     pub(super) name: DnsName,
     pub(super) region: String,
     pub(super) endpoints: Vec<Endpoint>,
-    /// In hundredths.
+    /// Weight of the row, in hundredths.
     pub(super) weight: Option<u64>,
     pub(super) priority: Option<u64>,
     pub(super) ttl: Option<u32>,
@@ -109,13 +109,13 @@ fn name_of(text: &str, zone: &str, draft: &mut Draft) -> Result<DnsName, String>
     }
 }
 
-/// With a decimal point or comma.
+/// Parses a number with a decimal point or a decimal comma.
 fn number(text: &str) -> Option<f64> {
     text.replace(',', ".").replace('\u{2212}', "-").parse().ok().filter(|of: &f64| of.is_finite())
 }
 
 fn weight_of(text: &str) -> Result<u64, String> {
-    // 1,000 and 1.000 are a thousand in some countries and one in others.
+    // Reject 1,000 and 1.000, which mean one thousand in some countries and one in others.
     let is_unclear = text
         .split_once([',', '.'])
         .is_some_and(|(whole, rest)| whole != "0" && rest.len() == 3 && !rest.ends_with('%'));
@@ -139,7 +139,7 @@ fn priority_of(text: &str) -> Result<u64, String> {
 }
 
 fn ttl_of(text: &str) -> Result<u32, String> {
-    // Seconds are whole, so a sign before three digits separates thousands.
+    // A TTL is a whole number of seconds, so a separator before three digits is a thousands separator.
     let mut groups = text.split([',', '.', ' ', '\'']).skip(1);
     let whole = groups.all(|of| of.len() == 3).then(|| text.replace([',', '.', ' ', '\''], ""));
     let seconds =

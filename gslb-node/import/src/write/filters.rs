@@ -1,14 +1,15 @@
-//! Filters as TOML.
+//! Formats filters as TOML.
 
 use super::text::{key, list, quoted, scaled};
 use crate::draft::{Filter, GeoRule, Rule, Tier};
 use geo::Selector;
 use std::collections::{BTreeSet, HashSet};
 
-/// Largest weight in a rule of `weighted`.
+/// Maximum weight in a rule of the `weighted` filter.
 const CLIENT_WEIGHT_MAX: u16 = 250;
 
-/// The filter as an inline table, for a pool with these regions; `None` if it has nothing left to do.
+/// Formats a filter as an inline TOML table for a pool with `regions`. Returns `None` if the filter refers to none of
+/// those regions.
 pub(super) fn written(filter: &Filter, regions: &BTreeSet<&str>) -> Option<String> {
     let known = |named: &[String]| {
         let mut seen = HashSet::new();

@@ -1,4 +1,4 @@
-//! From a draft to files that `apply` accepts.
+//! Converts a draft to files that `apply` accepts.
 //!
 //! ```text
 //! draft -> aliases, zones, regions, one monitor for each pool -> text -> read as `apply` does
@@ -24,30 +24,31 @@ use traffic::TrafficText;
 
 pub const TRAFFIC_FILE: &str = "traffic.toml";
 
-/// Taking one thing out can break another, such as an alias of it.
+/// Maximum number of validation rounds. Removing one object can invalidate another, such as an alias of that object.
 const ROUNDS_MAX: usize = 12;
 
 #[derive(Clone, Debug)]
 pub struct OutputFile {
-    /// Relative to the folder of the traffic file.
+    /// Path of the file, relative to the directory of the traffic file.
     pub path: String,
     pub text: String,
 }
 
 #[derive(Debug)]
 pub struct Imported {
-    /// The traffic file comes first.
+    /// The generated files, starting with the traffic file.
     pub files: Vec<OutputFile>,
     pub notes: Vec<Note>,
-    /// What `apply` makes of the files.
+    /// The configuration that `apply` reads from the generated files.
     pub config: Config,
 }
 
 impl Draft {
-    /// Writes the files; `heading` is the comment that each begins with.
+    /// Generates the output files. Each file starts with `heading` as a comment.
     ///
     /// # Errors
-    /// What `apply` would refuse and is not the fault of single names or records, such as too many endpoints.
+    /// Returns the errors from validation that cannot be fixed by removing single names or records, such as too many
+    /// endpoints.
     pub fn finish(mut self, heading: &str) -> Result<Imported, Faults> {
         self.resolve_aliases();
         self.place_names();
@@ -78,7 +79,7 @@ impl Draft {
                 break;
             }
         }
-        // The files that they point into are not written.
+        // Clear the error positions, because they refer to files that are never written.
         faults.0.iter_mut().for_each(|fault| (fault.file, fault.line) = (None, None));
         Err(faults)
     }

@@ -8,10 +8,10 @@ use gslb_model::{Target, document};
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 
-/// A monitor as far as it is accepted, and why the rest is not.
+/// The part of a monitor that `apply` accepts, and the reasons why the other parts were dropped.
 type Checked = (Option<Monitor>, Vec<String>);
 
-/// Afterwards all endpoints of a pool have the same monitor.
+/// Gives all endpoints of each pool the same monitor.
 pub(super) fn settle(draft: &mut Draft) {
     let mut checked: HashMap<Monitor, Checked> = HashMap::new();
     let mut names = std::mem::take(&mut draft.names);
@@ -31,7 +31,8 @@ pub(super) fn settle(draft: &mut Draft) {
     draft.names = names;
 }
 
-/// The most common monitor, and what is a guess about that. Endpoints that differ in the port get a probe address.
+/// Returns the most common monitor of the endpoints, and a note if that changes the check of any endpoint. Endpoints
+/// whose check differs only in the port get a probe address instead.
 fn common(endpoints: &mut [Endpoint]) -> Option<(Monitor, Option<&'static str>)> {
     let mut counts: BTreeMap<&Monitor, usize> = BTreeMap::new();
     let monitors = || endpoints.iter().filter_map(|endpoint| endpoint.monitor.as_ref());
@@ -98,7 +99,8 @@ fn accepted(monitor: &Monitor) -> Checked {
     }
 }
 
-/// The fields without `id`; `parts` are the identifiers of what it combines.
+/// Formats the fields of a monitor as TOML, without `id`. `parts` are the identifiers of the monitors that a calculated
+/// monitor combines.
 pub(super) fn body(monitor: &Monitor, parts: &[String]) -> String {
     let mut text = format!("kind = {}\n", quoted(monitor.kind));
     if !parts.is_empty() {

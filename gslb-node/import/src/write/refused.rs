@@ -1,4 +1,4 @@
-//! Takes out of a draft what `apply` would refuse, as little as possible, and notes why.
+//! Removes from a draft the smallest parts that `apply` would reject, and adds a note with the reason.
 
 use super::traffic::Users;
 use crate::draft::AllDown;
@@ -8,9 +8,9 @@ use gslb_model::zone::{type_number, type_word};
 use gslb_model::{DnsName, Fault};
 use std::collections::HashSet;
 
-/// Returns whether anything was taken out.
+/// Removes the parts of the draft that caused `errors`. Returns whether anything was removed.
 pub(super) fn take_out(draft: &mut Draft, users: &Users, faults: &[Fault]) -> bool {
-    // One change of a name may mend all of its faults.
+    // Change each name only once per round, because one change may fix all of its errors.
     let mut changed = HashSet::new();
     let mut has_changed_zone = false;
     for fault in faults {
@@ -49,7 +49,7 @@ fn take_from_name(draft: &mut Draft, name: &DnsName, field: &str, why: &str) {
     draft.names.insert(name.clone(), steered);
 }
 
-/// `field` is `.OWNER`, perhaps followed by a type.
+/// Removes the records that an error refers to. `field` is `.OWNER`, optionally followed by a record type.
 fn take_records(draft: &mut Draft, apex: &str, field: &str, why: &str) -> Option<()> {
     let apex: DnsName = apex.parse().ok()?;
     let mut words = field.strip_prefix('.')?.split(' ');
@@ -57,7 +57,7 @@ fn take_records(draft: &mut Draft, apex: &str, field: &str, why: &str) -> Option
     let here: Vec<u16> = draft.zones.get(&apex)?.get(&owner)?.iter().map(|of| of.rtype).collect();
     let likely = [rtype::CNAME, rtype::SOA, rtype::NS].into_iter().find(|of| here.contains(of));
     let rtype = words.next().and_then(type_number).or(likely).or(here.first().copied())?;
-    // A zone cannot do without these; the operator has to name other servers.
+    // A zone needs its apex SOA and NS records, so the operator must specify other name servers instead.
     if owner == apex && [rtype::SOA, rtype::NS].contains(&rtype) {
         return None;
     }

@@ -1,4 +1,4 @@
-//! Gives regions their identifiers and locations, and keeps their number within the limit.
+//! Assigns identifiers and locations to regions, and keeps the number of regions within the limit.
 
 use super::text::{Ids, slug};
 use crate::draft::{Site, Steered, V4, V6};
@@ -7,7 +7,7 @@ use gslb_model::limits::REGIONS_MAX;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Afterwards `draft.sites` has exactly the regions in use, by their identifiers.
+/// Assigns region identifiers. Afterwards, `draft.sites` contains exactly the regions in use, keyed by identifier.
 pub(super) fn settle(draft: &mut Draft) {
     let mut uses: BTreeMap<String, usize> = BTreeMap::new();
     for region in draft.names.values().flat_map(regions_of) {

@@ -1,4 +1,4 @@
-//! Identifiers, strings and comments: whatever the source calls a thing, it stays text.
+//! Formats identifiers, strings and comments so that names from the source can never be interpreted as TOML syntax.
 
 use gslb_model::limits::ID_LEN_MAX;
 use icu_normalizer::DecomposingNormalizerBorrowed;
@@ -6,9 +6,9 @@ use std::collections::{HashMap, HashSet};
 
 const COMMENT_WIDTH: usize = 120;
 
-/// A TOML string on one line.
+/// Formats `text` as a single-line TOML string.
 pub(crate) fn quoted(text: &str) -> String {
-    // TOML has the escapes of JSON, and also forbids a bare DEL.
+    // TOML uses the same escapes as JSON, but also forbids an unescaped DEL character.
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }
 
@@ -17,7 +17,7 @@ pub(super) fn list<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> String 
     format!("[{}]", all.join(", "))
 }
 
-/// A key of a table: a dot in a bare one would open another table.
+/// Formats a TOML table key. A key with a dot is quoted, because a bare dot would start a nested table.
 pub(super) fn key(id: &str) -> String {
     if id.contains('.') { quoted(id) } else { id.to_owned() }
 }
@@ -38,12 +38,12 @@ pub(super) fn comment(text: &str, out: &mut String) {
     out.push('\n');
 }
 
-/// The characters that an identifier may have: `São Paulo` becomes `sao-paulo`.
+/// Reduces `name` to the characters that are valid in an identifier. For example, `São Paulo` becomes `sao-paulo`.
 pub(crate) fn slug(name: &str) -> String {
     let mut slug = String::new();
     for c in DecomposingNormalizerBorrowed::new_nfkd().normalize(name).to_lowercase().chars() {
         match c {
-            '\u{300}'..='\u{36f}' => {} // accents
+            '\u{300}'..='\u{36f}' => {} // Drop combining accents.
             c if c.is_ascii_alphanumeric() => slug.push(c),
             _ if !slug.ends_with(|c: char| c.is_ascii_alphanumeric()) => {}
             c @ ('.' | '_') => slug.push(c),
@@ -53,19 +53,19 @@ pub(crate) fn slug(name: &str) -> String {
     slug.trim_end_matches(['-', '.', '_']).to_owned()
 }
 
-/// Hands out identifiers that differ from each other.
+/// Generates unique identifiers.
 #[derive(Debug, Default)]
 pub(super) struct Ids {
     taken: HashSet<String>,
-    /// The last number behind each stem.
+    /// The last numeric suffix used for each stem.
     numbers: HashMap<String, usize>,
 }
 
 impl Ids {
-    /// `unnamed` stands in for a name that has no usable character.
+    /// Returns a unique identifier derived from `name`. `unnamed` is used instead if `name` has no usable character.
     pub(super) fn new_id(&mut self, name: &str, unnamed: &str) -> String {
         let mut stem = Some(slug(name)).filter(|of| !of.is_empty()).unwrap_or(unnamed.to_owned());
-        // Leaves room for `-1000000`.
+        // Leave room for a suffix as long as `-1000000`.
         stem.truncate(ID_LEN_MAX - 8);
         let (mut id, number) = (stem.clone(), self.numbers.entry(stem.clone()).or_insert(1));
         while !self.taken.insert(id.clone()) {
@@ -76,7 +76,7 @@ impl Ids {
     }
 }
 
-/// Scales weights down to `most`; one above 0 stays above 0.
+/// Scales a weight so that the `largest` weight is at most `max`. A positive weight stays positive.
 pub(super) fn scaled(weight: u64, largest: u64, most: u16) -> u64 {
     let most = u64::from(most);
     if largest <= most || weight == 0 {

@@ -1,4 +1,4 @@
-//! The text of the traffic file. Names that are answered alike share their pool, policy and monitor.
+//! Generates the text of the traffic file. Names with identical settings share their pool, policy and monitor.
 
 use super::text::{Ids, comment, key, list, quoted, scaled};
 use super::{OutputFile, filters, monitors};
@@ -9,7 +9,7 @@ use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
 
-/// Above each section, in their order.
+/// The comment written above each section of the traffic file, in section order.
 const ABOUT: [&str; 5] = [
     "Regions are what you drain, weigh and drill: gslbctl drain REGION --for 1h. `location` is for proximity and latency.",
     "Monitors say how the nodes check endpoints. One is down after `fall` failures (3), up after `rise` successes (2).",
@@ -18,7 +18,7 @@ const ABOUT: [&str; 5] = [
     "Steered names are answered from a pool, by its policy or else by weight. Try: gslbctl explain NAME --client DE",
 ];
 
-/// The names that depend on an object, by its path in faults: `pools[web]`.
+/// The steered names that depend on each object, keyed by the object's path in validation errors, such as `pools[web]`.
 pub(super) type Users = HashMap<String, Vec<DnsName>>;
 
 pub(super) struct TrafficText {
@@ -26,7 +26,7 @@ pub(super) struct TrafficText {
     pub(super) users: Users,
 }
 
-/// The tables of one kind.
+/// All TOML tables of one kind, such as all pools.
 #[derive(Default)]
 struct Section {
     text: String,
@@ -35,7 +35,7 @@ struct Section {
 }
 
 impl Section {
-    /// The identifier of the table with this content, and whether it has yet to be written.
+    /// Returns the identifier of the table with this content, and whether the table is new and must still be written.
     fn id_of(&mut self, content: &str, name: &str) -> (String, bool) {
         if let Some(id) = self.by_content.get(content) {
             return (id.clone(), false);
@@ -59,7 +59,7 @@ struct Writer {
     monitors: Section,
     pools: Section,
     policies: Section,
-    /// Of regions and endpoints: commands take either.
+    /// Identifiers of regions and endpoints. They share one namespace, because commands accept either.
     targets: Ids,
     users: Users,
 }
@@ -181,7 +181,8 @@ impl Writer {
         let written = |filter| Some((Filter::kind(filter), filters::written(filter, &regions)?));
         let (kinds, mut filters): (Vec<_>, Vec<_>) =
             steered.filters.iter().filter_map(written).unzip();
-        // Without it `apply` asks whether the regions of a rule were meant as an order.
+        // Add an explicit `weighted` filter. Otherwise `apply` warns that the regions of a rule may have been meant as
+        // an order.
         let has_ties = |of: &Filter| matches!(of, Filter::Geo(rules) if rules.iter().any(|of| of.regions.len() > 1 && !of.is_order));
         if steered.filters.last().is_some_and(has_ties) {
             filters.extend(filters::written(&Filter::Weighted, &regions));

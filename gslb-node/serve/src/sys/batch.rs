@@ -1,7 +1,7 @@
-//! Batches of datagrams: recvmmsg and sendmmsg.
+//! Receives and sends batches of datagrams with recvmmsg and sendmmsg.
 //!
-//! What must hold: [`Batch`] hands the kernel pointers into one heap allocation that neither moves nor is freed before
-//! the batch, and the arrays of pointers and of what they point at are of the same length.
+//! Invariants: [`Batch`] passes the kernel pointers into one heap allocation, which is neither moved nor freed while
+//! the batch exists. The arrays of pointers have the same length as the arrays that they point to.
 
 #![expect(unsafe_code, reason = "recvmmsg and sendmmsg take raw pointers; see the file's headline")]
 #![expect(
@@ -17,19 +17,19 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::ptr::NonNull;
 
-/// Datagrams a call.
+/// Maximum number of datagrams per system call.
 pub(crate) const WIDTH: usize = 32;
 
-/// Room for a datagram: more than any query needs, and than any answer may take.
+/// Buffer size for one datagram, in bytes. It is larger than any query needs and than any UDP answer may be.
 pub(crate) const ROOM: usize = 2048;
 
-/// Room for the control messages: one in_pktinfo or in6_pktinfo.
+/// Buffer size for the control messages of one datagram: one in_pktinfo or in6_pktinfo.
 const CONTROL: usize = 64;
 
-/// Stands for a source that is no IP address.
+/// Placeholder for a source that is not an IP address.
 const NOWHERE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
-/// The local address that a datagram came to, ready to be sent back with.
+/// A control message with the local address on which a datagram arrived, ready to be sent with the answer.
 #[derive(Clone, Copy)]
 #[repr(C, align(8))]
 pub(crate) struct Control {
@@ -38,10 +38,10 @@ pub(crate) struct Control {
 }
 
 impl Control {
-    /// That address; none: the socket is bound to one.
+    /// Returns the local address, or `None` if the socket is bound to a specific address.
     pub(crate) fn local(&self) -> Option<IpAddr> {
         let info = self.bytes.get(size_of::<libc::cmsghdr>()..self.length)?;
-        // An in_pktinfo has the interface and two addresses, an in6_pktinfo is longer and begins with the address.
+        // An in_pktinfo holds the interface and two addresses. An in6_pktinfo is longer and starts with the address.
         match info.first_chunk::<16>() {
             Some(v6) if info.len() > 16 => Some(IpAddr::from(*v6)),
             _ => info.get(8..)?.first_chunk::<4>().map(|v4| IpAddr::from(*v4)),
@@ -49,15 +49,15 @@ impl Control {
     }
 }
 
-/// A buffer, and a gap that puts the next one into other sets of the cache: at distances of a power
-/// of two all of them would crowd into a few.
+/// A datagram buffer, padded so that consecutive buffers map to different CPU cache sets. With a power-of-two stride,
+/// all buffers would compete for a few sets.
 #[repr(C, align(64))]
 struct Buffer {
     bytes: [u8; ROOM],
     gap: [u8; 64],
 }
 
-/// Room for `WIDTH` datagrams and all that the kernel wants to know of them.
+/// Buffers for `WIDTH` datagrams, and the headers and addresses that the kernel needs for them.
 #[repr(C)]
 struct Storage {
     headers: [libc::mmsghdr; WIDTH],
@@ -65,23 +65,23 @@ struct Storage {
     sources: [libc::sockaddr_storage; WIDTH],
     controls: [Control; WIDTH],
     buffers: [Buffer; WIDTH],
-    /// Where answers go whose source is a client behind a proxy.
+    /// Proxy addresses. The answer to a client behind a proxy is sent to this address instead of the source.
     proxies: [libc::sockaddr_storage; WIDTH],
 }
 
-/// A batch of datagrams: received, answered in place, sent.
+/// A batch of datagrams that are received, answered in place, and sent.
 pub(crate) struct Batch {
     storage: NonNull<Storage>,
-    /// Whether the local address is asked for, and used as the source of the answer.
+    /// Whether the kernel reports the local address of each datagram, which is then used as the source of the answer.
     wildcard: bool,
     received: usize,
     kept: usize,
-    /// Whether headers were moved, or point at a proxy.
+    /// Whether any header was moved or points to a proxy address, so that the pointers must be reset.
     moved: bool,
 }
 
 pub(crate) struct Datagram<'a> {
-    /// The datagram, and room for its answer.
+    /// Buffer that contains the datagram and receives its answer.
     pub(crate) buffer: &'a mut [u8; ROOM],
     pub(crate) length: usize,
     pub(crate) source: SocketAddr,
@@ -91,9 +91,9 @@ pub(crate) struct Datagram<'a> {
 unsafe impl Send for Batch {}
 
 impl Batch {
-    /// An empty batch; `wildcard` for sockets with [`ask_local_address`].
+    /// Creates an empty batch. Set `wildcard` for sockets configured with [`enable_packet_info`].
     pub(crate) fn new(wildcard: bool) -> Self {
-        // SAFETY: all fields are integers, byte arrays or pointers, for which zero is a value.
+        // SAFETY: all fields are integers, byte arrays or pointers, for which zero is a valid value.
         let storage: Box<Storage> = unsafe { Box::<Storage>::new_zeroed().assume_init() };
         let storage = NonNull::from(Box::leak(storage));
         let mut batch = Self { storage, wildcard, received: WIDTH, kept: 0, moved: true };
@@ -101,12 +101,12 @@ impl Batch {
         batch
     }
 
-    /// Points every header at its own vector, source and control room.
+    /// Points every header at its own I/O vector, source address and control buffer.
     fn point(&mut self) {
         let raw = self.storage.as_ptr();
         for n in 0..WIDTH {
-            // SAFETY: n is below the length of each array; the pointers are derived from the raw
-            // pointer to the whole and stay valid as long as the batch.
+            // SAFETY: n is below the length of each array. The pointers are derived from the raw pointer to the whole
+            // storage and stay valid as long as the batch exists.
             unsafe {
                 let vector = &raw mut (*raw).vectors[n];
                 (*vector).iov_base = (&raw mut (*raw).buffers[n].bytes).cast();
@@ -121,12 +121,12 @@ impl Batch {
         }
     }
 
-    /// Receives at least one datagram, or none if there is none now, or none within the time limit
-    /// of a blocking socket. `wait`: the socket may block for the first.
+    /// Receives a batch and returns the number of datagrams, which is 0 if none is available. If `wait` is set, blocks
+    /// for the first datagram until the socket's read timeout expires.
     pub(crate) fn receive(&mut self, socket: BorrowedFd<'_>, wait: bool) -> io::Result<usize> {
         self.reset();
         let flags = if wait { libc::MSG_WAITFORONE } else { libc::MSG_DONTWAIT };
-        // SAFETY: `headers` has WIDTH entries whose pointers and lengths `new` and `reset` set.
+        // SAFETY: `headers` has WIDTH entries, whose pointers and lengths were set by `new` and `reset`.
         let count = unsafe {
             let headers = (&raw mut (*self.storage.as_ptr()).headers).cast();
             libc::recvmmsg(
@@ -141,7 +141,7 @@ impl Batch {
             Ok(count) => self.received = count,
             Err(_) => {
                 let error = io::Error::last_os_error();
-                // ICMP errors of earlier answers may surface here: they mean nothing to us.
+                // ICMP errors caused by earlier answers may be reported here. They can be ignored.
                 return match error.kind() {
                     io::ErrorKind::WouldBlock
                     | io::ErrorKind::Interrupted
@@ -160,11 +160,11 @@ impl Batch {
         Ok(self.received)
     }
 
-    /// Every datagram that was received; from nowhere if its source is no IP address.
+    /// Returns all received datagrams. A source that is not an IP address is reported as `0.0.0.0`.
     #[inline]
     pub(crate) fn messages(&self) -> impl Iterator<Item = Incoming<'_>> + Clone {
         (0..self.received).map(|n| {
-            // SAFETY: n is below WIDTH, and the borrow of `self` keeps anybody else from writing.
+            // SAFETY: n is below WIDTH, and the borrow of `self` prevents concurrent writes.
             let (length, bytes, source) = unsafe {
                 let raw = self.storage.as_ptr();
                 let length = (&raw const (*raw).headers[n].msg_len).read();
@@ -175,15 +175,15 @@ impl Batch {
         })
     }
 
-    /// The datagram of that number; `None` past the last, or if its source is no IP address.
+    /// Returns datagram `n`, or `None` if `n` is out of range or the source is not an IP address.
     ///
-    /// Ask before [`keep`](Self::keep) is called for this one or a later one.
+    /// Must be called before [`keep`](Self::keep) is called for this datagram or a later one.
     #[inline]
     pub(crate) fn datagram(&mut self, n: usize) -> Option<Datagram<'_>> {
         if n >= self.received {
             return None;
         }
-        // SAFETY: n is below WIDTH, and the borrow of `self` keeps anybody else from the storage.
+        // SAFETY: n is below WIDTH, and the mutable borrow of `self` gives exclusive access to the storage.
         unsafe {
             let raw = self.storage.as_ptr();
             let length = (&raw const (*raw).headers[n].msg_len).read();
@@ -195,15 +195,15 @@ impl Batch {
         }
     }
 
-    /// Takes `header` bytes off the start of datagram `n`, and has `client` stand as its source. Its answer still goes to
-    /// who sent it. Once for a datagram, and before [`keep`](Self::keep) is called for any.
+    /// Removes `header` bytes from the start of datagram `n` and makes `client` its source. The answer still goes to
+    /// the original sender. Must be called at most once per datagram, and before any call to [`keep`](Self::keep).
     pub(crate) fn strip_header(&mut self, n: usize, header: usize, client: SocketAddr) {
         let Some(Datagram { buffer, length, .. }) = self.datagram(n) else { return };
         let header = header.min(length);
         buffer.copy_within(header..length, 0);
         let client = socket2::SockAddr::from(client);
-        // SAFETY: n is below WIDTH, as it has a datagram. A sockaddr_storage holds any address, and the
-        // header's length of the name is still that of the sender, which it points at again.
+        // SAFETY: n is below WIDTH, because datagram n exists. A sockaddr_storage can hold any address. The header's
+        // name length is still that of the sender's address, which the header points to again afterwards.
         unsafe {
             let raw = self.storage.as_ptr();
             let (source, proxy) = (&raw mut (*raw).sources[n], &raw mut (*raw).proxies[n]);
@@ -215,15 +215,17 @@ impl Batch {
         self.moved = true;
     }
 
-    /// Where the answer to datagram `n` goes; as for [`datagram`](Self::datagram).
+    /// Returns the destination of the answer to datagram `n`. The call order is restricted as for
+    /// [`datagram`](Self::datagram).
     pub(crate) fn sender(&self, n: usize) -> Option<SocketAddr> {
-        // SAFETY: the number is below WIDTH, and every header points at a sockaddr_storage of the batch.
+        // SAFETY: the index is below WIDTH, and every header points to a sockaddr_storage in the batch.
         read_address(unsafe {
             &*(*self.storage.as_ptr()).headers[n.min(WIDTH - 1)].msg_hdr.msg_name.cast()
         })
     }
 
-    /// The local address that datagram `n` came to; as for [`datagram`](Self::datagram).
+    /// Returns the control message with the local address of datagram `n`. The call order is restricted as for
+    /// [`datagram`](Self::datagram).
     pub(crate) fn control(&self, n: usize) -> Control {
         let n = n.min(WIDTH - 1);
         // SAFETY: n is below WIDTH; both fields are plain data.
@@ -236,21 +238,21 @@ impl Batch {
         }
     }
 
-    /// Marks the first `length` bytes of the buffer of datagram `n` to be sent to its source.
+    /// Queues the first `length` bytes in the buffer of datagram `n` as the answer to its sender.
     ///
-    /// Datagrams are kept in the order of their numbers.
+    /// Datagrams must be queued in ascending order.
     #[inline]
     pub(crate) fn keep(&mut self, n: usize, length: usize) {
         if n >= self.received || self.kept > n {
             return;
         }
-        // SAFETY: both numbers are below WIDTH; the vector of datagram n says no more than the size
-        // of its buffer, and its header still stands at n, as only earlier places were written.
+        // SAFETY: both indexes are below WIDTH. The I/O vector of datagram n is no longer than its buffer, and its
+        // header is still at index n, because only lower indexes were overwritten.
         unsafe {
             let raw = self.storage.as_ptr();
             (*raw).vectors[n].iov_len = length.min(ROOM);
             if self.kept < n {
-                // Something before it is not answered: the headers that are sent close up.
+                // An earlier datagram gets no answer, so move this header down to keep the queued headers contiguous.
                 let header = (&raw const (*raw).headers[n]).read();
                 (&raw mut (*raw).headers[self.kept]).write(header);
                 self.moved = true;
@@ -259,23 +261,24 @@ impl Batch {
         self.kept += 1;
     }
 
-    /// What was kept for datagram `n`, until the next batch is received; empty if nothing was.
+    /// Returns the answer queued for datagram `n`, or an empty slice if there is no answer. The answer is available
+    /// until the next batch is received.
     pub(crate) fn answer(&self, n: usize) -> &[u8] {
         let n = n.min(WIDTH - 1);
-        // SAFETY: n is below WIDTH, and the borrow of `self` keeps anybody else from writing.
+        // SAFETY: n is below WIDTH, and the borrow of `self` prevents concurrent writes.
         let (length, bytes) = unsafe {
             let raw = self.storage.as_ptr();
             ((*raw).vectors[n].iov_len, &(*raw).buffers[n].bytes)
         };
-        // No answer takes all the room, which is what the vector says until one is kept.
+        // The I/O vector spans the whole buffer until an answer is queued, and no answer fills the whole buffer.
         if length < ROOM { &bytes[..length] } else { &[] }
     }
 
-    /// Sends what was kept; returns how many datagrams the kernel did not take.
+    /// Sends the queued answers. Returns the number of datagrams that the kernel did not accept.
     pub(crate) fn send(&mut self, socket: BorrowedFd<'_>) -> usize {
         let (mut done, mut unsent, mut waited) = (0, 0, false);
         while done < self.kept {
-            // SAFETY: headers done..kept are those that `keep` was told of.
+            // SAFETY: the headers in done..queued were prepared by `keep`.
             let count = unsafe {
                 let first =
                     (&raw mut (*self.storage.as_ptr()).headers).cast::<libc::mmsghdr>().add(done);
@@ -288,12 +291,12 @@ impl Batch {
             }
             let full = io::Error::last_os_error().kind() == io::ErrorKind::WouldBlock;
             if full && !waited {
-                // The send buffer is full: give the card a moment, once a batch.
+                // The send buffer is full. Wait briefly for the network card, at most once per batch.
                 waited = true;
                 wait(&[socket], libc::POLLOUT, 5, |_| {});
                 continue;
             }
-            // This one cannot go; the next may.
+            // Skip the datagram that cannot be sent, and try the next one.
             done += 1;
             unsent += 1;
         }
@@ -301,14 +304,14 @@ impl Batch {
         unsent
     }
 
-    /// Gives the kernel back the room that the last batch used.
+    /// Restores the headers that the last batch used, so that the kernel can fill them again.
     fn reset(&mut self) {
         if std::mem::take(&mut self.moved) {
             self.point();
             self.received = WIDTH;
         }
         for n in 0..self.received {
-            // SAFETY: n is below WIDTH; the lengths are those of what the pointers point at.
+            // SAFETY: n is below WIDTH, and each length matches the buffer that its pointer refers to.
             unsafe {
                 let raw = self.storage.as_ptr();
                 (*raw).vectors[n].iov_len = ROOM;
@@ -320,8 +323,8 @@ impl Batch {
         (self.received, self.kept) = (0, 0);
     }
 
-    /// Makes the control message of datagram `n` fit to be sent: with the local address as the
-    /// source, but without the interface, or the answer would ignore the routes.
+    /// Prepares the control message of datagram `n` for sending. The local address is kept as the source, but the
+    /// interface index is cleared, or else the answer would bypass the routing table.
     fn free_interface(&mut self, n: usize) {
         // SAFETY: n is below WIDTH; the kernel wrote well-formed control messages of msg_controllen
         // bytes, and CMSG_FIRSTHDR returns one of them or null.
@@ -353,12 +356,12 @@ impl Batch {
 
 impl Drop for Batch {
     fn drop(&mut self) {
-        // SAFETY: the pointer came from a leaked box, and nobody else has it.
+        // SAFETY: the pointer came from a leaked box, and the batch is its only owner.
         drop(unsafe { Box::from_raw(self.storage.as_ptr()) });
     }
 }
 
-/// Sends one datagram, from the local address that `control` holds.
+/// Sends one datagram from the local address in `control`.
 pub(crate) fn send_one(
     socket: BorrowedFd<'_>,
     bytes: &[u8],
@@ -384,8 +387,7 @@ pub(crate) fn send_one(
     if sent < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
-/// Waits until a socket has something to read, at most `timeout_ms`; calls `ready` with the number
-/// of each that has.
+/// Waits up to `timeout_ms` for a socket to become readable, and calls `ready` with the index of each readable socket.
 pub(crate) fn wait_readable(sockets: &[BorrowedFd<'_>], timeout_ms: i32, ready: impl FnMut(usize)) {
     wait(sockets, libc::POLLIN, timeout_ms, ready);
 }
@@ -402,19 +404,19 @@ fn wait(sockets: &[BorrowedFd<'_>], events: i16, timeout_ms: i32, mut ready: imp
         return;
     }
     for (n, slot) in polled.iter().take(count).enumerate() {
-        // SAFETY: as above.
+        // SAFETY: the first `count` entries were initialized before the call to `poll`.
         if unsafe { slot.assume_init_ref() }.revents != 0 {
             ready(n);
         }
     }
 }
 
-/// The IP address in a socket address that the kernel wrote.
+/// Converts a socket address that the kernel wrote. Returns `None` if it is neither IPv4 nor IPv6.
 #[inline]
 fn read_address(storage: &libc::sockaddr_storage) -> Option<SocketAddr> {
     let pointer = std::ptr::from_ref(storage);
-    // SAFETY: a sockaddr_storage has the size and alignment of each address type, and the family
-    // says which one it holds; all of them are plain integers.
+    // SAFETY: a sockaddr_storage has sufficient size and alignment for each address type, and the family field
+    // identifies the type. All address types consist of plain integers.
     unsafe {
         match i32::from(storage.ss_family) {
             libc::AF_INET => {

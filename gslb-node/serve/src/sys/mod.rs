@@ -1,4 +1,5 @@
-//! The calls that the standard library does not have: of all that answers queries, the only folder with `unsafe`.
+//! System calls that the standard library does not provide. This is the only module on the query path that uses
+//! `unsafe`.
 
 mod batch;
 mod options;

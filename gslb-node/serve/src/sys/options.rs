@@ -1,4 +1,4 @@
-//! Options of DNS sockets.
+//! Socket options for DNS sockets.
 
 #![expect(unsafe_code, reason = "getsockopt and setsockopt take raw pointers")]
 
@@ -7,14 +7,15 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 
 use super::process::usable_cpus;
 
-/// Sets the options of a DNS socket that may be refused without harm.
+/// Sets the optional tuning options of a DNS socket. Failures are harmless and are ignored.
 pub(crate) fn tune(socket: BorrowedFd<'_>, v6: bool) {
     const RECEIVE_BUFFER: i32 = 4 << 20;
     if set_option(socket, libc::SOL_SOCKET, libc::SO_RCVBUFFORCE, &RECEIVE_BUFFER).is_err() {
         let _ = set_option(socket, libc::SOL_SOCKET, libc::SO_RCVBUF, &RECEIVE_BUFFER);
     }
     if v6 {
-        // Anycast: "packet too big" may reach another node, so never send what could need it.
+        // With anycast, an ICMPv6 "packet too big" message may reach another node, so never depend on path MTU
+        // discovery.
         let (level, omit) = (libc::IPPROTO_IPV6, libc::IPV6_PMTUDISC_OMIT);
         let _ = set_option(socket, level, libc::IPV6_MTU_DISCOVER, &omit);
         let _ = set_option(socket, level, libc::IPV6_MTU, &1280);
@@ -24,7 +25,7 @@ pub(crate) fn tune(socket: BorrowedFd<'_>, v6: bool) {
     }
 }
 
-/// Asks for the local address of each datagram: for sockets bound to all addresses.
+/// Makes the kernel report the local address of each datagram. Sockets bound to a wildcard address need this.
 pub(crate) fn ask_local_address(socket: BorrowedFd<'_>, v6: bool) -> io::Result<()> {
     if v6 {
         set_option(socket, libc::IPPROTO_IPV6, libc::IPV6_RECVPKTINFO, &1)
@@ -33,10 +34,11 @@ pub(crate) fn ask_local_address(socket: BorrowedFd<'_>, v6: bool) -> io::Result<
     }
 }
 
-/// Has the kernel give a datagram to the socket whose thread is tied to the CPU that received it,
-/// for all `sockets` that share the port, in the order of binding; attached to one of them.
+/// Makes the kernel deliver each datagram to the socket whose thread is pinned to the CPU that received the datagram.
+/// The filter is attached to one socket and applies to all `sockets` that share the port, in the order in which they
+/// were bound.
 ///
-/// A CPU that has no thread of its own is served by that of its number modulo the sockets.
+/// A CPU without its own thread is served by the socket whose index is the CPU number modulo the number of sockets.
 pub(crate) fn steer_by_cpu(socket: BorrowedFd<'_>, sockets: usize) -> io::Result<()> {
     let step = |code: u32, jf: u8, k: u32| libc::sock_filter { code: code as u16, jt: 0, jf, k };
     let cpu = (libc::SKF_AD_OFF + libc::SKF_AD_CPU) as u32;
@@ -51,17 +53,17 @@ pub(crate) fn steer_by_cpu(socket: BorrowedFd<'_>, sockets: usize) -> io::Result
     set_option(socket, libc::SOL_SOCKET, libc::SO_ATTACH_REUSEPORT_CBPF, &program)
 }
 
-/// Datagrams that the kernel dropped at this socket since it was opened, most of them because the
+/// Returns the number of datagrams that the kernel has dropped at this socket since it was opened, mostly because the
 /// receive buffer was full.
 ///
-/// The count is the one that SO_RXQ_OVFL tells with every datagram. Asked for when somebody looks,
-/// it costs a query nothing, and is told even if no datagram comes any more.
+/// SO_RXQ_OVFL reports the same counter with every datagram. Reading it on demand adds no cost per query, and works
+/// even if no more datagrams arrive.
 pub(crate) fn drops(socket: BorrowedFd<'_>) -> u32 {
-    /// SK_MEMINFO_DROPS, and how many numbers there are, of linux/sock_diag.h.
+    /// Index of SK_MEMINFO_DROPS in the SO_MEMINFO array, from linux/sock_diag.h.
     const DROPS: usize = 8;
     let mut numbers = [0_u32; DROPS + 1];
     let mut size = size_of_val(&numbers) as libc::socklen_t;
-    // SAFETY: the array is a local, and its size is told.
+    // SAFETY: the pointer refers to a local array, and the call receives the size of that array.
     let result = unsafe {
         let to = numbers.as_mut_ptr().cast();
         libc::getsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, libc::SO_MEMINFO, to, &raw mut size)
@@ -69,9 +71,9 @@ pub(crate) fn drops(socket: BorrowedFd<'_>) -> u32 {
     if result == 0 { numbers[DROPS] } else { 0 }
 }
 
-/// Sets an option whose value the kernel reads as it lies in memory.
+/// Sets a socket option to the in-memory representation of `value`.
 pub fn set_option<T>(socket: BorrowedFd<'_>, level: i32, name: i32, value: &T) -> io::Result<()> {
-    // SAFETY: the pointer is to a value whose size is told, and the kernel only reads it.
+    // SAFETY: the pointer refers to a value of the size that is passed, and the kernel only reads it.
     let result = unsafe {
         let pointer = std::ptr::from_ref(value).cast();
         libc::setsockopt(socket.as_raw_fd(), level, name, pointer, size_of::<T>() as u32)

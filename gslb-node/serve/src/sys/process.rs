@@ -4,9 +4,9 @@
 
 use std::mem::zeroed;
 
-/// The CPUs that the calling thread may use; none if the system does not tell.
+/// Returns the CPUs that the calling thread may use, or an empty list if the system call fails.
 pub(super) fn usable_cpus() -> Vec<usize> {
-    // SAFETY: the set is a local of the size that is told, and CPU numbers are below CPU_SETSIZE.
+    // SAFETY: the CPU set is a local of the size that is passed, and the CPU numbers are below CPU_SETSIZE.
     unsafe {
         let mut allowed: libc::cpu_set_t = zeroed();
         if libc::sched_getaffinity(0, size_of_val(&allowed), &raw mut allowed) != 0 {
@@ -16,11 +16,10 @@ pub(super) fn usable_cpus() -> Vec<usize> {
     }
 }
 
-/// Ties the calling thread to the `n`-th of the CPUs that it may use; not being allowed to does no
-/// harm.
+/// Pins the calling thread to the `n`-th CPU that it may use. A failure is harmless and is ignored.
 pub(crate) fn pin_to_cpu(n: usize) {
     let Some(cpu) = usable_cpus().get(n).copied() else { return };
-    // SAFETY: the set is a local of the size that is told, and the CPU is one of a set of that size.
+    // SAFETY: the CPU set is a local of the size that is passed, and the CPU number came from a set of the same size.
     unsafe {
         let mut one: libc::cpu_set_t = zeroed();
         libc::CPU_SET(cpu, &mut one);
@@ -28,7 +27,7 @@ pub(crate) fn pin_to_cpu(n: usize) {
     }
 }
 
-/// Has the calling thread go before all others of the process, where that is allowed (CAP_SYS_NICE).
+/// Raises the priority of the calling thread above the other threads of the process, if permitted (CAP_SYS_NICE).
 pub(crate) fn go_first() {
     set_nice(-10);
 }
@@ -38,9 +37,9 @@ fn set_nice(nice: i32) {
     unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, nice) };
 }
 
-/// Has the C library give large blocks back as soon as they are freed. By itself it raises its
-/// threshold to the largest block that was ever freed, up to 32 MiB, and keeps what is below: tens of
-/// MiB after a large zone. Called once, before the node has threads.
+/// Makes glibc return large blocks to the system as soon as they are freed. By default, glibc raises its threshold to
+/// the largest block ever freed, up to 32 MiB, and retains smaller blocks. That wastes tens of MiB after a large zone.
+/// Call this function once, before the node starts any threads.
 pub fn keep_no_large_blocks() {
     #[cfg(target_env = "gnu")]
     // SAFETY: the calls take integers and change two settings of the allocator.
@@ -50,12 +49,12 @@ pub fn keep_no_large_blocks() {
     }
 }
 
-/// Bytes from which on a block is the system's rather than the allocator's.
+/// Size in bytes from which the allocator maps a block directly from the system and returns it when freed.
 #[cfg(target_env = "gnu")]
 const LARGE_BLOCK: libc::c_int = 256 << 10;
 
-/// Gives memory that was freed back to the system: the C library would keep it for later, and a
-/// large zone takes several times its size while it is compiled.
+/// Returns freed memory to the system. glibc would otherwise retain it for reuse, and compiling a large zone
+/// temporarily takes several times the zone's size.
 pub fn give_back_memory() {
     #[cfg(target_env = "gnu")]
     // SAFETY: the call takes an integer and only touches memory that is free.

@@ -1,4 +1,4 @@
-//! Taps on a batch of datagrams. Answers are written over their queries, so the sampled ones are copied before.
+//! Query log taps for a batch of datagrams. Answers overwrite their queries, so the sampled queries are copied first.
 
 use super::{Exchange, Tap, Writer, is_query};
 use crate::protocol::Protocol;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(crate) struct BatchTaps {
     writers: Vec<Writer>,
-    /// Neither grows beyond what it has room for from the start.
+    /// The samples of the current batch. Neither `sampled` nor `queries` grows beyond its initial capacity.
     sampled: Vec<Sampled>,
     queries: Vec<u8>,
 }
@@ -23,7 +23,7 @@ struct Sampled {
 }
 
 impl BatchTaps {
-    /// None without a tap.
+    /// Creates a writer for each tap. Returns `None` if there are no taps.
     pub(crate) fn new(taps: &[Arc<Tap>]) -> Option<Self> {
         (!taps.is_empty()).then(|| Self {
             writers: taps.iter().map(|tap| tap.writer()).collect(),
@@ -32,7 +32,7 @@ impl BatchTaps {
         })
     }
 
-    /// Before any of the `count` datagrams is answered.
+    /// Copies the sampled queries. Must be called before any of the `count` datagrams is answered.
     #[inline(never)]
     pub(crate) fn copy_queries(&mut self, batch: &mut Batch, count: usize) {
         self.queries.clear();
@@ -49,12 +49,12 @@ impl BatchTaps {
         }
     }
 
-    /// Leaves a datagram to the slow path, which has its answer.
+    /// Removes the samples of datagram `n`, which the slow path answers and logs.
     pub(crate) fn forget(&mut self, n: usize) {
         self.sampled.retain(|sampled| sampled.datagram != n);
     }
 
-    /// After the answers were sent.
+    /// Writes the sampled queries with their answers to the taps. Must be called after the answers were sent.
     #[inline(never)]
     pub(crate) fn hand_over(&mut self, batch: &Batch) {
         if self.sampled.is_empty() {

@@ -1,26 +1,27 @@
-//! A query with its answer, and the bytes in which it waits in a ring.
+//! A query with its answer, and their encoding in a ring buffer.
 
 use crate::protocol::Protocol;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr};
 
-/// Time, address, port, transport, and the lengths of query and answer.
+/// Length of the header of an encoded exchange: time, address, port, transport, and the lengths of the query and the
+/// answer.
 const HEAD: usize = 8 + 16 + 2 + 1 + 2 + 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exchange<'m> {
-    /// When it was answered, ms since 1970.
+    /// Time of the answer, in ms since the Unix epoch.
     pub time_ms: u64,
-    /// Behind a proxy, the one that it names.
+    /// Address of the client. Behind a proxy, this is the address from the PROXY header.
     pub client: SocketAddr,
     pub transport: Protocol,
     pub query: &'m [u8],
-    /// Empty: none was sent, as above the rate limit, or it is a transfer.
+    /// The answer. Empty for a zone transfer, and if no answer was sent, for example above the rate limit.
     pub answer: &'m [u8],
 }
 
 impl<'m> Exchange<'m> {
-    /// Those that [`Tap::take`](super::Tap::take) gave.
+    /// Decodes the exchanges in the bytes returned by [`Tap::take`](super::Tap::take).
     pub fn all(mut bytes: &'m [u8]) -> impl Iterator<Item = Self> {
         std::iter::from_fn(move || {
             let (time_ms, rest) = bytes.split_first_chunk()?;
@@ -41,13 +42,13 @@ impl<'m> Exchange<'m> {
         })
     }
 
-    /// What stands before the two messages.
+    /// Encodes the header that precedes the query and the answer.
     pub(super) fn head(&self) -> [u8; HEAD] {
         let address = match self.client.ip() {
             IpAddr::V4(v4) => v4.to_ipv6_mapped(),
             IpAddr::V6(v6) => v6,
         };
-        // No message of DNS is longer.
+        // The casts are lossless, because a DNS message has at most 65,535 bytes.
         let [query, answer] = [self.query, self.answer].map(|of| (of.len() as u16).to_ne_bytes());
         let (time, port) = (self.time_ms.to_ne_bytes(), self.client.port().to_ne_bytes());
         let mut head = [0; HEAD];

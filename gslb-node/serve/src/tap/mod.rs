@@ -1,4 +1,4 @@
-//! Copies of queries with their answers, for logs: handed over without a lock, a system call or an allocation.
+//! Passes copies of queries and their answers to query logs, without a lock, a system call or an allocation.
 //!
 //! ```text
 //! each thread that answers: one query in so many -> its ring --Tap::take--> the thread of the log
@@ -24,14 +24,15 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// Bytes of one thread that may wait for a log: some 7,000 ordinary queries with their answers.
+/// Size of the ring buffer between one thread and one log, in bytes. It holds about 7,000 ordinary queries with their
+/// answers.
 const RING: usize = 1 << 20;
 
-/// The end at which one log takes what all threads noted for it.
+/// The consumer side of a tap, from which one query log reads the samples of all threads.
 #[derive(Debug)]
 pub struct Tap {
     sample: u32,
-    /// No thread that answers locks it.
+    /// One ring buffer per thread. Threads never take this lock while answering queries.
     rings: Mutex<Vec<Ring>>,
 }
 
@@ -41,18 +42,18 @@ struct Ring {
     dropped: Arc<Dropped>,
 }
 
-/// On a cache line of its own.
+/// A counter of dropped samples, aligned to its own cache line.
 #[derive(Debug, Default)]
 #[repr(align(128))]
 struct Dropped(Count);
 
 impl Tap {
-    /// For one query in `sample`, at least 1.
+    /// Creates a tap that samples one in `sample` queries. A value of 0 is treated as 1.
     pub fn new(sample: u32) -> Arc<Self> {
         Arc::new(Self { sample: sample.max(1), rings: Mutex::default() })
     }
 
-    /// Appends all that waits, for [`Exchange::all`].
+    /// Appends all buffered samples to `into`. Decode them with [`Exchange::all`].
     pub fn take(&self, into: &mut Vec<u8>) {
         for ring in self.rings().iter_mut() {
             if let Ok(waiting) = ring.bytes.read_chunk(ring.bytes.slots()) {
@@ -64,7 +65,7 @@ impl Tap {
         }
     }
 
-    /// Sampled queries that found no room.
+    /// Returns the number of sampled queries that were dropped because a ring buffer was full.
     pub fn dropped(&self) -> u64 {
         self.rings().iter().map(|ring| ring.dropped.0.get()).sum()
     }
@@ -83,18 +84,18 @@ impl Tap {
     }
 }
 
-/// One thread's end of one tap.
+/// The producer side of one tap for one thread.
 struct Writer {
     ring: Producer<u8>,
     dropped: Arc<Dropped>,
     sample: u32,
-    /// Queries that pass before the next is noted.
+    /// Number of queries to skip before the next sample.
     passing: u64,
     random: u64,
 }
 
 impl Writer {
-    /// Counts a query, and tells whether it is one to note.
+    /// Counts a query and returns whether it should be sampled.
     #[inline]
     fn is_due(&mut self) -> bool {
         let is_due = self.passing == 0;
@@ -106,7 +107,8 @@ impl Writer {
         is_due
     }
 
-    /// A fixed distance would keep in step with clients that ask in turns, as for A and AAAA.
+    /// Picks a random distance to the next sample. A fixed distance would be biased by clients that alternate queries,
+    /// such as A and AAAA.
     fn draw(&mut self) {
         self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         self.passing = ((self.random >> 32) * (2 * u64::from(self.sample) - 1)) >> 32;
@@ -118,7 +120,7 @@ impl Writer {
         let Ok(mut room) = self.ring.write_chunk(parts.iter().map(|part| part.len()).sum()) else {
             return self.dropped.0.add();
         };
-        // Up to the end of the ring, and on from its start.
+        // The chunk may wrap around, so write up to the end of the ring and continue at its start.
         let (mut first, mut second) = room.as_mut_slices();
         for part in parts {
             let written = first.write(part).unwrap_or_default();
@@ -128,7 +130,7 @@ impl Writer {
     }
 }
 
-/// The ends of all taps for a thread that answers one query at a time.
+/// The writers of all taps for a thread that answers one query at a time.
 #[derive(Clone)]
 pub(crate) struct Taps(Rc<RefCell<Vec<Writer>>>);
 
@@ -162,7 +164,7 @@ impl Taps {
     }
 }
 
-/// Updates are in the audit trail.
+/// Returns whether `message` is a query. Updates are not sampled, because they are recorded in the audit trail.
 #[inline]
 fn is_query(message: &[u8]) -> bool {
     Header::read(message).is_some_and(|header| header.flags & (header::QR | header::OPCODE) == 0)

@@ -1,10 +1,10 @@
-//! Waits for the next connection, whatever goes wrong meanwhile.
+//! Accepts the next TCP connection, retrying after any error.
 
 use super::limits::StreamCounters;
 use std::io;
 use std::time::Duration;
 
-/// How long accepting rests when the process is out of descriptors or memory.
+/// Delay before the next `accept` when the process is out of file descriptors or memory.
 const REST: Duration = Duration::from_millis(50);
 
 pub(super) async fn next<T>(
@@ -15,7 +15,7 @@ pub(super) async fn next<T>(
     loop {
         match accept().await {
             Ok(accepted) => return accepted,
-            // The client went away before we came: the next one may be there.
+            // The client disconnected before it was accepted. Retry immediately, since another client may be waiting.
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
             Err(error) => {
                 counters.accept_failed.add();
@@ -34,7 +34,7 @@ mod tests {
     use std::cell::Cell;
     use tokio::time::Instant;
 
-    /// How long it took to get a connection behind twenty such errors, and how many were counted.
+    /// Accepts a connection after twenty errors with `code`. Returns the elapsed time and the number of counted errors.
     async fn behind(code: i32) -> (Duration, u64) {
         let (start, calls, counters) = (Instant::now(), Cell::new(0), StreamCounters::default());
         let accept = async || match calls.replace(calls.get() + 1) {

@@ -1,4 +1,5 @@
-//! Updates, notifications and transfers of one connection: carried out in their order, while queries pass them.
+//! The pending updates, notifications and transfers of one connection. They are processed in order, while queries may
+//! overtake them.
 
 use super::opening::Client;
 use crate::handler::Handler;
@@ -7,7 +8,7 @@ use std::collections::VecDeque;
 use std::pin::Pin;
 use tokio::sync::mpsc;
 
-/// Requests that may wait, and their bytes; beyond either, no more is read from the client.
+/// Maximum number and total size of pending requests. At either limit, the server stops reading from the client.
 const WAITING: usize = 64;
 const WAITING_BYTES: usize = 64 << 10;
 
@@ -41,7 +42,8 @@ impl<'h> Backlog<'h> {
         self.waiting.push_back(request);
     }
 
-    /// The next message for the client; none: a request has ended without one more. Loses nothing if it is cancelled.
+    /// Returns the next message for the client, or `None` if a request finished without a further message. This method
+    /// is cancel safe.
     pub(super) async fn next(&mut self) -> Option<Vec<u8>> {
         if self.running.is_none() {
             let request = self.waiting.pop_front()?;

@@ -1,4 +1,5 @@
-//! One open connection: queries are answered as they come, many in one write (RFC 7766 6.2.1.1).
+//! Serves one open connection. Queries are answered as they arrive, and several answers are sent in one write (RFC 7766
+//! 6.2.1.1).
 
 use super::backlog::Backlog;
 use super::frames::{self, Frames};
@@ -11,7 +12,7 @@ use std::io;
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// Answers are collected up to so many bytes. No more is read until the client has taken them.
+/// Answers are buffered up to this many bytes. The server then stops reading until the client has accepted them.
 const WRITE: usize = 16 << 10;
 
 struct Connection<'s> {
@@ -21,14 +22,14 @@ struct Connection<'s> {
     admission: Admission,
     received: Frames,
     backlog: Backlog<'s>,
-    /// Room for the answer that is being made.
+    /// Buffer for the answer that is being built.
     answer: Vec<u8>,
     unsent: Vec<u8>,
-    /// When the last answer went out: a part of a query does not keep a connection open (RFC 7766 6.2.3).
+    /// Time at which the last answer was sent. A partial query does not keep a connection open (RFC 7766 6.2.3).
     used: Instant,
 }
 
-/// Answers until the client is done or idle.
+/// Answers queries until the client closes the connection or the idle timeout expires.
 pub(super) async fn serve(
     streams: &Streams,
     stream: Stream,
@@ -47,14 +48,14 @@ pub(super) async fn serve(
         used: Instant::now(),
     };
     connection.run().await?;
-    // Over TLS this says that nothing was cut off.
+    // Over TLS, the shutdown sends close_notify, which shows that the stream was not truncated.
     timeout(streams.shared.limits.idle_timeout, connection.stream.shutdown()).await?
 }
 
 impl Connection<'_> {
     async fn run(&mut self) -> io::Result<()> {
         let shared = &self.streams.shared;
-        // A client that has closed its side still gets its answers.
+        // A client that has closed its sending side still gets its answers.
         let mut is_sending = true;
         loop {
             while self.received.has_message() && !self.backlog.is_full() {
@@ -87,7 +88,7 @@ impl Connection<'_> {
         }
     }
 
-    /// Answers a message, or puts it into the backlog; false if it is no query.
+    /// Answers the next message or adds it to the backlog. Returns `false` if the message is not a valid request.
     async fn answer_next(&mut self) -> io::Result<bool> {
         let Some(query) = self.received.take() else { return Ok(true) };
         let (shared, Client { address, protocol, .. }) = (&self.streams.shared, self.client);
@@ -114,7 +115,7 @@ impl Connection<'_> {
         Ok(true)
     }
 
-    /// Writes what was collected; a client that does not take it in time loses its connection.
+    /// Writes the buffered answers. If the client does not read them within the idle timeout, the connection is closed.
     async fn send(&mut self) -> io::Result<()> {
         if self.unsent.is_empty() {
             return Ok(());

@@ -1,13 +1,14 @@
-//! Messages in a stream: each has its length in two bytes before it (RFC 1035 4.2.2).
+//! Framing of DNS messages in a stream. Each message is preceded by a two-byte length (RFC 1035 4.2.2).
 
 use std::io;
 use std::ops::Range;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// Bytes that are read at once.
+/// Maximum number of bytes per read.
 const READ: usize = 4096;
 
-/// What was received and not answered yet. It grows with what comes, never by a length that the client states.
+/// Buffer of received data that is not answered yet. It grows only with the data that arrives, never by the length that
+/// the client announces.
 #[derive(Default)]
 pub(super) struct Frames {
     bytes: Vec<u8>,
@@ -15,7 +16,7 @@ pub(super) struct Frames {
 }
 
 impl Frames {
-    /// Reads what is there; false at the end of the stream. Loses nothing if it is cancelled.
+    /// Reads the available data. Returns `false` at the end of the stream. This method is cancel safe.
     pub(super) async fn fill(&mut self, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<bool> {
         self.bytes.drain(..std::mem::take(&mut self.taken));
         if self.bytes.is_empty() {
@@ -29,7 +30,7 @@ impl Frames {
         self.first().is_some()
     }
 
-    /// The next message, if all of it has come.
+    /// Removes and returns the next message, or returns `None` if that message is still incomplete.
     pub(super) fn take(&mut self) -> Option<&[u8]> {
         let message = self.first()?;
         self.taken = message.end;
@@ -43,7 +44,7 @@ impl Frames {
     }
 }
 
-/// Appends a message with its length.
+/// Appends a message with its length prefix.
 pub(super) fn put(out: &mut Vec<u8>, message: &[u8]) -> io::Result<()> {
     out.extend(u16::try_from(message.len()).map_err(io::Error::other)?.to_be_bytes());
     out.extend(message);

@@ -1,6 +1,7 @@
-//! How many TCP connections there are, in all and from each source.
+//! Limits the number of TCP connections, in total and per source.
 //!
-//! At a limit the connection that has been idle longest makes room for the new one: silent ones shut nobody out.
+//! At a limit, the connection that has been idle longest is closed to make room, so that silent connections cannot lock
+//! out other clients.
 
 use crate::config::TcpLimits;
 use crate::cut_networks::network_of;
@@ -12,22 +13,22 @@ use std::rc::Rc;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
-/// What happened to TCP connections. One writer; anybody may read.
+/// Counters of TCP connection events. One thread writes them, and any thread may read them.
 #[derive(Debug, Default)]
 pub struct StreamCounters {
     pub accepted: Count,
-    /// Connections that were closed at once: no connection may be open at all.
+    /// Connections that were closed immediately because a connection limit is 0.
     pub refused: Count,
     pub timed_out: Count,
-    /// Idle connections that made room for others at a limit.
+    /// Idle connections that were closed to make room for new connections at a limit.
     pub displaced: Count,
     /// TLS handshakes that failed.
     pub handshake_failed: Count,
-    /// Attempts to accept that failed, as when the process has no descriptor left.
+    /// Failed `accept` calls, for example because the process has no file descriptors left.
     pub accept_failed: Count,
 }
 
-/// Admits connections within the limits. It lives on the one thread that accepts.
+/// Admits connections within the limits. Only the accepting thread uses the gate.
 #[derive(Clone)]
 pub(super) struct Gate {
     limits: TcpLimits,
@@ -35,7 +36,7 @@ pub(super) struct Gate {
     counters: Arc<StreamCounters>,
 }
 
-/// The open connections by when they were last used: a number that grows with each use.
+/// The open connections, ordered by last use. The key is a counter that increases with each use.
 #[derive(Default)]
 struct Open {
     uses: u64,
@@ -48,7 +49,7 @@ struct Connection {
     end: Rc<Notify>,
 }
 
-/// The place of one connection; given back when dropped.
+/// The slot of one admitted connection. Dropping the slot frees it.
 pub(super) struct Admission {
     open: Rc<RefCell<Open>>,
     used: u64,
@@ -60,9 +61,9 @@ impl Gate {
         Self { limits, open: Rc::default(), counters }
     }
 
-    /// A place for a connection from `address`, if need be that of the one that has been idle longest.
+    /// Admits a connection from `address`, evicting the longest-idle connection if a limit is reached.
     ///
-    /// No address: it is from a proxy, which speaks for many, so only the limit of all connections holds.
+    /// `address` is `None` for a proxy. A proxy serves many clients, so only the total limit applies to it.
     pub(super) fn admit(&self, address: Option<IpAddr>) -> Option<Admission> {
         if self.limits.connections == 0 || self.limits.connections_per_source == 0 {
             self.counters.refused.add();
@@ -110,16 +111,16 @@ impl Open {
 }
 
 impl Admission {
-    /// Notes that the connection is in use.
+    /// Marks the connection as recently used.
     pub(super) fn touch(&mut self) {
         let mut open = self.open.borrow_mut();
-        // One that was ended already has no place any more.
+        // A connection that was already evicted has no slot to update.
         if let Some(connection) = open.remove(self.used) {
             self.used = open.add(connection);
         }
     }
 
-    /// Waits until another connection needs the place.
+    /// Waits until this connection is evicted to make room for another connection.
     pub(super) fn ended(&self) -> impl Future<Output = ()> + use<> {
         let end = Rc::clone(&self.end);
         async move { end.notified().await }

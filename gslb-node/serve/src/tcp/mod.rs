@@ -1,4 +1,5 @@
-//! DNS over TCP (RFC 7766) and TLS (RFC 7858): all connections on one thread, handshakes on another.
+//! DNS over TCP (RFC 7766) and TLS (RFC 7858). One thread serves all connections, and another thread performs the TLS
+//! handshakes.
 //!
 //! ```text
 //! accept -> limits -> opening (PROXY header, tls) -> connection: frames -> engine -> options -> write
@@ -32,21 +33,21 @@ use std::sync::Arc;
 pub(super) use tls::Handshakes;
 use tokio::net::TcpListener;
 
-/// All that the connections of one transport share.
+/// State shared by all connections of one transport.
 pub(super) struct Streams {
     engine: RefCell<Engine>,
     shared: Shared,
-    /// None: plain TCP.
+    /// The TLS acceptor. `None` for plain TCP.
     handshakes: Option<Handshakes>,
 }
 
-/// What TCP and TLS have in common, their limits too.
+/// State shared by the TCP and TLS transports, including the connection limits.
 #[derive(Clone)]
 pub(super) struct Shared {
     publication: Arc<Publication>,
     handler: Arc<Handler>,
     limits: TcpLimits,
-    /// Addresses whose queries are counted apart.
+    /// Anycast addresses, whose queries are counted separately.
     anycast: Vec<IpAddr>,
     proxies: Proxies,
     counters: Arc<StreamCounters>,
@@ -54,7 +55,7 @@ pub(super) struct Shared {
     taps: Taps,
 }
 
-/// The worker and its one buffer; only borrowed between two awaits.
+/// The worker and its answer buffer. They are never borrowed across an await point.
 struct Engine {
     worker: Worker,
     buffer: Box<[u8]>,
@@ -93,7 +94,7 @@ impl Streams {
                     let (stream, client) = streams.open(stream, peer).await?;
                     connection::serve(&streams, stream, client, admission).await
                 };
-                // How a client ended its connection is of no concern to anybody.
+                // Ignore the result, because errors on a client connection need no action.
                 tokio::select! {
                     _ = served => {}
                     () = ended => {}
@@ -102,7 +103,7 @@ impl Streams {
         }
     }
 
-    /// Appends the engine's answer, if it has one.
+    /// Runs the engine on a query, and appends the answer to `reply` if there is one.
     fn answer(&self, query: &[u8], client: &Client, reply: &mut Vec<u8>) -> Verdict {
         let mut engine = self.engine.borrow_mut();
         let Engine { worker, buffer } = &mut *engine;

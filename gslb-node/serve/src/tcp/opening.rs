@@ -1,4 +1,4 @@
-//! What comes before the first query: the header of a proxy, and the TLS handshake.
+//! The steps before the first query on a connection: the PROXY header and the TLS handshake.
 
 use super::Streams;
 use crate::protocol::Protocol;
@@ -20,12 +20,13 @@ pub(super) type Stream = Box<dyn Duplex>;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Client {
-    /// Behind a proxy, the one that it names.
+    /// Address of the client. Behind a proxy, this is the address from the PROXY header.
     pub(super) address: SocketAddr,
     pub(super) protocol: Protocol,
-    /// TLS only if it is as transfers need it: version 1.3 with ALPN (RFC 9103 7.1, 7.2), and all the way to the client.
+    /// Protocol for authorizing zone transfers. It is TLS only if the connection uses TLS 1.3 with ALPN (RFC 9103 7.1,
+    /// 7.2) and is encrypted all the way to the client.
     pub(super) transfer_protocol: Protocol,
-    /// Whether it came to an anycast address.
+    /// Whether the client connected to an anycast address.
     pub(super) is_anycast: bool,
 }
 
@@ -49,10 +50,11 @@ impl Streams {
             is_anycast: !anycast.is_empty() && anycast.contains(&stream.local_addr()?.ip()),
         };
         let is_proxy = self.shared.proxies.has(peer.ip());
-        // A proxy that passes TLS through sends its header before it, one that speaks TLS itself may send it inside.
+        // A proxy that passes TLS through sends its header before the handshake. A proxy that opens its own TLS
+        // connection may send the header inside the TLS stream.
         let mut first = [0];
         if is_proxy && stream.peek(&mut first).await? == 0 {
-            // Only a check that the port is open.
+            // The proxy closed the connection without sending data, so this was only a port check.
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let is_inside = is_proxy && self.handshakes.is_some() && first == [HANDSHAKE];

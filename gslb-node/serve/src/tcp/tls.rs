@@ -1,4 +1,4 @@
-//! The settings of DNS over TLS, and the thread that makes its handshakes.
+//! The settings of DNS over TLS, and the thread that performs the TLS handshakes.
 
 use arc_swap::ArcSwap;
 use rustls::crypto::CryptoProvider;
@@ -14,10 +14,10 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-/// What DNS over TLS is called in a handshake (ALPN).
+/// The ALPN protocol identifier of DNS over TLS.
 const DOT: &[u8] = b"dot";
 
-/// Where and with which certificate DNS over TLS is answered; clones share the certificate.
+/// The addresses and the certificate for DNS over TLS. Clones share the certificate.
 #[derive(Clone, Debug)]
 pub struct Tls {
     pub(crate) addresses: Vec<SocketAddr>,
@@ -35,10 +35,11 @@ impl ResolvesServerCert for Certificate {
 }
 
 impl Tls {
-    /// TLS 1.2 and 1.3. A client may name no protocol; one that names only others is refused.
+    /// Creates settings for TLS 1.2 and 1.3. A client may omit ALPN, but a client that offers only other protocols is
+    /// refused.
     ///
     /// # Errors
-    /// The provider has neither version.
+    /// Fails if the crypto provider supports neither TLS version.
     pub fn new(
         addresses: Vec<SocketAddr>,
         certificate: CertifiedKey,
@@ -53,20 +54,21 @@ impl Tls {
         Ok(Self { addresses, settings: Arc::new(settings), certificate })
     }
 
-    /// Handshakes show this one from now on; open connections stay.
+    /// Replaces the certificate for new handshakes. Open connections are not affected.
     pub fn replace_certificate(&self, certificate: CertifiedKey) {
         self.certificate.0.store(Arc::new(certificate));
     }
 }
 
-/// A handshake takes far more CPU than an answer, so it is not made on the thread of the open connections.
+/// Runs TLS handshakes on a separate thread. A handshake takes far more CPU time than an answer and would delay the
+/// open connections.
 pub(crate) struct Handshakes {
     acceptor: TlsAcceptor,
     thread: Handle,
 }
 
 impl Handshakes {
-    /// The thread runs until the runtime is dropped.
+    /// Starts the handshake thread, which runs until the returned runtime is dropped.
     pub(crate) fn start(tls: &Tls) -> io::Result<(Runtime, Self)> {
         let mut builder = runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).thread_name("dns-tls").build()?;
@@ -75,14 +77,15 @@ impl Handshakes {
     }
 
     pub(super) async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        // A set ends its task when it is dropped, as when the connection has to make room.
+        // A `JoinSet` aborts its task when dropped, for example when the connection is evicted.
         let mut task = JoinSet::new();
         task.spawn_on(self.acceptor.accept(stream), &self.thread);
         task.join_next().await.ok_or(io::ErrorKind::Interrupted)??
     }
 }
 
-/// RFC 9103 7.1 and 7.2.
+/// Returns whether a connection may carry zone transfers, which require TLS 1.3 and the `dot` ALPN protocol (RFC 9103
+/// 7.1 and 7.2).
 pub(super) fn is_fit_for_transfers(connection: &ServerConnection) -> bool {
     connection.protocol_version() == Some(ProtocolVersion::TLSv1_3)
         && connection.alpn_protocol() == Some(DOT)

@@ -1,4 +1,4 @@
-//! Starts a data path, asks it over each transport, and stands in for the node behind it.
+//! Test helpers that start a data path, query it over each transport, and mock the node behind it.
 
 use crate::ask::{Ask, Reply, ask};
 use crate::world;
@@ -18,12 +18,13 @@ use tokio::sync::{Semaphore, mpsc};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(40);
 
-/// Messages of each transfer: many times what any queue between the node and the socket holds.
+/// Number of messages in each mock transfer. This is many times the capacity of any queue between the node and the
+/// socket.
 pub(crate) const MESSAGES: usize = 500;
 
 pub(crate) type TlsStream = StreamOwned<ClientConnection, TcpStream>;
 
-/// No connection times out, unless a test says so.
+/// Starts a data path on loopback. Connections do not time out unless `change` sets shorter timeouts.
 pub(crate) fn start(change: impl FnOnce(&mut ServeConfig)) -> (Running, Arc<Publication>) {
     let publication = Publication::new(Arc::new(world::published()));
     let mut config = ServeConfig::new(vec!["127.0.0.1:0".parse().unwrap()]);
@@ -74,7 +75,7 @@ pub(crate) fn framed(queries: &[Ask]) -> Vec<u8> {
     queries.iter().map(Ask::bytes).flat_map(frame).collect()
 }
 
-/// All in one write.
+/// Sends all queries in one write.
 pub(crate) fn send(stream: &mut impl Write, queries: &[Ask]) {
     stream.write_all(&framed(queries)).unwrap();
 }
@@ -92,7 +93,7 @@ pub(crate) fn exchange(stream: &mut (impl Read + Write), query: &Ask) -> Reply {
     receive(stream, query)
 }
 
-/// Waits until the other side has closed it; false if it sends something or stays silent.
+/// Waits until the server closes the stream. Returns `false` if the server sends data or the read times out.
 pub(crate) fn ended(stream: &mut impl Read) -> bool {
     stream.read(&mut [0]).map_or_else(|error| error.kind() != ErrorKind::WouldBlock, |n| n == 0)
 }
@@ -110,7 +111,7 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
-/// One for `ns.example.org` that signs itself.
+/// Generates a self-signed certificate for `ns.example.org`.
 pub(crate) fn certificate() -> (CertifiedKey, CertificateDer<'static>) {
     let made = rcgen::generate_simple_self_signed(["ns.example.org".to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
@@ -118,11 +119,11 @@ pub(crate) fn certificate() -> (CertifiedKey, CertificateDer<'static>) {
     (CertifiedKey::from_der(vec![own.clone()], key, &provider()).unwrap(), own)
 }
 
-/// A data path that answers over TLS too.
+/// A data path that also serves DNS over TLS.
 pub(crate) struct Secured {
     pub running: Running,
     pub tls: Tls,
-    /// What clients trust.
+    /// The certificate that test clients trust.
     pub trusted: CertificateDer<'static>,
 }
 
@@ -166,12 +167,13 @@ impl Secured {
     }
 }
 
-/// A node that answers updates when it is let, and transfers [`MESSAGES`] messages without records.
+/// A mock node that answers an update only when the test permits it, and transfers [`TRANSFER_MESSAGES`] messages
+/// without records.
 #[derive(Debug)]
 pub(crate) struct Node {
-    /// Each permit ends one update.
+    /// Each permit lets one update complete.
     pub agreed: Arc<Semaphore>,
-    /// Who asked for updates and transfers.
+    /// Source addresses of the update and transfer requests.
     pub sources: Mutex<Vec<SocketAddr>>,
 }
 

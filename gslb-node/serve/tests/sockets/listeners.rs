@@ -1,4 +1,4 @@
-//! No client takes TCP or TLS from the others.
+//! Tests that one client cannot lock other clients out of TCP or TLS.
 
 use crate::ask::ask;
 use crate::client::{Secured, connect, ended, exchange, framed, start, text, until};
@@ -29,7 +29,7 @@ fn a_source_has_so_many_connections_and_what_is_no_query_ends_one() {
 fn unfinished_handshakes_stall_nobody_and_count_towards_the_limit_of_all_connections() {
     let server = Secured::start(|config| config.tcp.connections = 20);
     let mut stalled: Vec<TcpStream> = (0..20).map(|_| connect(server.address())).collect();
-    // The start of a record of the handshake.
+    // Send only the start of a TLS handshake record.
     stalled.iter_mut().for_each(|stream| stream.write_all(&[22, 3, 1, 2, 0, 1]).unwrap());
     let mut secured = server.connect();
     assert_eq!(exchange(&mut secured, &text()).answers().len(), 1);
@@ -59,15 +59,15 @@ fn connections_that_are_reset_at_once_leave_the_listeners_open() {
     assert_eq!(exchange(&mut server.connect(), &text()).answers().len(), 1);
 }
 
-/// Queries for 1.5 kB each.
+/// Number of queries whose answers the client never reads. Each answer has about 1.5 kB.
 const UNREAD: usize = 20_000;
 
-/// A connection that asks for far more than sockets hold, and reads nothing.
+/// Opens a connection that requests far more data than the socket buffers hold, and never reads.
 fn never_reading(running: &Running) -> TcpStream {
     let mut stream = connect(running.addresses()[0]);
     stream.set_write_timeout(Some(Duration::from_millis(200))).unwrap();
     let queries = framed(&[ask("many.example.org", rtype::A)]).repeat(UNREAD);
-    // The node stops reading, too.
+    // The write may time out, because the node stops reading too.
     let _ = stream.write_all(&queries);
     stream
 }

@@ -1,4 +1,4 @@
-//! The same engine behind real sockets, with the odd queries that hickory answers.
+//! Tests the query engine over real sockets, including the unusual queries that hickory answers.
 
 use crate::ask::{Ask, ask};
 use crate::client::{connect, receive, send, start, udp};
@@ -66,7 +66,7 @@ fn an_odd_but_sound_query_is_answered_by_the_engine_through_hickory() {
     assert_eq!(reply.answers(), ["www.example.org. 30 A 10.0.1.1"]);
 }
 
-/// A record of no use in the additional section: it sends a query the slow way.
+/// An irrelevant record for the additional section, which forces a query onto the slow path.
 const EXTRA: [u8; 15] = [0, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 1, 2, 3, 4];
 
 #[test]
@@ -100,19 +100,20 @@ fn a_signed_query_is_told_that_its_key_is_not_known() {
     let query = ask("static.example.org", rtype::A).tail(&tsig).byte(11, 1);
     let reply = udp(running.addresses()[0], &query);
     assert_eq!((reply.code(), reply.answers().len()), (ResponseCode::NotAuth, 0));
-    // The key, the algorithm, both times, no signature, the id, BADKEY, and nothing more.
+    // The response must end with the key name, the algorithm, time signed and fudge, an empty MAC, the original ID and
+    // BADKEY.
     let refused =
         [&b"\x03key\0\0\xfa\0\xff\0\0\0\0"[..], &[0, 29], algorithm, &[0; 6], &[1, 44]].concat();
     let end = [&[0, 0][..], &reply.bytes[..2], &[0, 17, 0, 0]].concat();
     assert!(reply.bytes.ends_with(&[refused, end].concat()), "{:?}", reply.bytes);
-    // A key that is named by a pointer to the question, for a transfer.
+    // Request a transfer with a key name that is compressed with a pointer to the question.
     let compressed = [&b"\x04xfer\xc0\x0c"[..], &tsig[5..]].concat();
     let query = ask("example.org", rtype::AXFR).tail(&compressed).byte(11, 1);
     let reply = udp(running.addresses()[0], &query);
     assert_eq!(reply.code(), ResponseCode::NotAuth);
     let key = b"\x04xfer\x07example\x03org\0\0\xfa\0\xff";
     assert!(reply.bytes.windows(key.len()).any(|part| part == key), "{:?}", reply.bytes);
-    // With another record behind it.
+    // A TSIG record that is followed by another record is malformed.
     let opt = [0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0];
     let query = ask("static.example.org", rtype::A).tail(&[&tsig[..], &opt].concat()).byte(11, 2);
     assert_eq!(udp(running.addresses()[0], &query).code(), ResponseCode::FormErr);
@@ -127,7 +128,7 @@ fn several_workers_and_addresses_answer_from_the_address_that_was_asked() {
     let [wildcard, plain] = running.addresses() else { panic!("{:?}", running.addresses()) };
     for last in 1..=40 {
         let to = SocketAddr::from(([127, 0, 0, last], wildcard.port()));
-        // The socket of `udp` is connected: an answer from another address would not reach it.
+        // The `udp` helper uses a connected socket, so it would not receive an answer from another address.
         assert_eq!(udp(to, &ask("static.example.org", rtype::TXT)).answers().len(), 1);
         assert_eq!(udp(to, &ask("example.org", rtype::IXFR)).code(), Refused);
         assert_eq!(udp(*plain, &ask("static.example.org", rtype::TXT)).answers().len(), 1);

@@ -1,4 +1,4 @@
-//! The data path behind real sockets.
+//! Tests the data path over real sockets.
 
 #![allow(
     clippy::unwrap_used,

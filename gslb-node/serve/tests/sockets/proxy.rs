@@ -1,4 +1,4 @@
-//! Clients behind a proxy that speaks the PROXY protocol, version 2.
+//! Tests clients behind a proxy that uses the PROXY protocol, version 2.
 
 use crate::ask::{Ask, ask};
 use crate::client::{
@@ -11,20 +11,20 @@ use hickory_proto::op::ResponseCode;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr, TcpStream};
 
-/// A client whom `www` leads elsewhere than loopback.
+/// A client that `www` steers to a different region than loopback clients.
 const WEST: &str = "198.51.100.7:4000";
 const OF_WEST: [&str; 1] = ["www.example.org. 30 A 10.0.1.1"];
 const OF_OTHERS: [&str; 1] = ["www.example.org. 30 A 10.0.0.1"];
 
 const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
-/// The rest of a header by which a proxy asks for itself.
+/// The bytes after the signature in a LOCAL header, which a proxy sends for its own requests.
 const LOCAL: &[u8] = &[0x20, 0, 0, 0];
 
 fn behind_proxy(config: &mut ServeConfig) {
     config.proxies = Proxies::new(&["127.0.0.1/32".parse().unwrap()]);
 }
 
-/// With an optional field that means nothing.
+/// Builds a PROXY header for `client`, including an optional no-op field.
 fn header(client: &str) -> Vec<u8> {
     let client: SocketAddr = client.parse().unwrap();
     let (family, address) = match client.ip() {
@@ -59,7 +59,7 @@ fn datagrams_are_steered_by_the_client_and_answered_to_the_proxy() {
     let (running, _) = start(behind_proxy);
     let to = running.addresses()[0];
     let (proxy, direct) = (udp_socket("127.0.0.1:0", to), udp_socket("127.0.0.2:0", to));
-    // Many at once, so that batches hold all kinds, some of which get no answer.
+    // Send many datagrams at once, so that each batch has a mix of kinds, including some that get no answer.
     for _ in 0..10 {
         for _ in 0..10 {
             proxy.send(&www().bytes()).unwrap();

@@ -1,4 +1,4 @@
-//! DNS over TCP.
+//! Tests DNS over TCP (RFC 7766).
 
 use crate::ask::ask;
 use crate::client::{
@@ -59,7 +59,7 @@ fn section_6_2_1_1_more_requests_than_may_wait_are_read_later_and_none_is_lost()
     let transfer = ask("example.org", rtype::AXFR);
     send(&mut stream, &updates);
     send(&mut stream, std::slice::from_ref(&transfer));
-    // A client that has nothing more to ask still gets its answers.
+    // A client that has closed its sending side still gets its answers.
     stream.shutdown(Shutdown::Write).unwrap();
     node.agreed.add_permits(updates.len());
     for query in updates.iter().chain(std::iter::repeat_n(&transfer, MESSAGES)) {

@@ -1,4 +1,4 @@
-//! The EDNS option that says how long a TCP connection may be idle.
+//! Tests the EDNS keepalive option (RFC 7828), which reports the idle timeout of a TCP connection.
 
 use crate::ask::ask;
 use crate::client::{Secured, connect, exchange, start, text, udp};

@@ -1,4 +1,4 @@
-//! DNS over TLS.
+//! Tests DNS over TLS (RFC 7858).
 
 use crate::ask::ask;
 use crate::client::{Secured, certificate, connect, ended, exchange, receive, send, text, until};
@@ -13,7 +13,7 @@ fn section_3_1_clear_text_gets_no_answer_at_the_port_of_tls() {
     send(&mut stream, &[text()]);
     let mut said = Vec::new();
     let _ = stream.read_to_end(&mut said);
-    // An alert of TLS at most.
+    // The server may send at most a TLS alert, which has 7 bytes.
     assert!(said.len() <= 7, "{said:?}");
     until("it to be counted", || server.running.stream_counters().handshake_failed.get() == 1);
 }

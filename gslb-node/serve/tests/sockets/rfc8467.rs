@@ -1,4 +1,4 @@
-//! Padding of encrypted answers, by the option of RFC 7830.
+//! Tests the padding of encrypted answers (RFC 8467) with the EDNS option of RFC 7830.
 
 use crate::ask::{Reply, ask};
 use crate::client::{Secured, connect, exchange, text, udp};

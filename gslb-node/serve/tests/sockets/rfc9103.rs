@@ -1,4 +1,4 @@
-//! Zone transfers over TLS, as far as the listener has a part in them.
+//! Tests the listener's part of zone transfers over TLS (RFC 9103).
 
 use crate::ask::ask;
 use crate::client::{MESSAGES, Node, Secured, exchange, receive, send, text};

@@ -1,4 +1,4 @@
-//! The EDNS option that tells the version of the zone.
+//! Tests the EDNS ZONEVERSION option (RFC 9660), which reports the version of a zone.
 
 use crate::ask::ask;
 use crate::client::{connect, exchange, start, text, udp};
@@ -7,7 +7,7 @@ use gslb_data_path::wire::code::rtype;
 use hickory_proto::op::ResponseCode::{FormErr, NXDomain, NoError, Refused, ServFail};
 
 const ZONEVERSION: u8 = 19;
-/// Labels of the zone's name, the type SOA-SERIAL, and the serial.
+/// Expected option data: the label count of the zone name, the type SOA-SERIAL, and the serial.
 const OF_EXAMPLE: [u8; 6] = [2, 0, 0, 0, 0, 7];
 const OF_CHILD: [u8; 6] = [3, 0, 0, 0, 0, 1];
 

@@ -1,4 +1,4 @@
-//! Queries and their answers, as logs get them.
+//! Tests the taps that pass queries and their answers to query logs.
 
 use crate::ask::ask;
 use crate::client::{
@@ -7,7 +7,7 @@ use crate::client::{
 use gslb_data_path::wire::code::rtype;
 use gslb_serve::{Exchange, Protocol, RateLimit, Tap};
 
-/// Waits until a tap has so many.
+/// Waits until a tap has delivered `count` exchanges, and returns their bytes.
 fn taken(tap: &Tap, count: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
     until("the queries", || {
@@ -28,7 +28,7 @@ fn every_tap_gets_each_query_of_each_transport_once_with_its_answer() {
     let to = server.running.addresses()[0];
     let (socket, mut plain, mut secured) =
         (udp_socket("127.0.0.2:0", to), connect(to), server.connect());
-    // Neither is a query.
+    // Updates are not queries, so the taps must not record them.
     udp(to, &update());
     exchange(&mut plain, &update());
     let mut expected = Vec::new();

@@ -1,8 +1,8 @@
-//! Why a session ends: what the other side is told by number, and people in words (RFC 4271 4.5).
+//! Reasons for ending a BGP session: NOTIFICATION codes for the peer, and messages for operators (RFC 4271 4.5).
 
 use super::message::notification;
 
-/// Errors that this node sends (RFC 4271 6, FSM errors RFC 6608).
+/// NOTIFICATION error codes that this node sends (RFC 4271 6; FSM errors: RFC 6608).
 pub(super) const NOT_SYNCHRONIZED: Code = Code(1, 1);
 pub(super) const BAD_LENGTH: Code = Code(1, 2);
 pub(super) const BAD_TYPE: Code = Code(1, 3);
@@ -25,7 +25,7 @@ pub(super) struct Code(pub(super) u8, pub(super) u8);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct End {
-    /// What the router is told; none: it ended the session itself, or the connection is gone.
+    /// The NOTIFICATION to send to the router. `None` if the router ended the session or the connection is lost.
     pub(super) notification: Option<Vec<u8>>,
     pub(super) why: String,
 }
@@ -40,9 +40,9 @@ impl End {
     }
 }
 
-/// A router's NOTIFICATION in words, with what to do where that is known.
+/// Describes a router's NOTIFICATION for operators, with a remedy if one is known.
 pub(super) fn in_words(body: &[u8]) -> String {
-    // The reason of a hard reset stands behind its code (RFC 8538 3.1).
+    // A Hard Reset carries the actual error after its own code and subcode (RFC 8538 3.1).
     let body = body.strip_prefix(&[6, 9]).filter(|reason| reason.len() >= 2).unwrap_or(body);
     let [code, subcode, data @ ..] = body else { return "it ended the session".to_owned() };
     let text = match (*code, *subcode, data) {
@@ -70,7 +70,7 @@ pub(super) fn in_words(body: &[u8]) -> String {
         (6, 8) => "it is out of resources",
         (6, 10) => "its BFD session with this node is down",
         (8, _) => "this node read nothing from it within the hold time",
-        // People look these up by their numbers.
+        // Include the code and subcode of all other errors, so that operators can look them up.
         (code, subcode) => {
             let what = match code {
                 1 => "it cannot read a message of this node",
@@ -94,7 +94,7 @@ mod tests {
         for (body, wanted) in [
             (&b"\x02\x02"[..], "it expects another AS number of this node: compare `as`"),
             (b"\x06\x02\x0apower work", "the session was shut down there: power work"),
-            // Without a text, and with one that is cut off.
+            // A shutdown without a message, and a reset with a truncated message.
             (b"\x06\x02\x00", "the session was shut down there"),
             (b"\x06\x04\xffbye\n", "the session was reset there: bye\\n"),
             (b"\x06\x09\x04\x00", "it heard nothing from this node"),

@@ -1,15 +1,15 @@
-//! The messages that the node sends, as far as one who only announces needs them (RFC 4271 4).
+//! Encodes the BGP messages that an announce-only speaker needs (RFC 4271 4).
 
 use super::end::Code;
 use crate::config::{Community, Family};
 use geo::Prefix;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The marker, the length and the type.
+/// Length of the message header (marker, length and type), in bytes.
 pub(super) const HEADER: usize = 19;
-/// Stands for an AS number that does not fit into two octets (RFC 6793 9).
+/// Placeholder for an AS number that does not fit into two octets (RFC 6793 9).
 const AS_TRANS: u16 = 23_456;
-/// The community that asks to prefer any other route (RFC 8326 5).
+/// The well-known community that makes routers prefer any other route (RFC 8326 5).
 pub(super) const GRACEFUL_SHUTDOWN: Community = Community::Plain(0xffff_0000);
 
 pub(super) const OPEN: u8 = 1;
@@ -18,11 +18,12 @@ pub(super) const NOTIFICATION: u8 = 3;
 pub(super) const KEEPALIVE: u8 = 4;
 pub(super) const ROUTE_REFRESH: u8 = 5;
 
-/// Capabilities: routes of a family (RFC 4760 8), route refresh (RFC 2918 2), AS numbers of four octets (RFC 6793 3).
+/// Capability codes: multiprotocol extensions (RFC 4760 8), route refresh (RFC 2918 2) and four-octet AS numbers (RFC
+/// 6793 3).
 pub(super) const MULTIPROTOCOL: u8 = 1;
 const REFRESHES: u8 = 2;
 pub(super) const WIDE_AS: u8 = 65;
-/// The numbers of IPv4 and IPv6 (AFI), and of unicast (SAFI).
+/// The address family identifiers (AFI) of IPv4 and IPv6, and the SAFI of unicast.
 pub(super) const IPV4: u16 = 1;
 pub(super) const IPV6: u16 = 2;
 pub(super) const UNICAST: u8 = 1;
@@ -30,11 +31,11 @@ pub(super) const UNICAST: u8 = 1;
 #[derive(Clone, Debug)]
 pub(super) struct Attributes {
     pub(super) asn: u32,
-    /// How often the own AS number stands in the path; 0 for a router of the same AS.
+    /// Number of times that the node's AS number appears in AS_PATH. 0 for a router in the same AS (iBGP).
     pub(super) length: usize,
-    /// Whether the router reads AS numbers of four octets.
+    /// Whether the router supports four-octet AS numbers.
     pub(super) is_wide: bool,
-    /// How much the routers of the same AS prefer them; none: for another AS.
+    /// The LOCAL_PREF attribute. `None` for a router in another AS (eBGP).
     pub(super) preference: Option<u32>,
     pub(super) med: Option<u32>,
     pub(super) communities: Vec<Community>,
@@ -50,12 +51,12 @@ pub(super) fn message(kind: u8, body: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// A value behind its length in one octet.
+/// Prefixes `value` with its length as one octet.
 pub(super) fn counted(value: &[u8]) -> Vec<u8> {
     [&[value.len() as u8], value].concat()
 }
 
-/// Opens a session (RFC 4271 4.2, capabilities RFC 5492).
+/// Encodes an OPEN message (RFC 4271 4.2; capabilities: RFC 5492).
 pub(super) fn open(asn: u32, hold_s: u16, id: Ipv4Addr, families: &[Family]) -> Vec<u8> {
     let mut capabilities = Vec::new();
     for family in families {
@@ -76,7 +77,7 @@ pub(super) fn open(asn: u32, hold_s: u16, id: Ipv4Addr, families: &[Family]) -> 
     message(OPEN, &body.concat())
 }
 
-/// An AS number for routers that read two octets (RFC 6793 4.2.2).
+/// Encodes an AS number in two octets, using AS_TRANS if it does not fit (RFC 6793 4.2.2).
 fn short(asn: u32) -> [u8; 2] {
     u16::try_from(asn).unwrap_or(AS_TRANS).to_be_bytes()
 }
@@ -85,18 +86,18 @@ pub(super) fn keepalive() -> Vec<u8> {
     message(KEEPALIVE, &[])
 }
 
-/// Ends a session with an error and what belongs to it.
+/// Encodes a NOTIFICATION message with an error code and its data.
 pub(super) fn notification(Code(code, subcode): Code, data: &[u8]) -> Vec<u8> {
     message(NOTIFICATION, &[&[code, subcode], data].concat())
 }
 
 fn attribute(flags: u8, kind: u8, value: &[u8]) -> Vec<u8> {
-    // Always with a length of two octets.
+    // Always set the Extended Length flag and use a two-octet length.
     let length = (value.len() as u16).to_be_bytes();
     [&[flags | 0x10, kind], &length[..], value].concat()
 }
 
-/// A prefix as routes name it: its length, and as many octets as that takes.
+/// Encodes a prefix as NLRI: the prefix length, followed by as many address octets as that length needs.
 fn prefix_bytes(prefix: Prefix) -> Vec<u8> {
     let address = match prefix.address() {
         IpAddr::V4(v4) => v4.octets().to_vec(),
@@ -112,7 +113,7 @@ fn update(withdrawn: &[u8], attributes: &[u8], routes: &[u8]) -> Vec<u8> {
     message(UPDATE, &[body.concat(), routes.to_vec()].concat())
 }
 
-/// Announces a prefix (RFC 4271 5; IPv6: RFC 4760 3).
+/// Encodes an UPDATE message that announces a prefix (RFC 4271 5; IPv6: RFC 4760 3).
 pub(super) fn announce(prefix: Prefix, with: &Attributes) -> Vec<u8> {
     let path = |own: &[u8]| match with.length {
         0 => Vec::new(),
@@ -144,7 +145,7 @@ pub(super) fn announce(prefix: Prefix, with: &Attributes) -> Vec<u8> {
             attributes.extend(attribute(0xc0, kind, &all));
         }
     }
-    // The router passes the whole numbers on to those that read them (RFC 6793 4.2.2).
+    // A two-octet router forwards AS4_PATH to peers that support four-octet AS numbers (RFC 6793 4.2.2).
     if !with.is_wide && with.length > 0 && with.asn > u32::from(u16::MAX) {
         attributes.extend(attribute(0xc0, 17, &wide));
     }
@@ -154,7 +155,8 @@ pub(super) fn announce(prefix: Prefix, with: &Attributes) -> Vec<u8> {
     }
     let next_hop = counted(&with.next_hop_v6.octets());
     let reach = [vec![0, 2, 1], next_hop, vec![0], route].concat();
-    // First, so that a router can tell the route even if something behind it is broken (RFC 7606 5.1).
+    // MP_REACH_NLRI comes first, so that a router can identify the route even if a later attribute is malformed (RFC
+    // 7606 5.1).
     update(&[], &[attribute(0x80, 14, &reach), attributes].concat(), &[])
 }
 
@@ -172,7 +174,7 @@ mod tests {
     use super::*;
     use gslb_model::digest::hex;
 
-    /// The bytes behind the header.
+    /// Returns the message body, without the header, in hex.
     fn body(message: &[u8]) -> String {
         assert_eq!(u16::from_be_bytes([message[16], message[17]]) as usize, message.len());
         hex(&message[HEADER..])
@@ -191,7 +193,7 @@ mod tests {
         assert_eq!(body(&withdraw("192.0.2.0/24".parse().unwrap())), "000418c000020000");
         let gone = withdraw("2001:db8:53::/48".parse().unwrap());
         assert_eq!(body(&gone), "0000000e900f000a0002013020010db80053");
-        // Within an AS the path is empty and a preference is needed (RFC 4271 5.1.5).
+        // Within an AS, the AS path is empty and LOCAL_PREF is required (RFC 4271 5.1.5).
         let inside = announce(
             "192.0.2.0/24".parse().unwrap(),
             &Attributes { length: 0, preference: Some(100), ..attributes() },
@@ -211,7 +213,7 @@ mod tests {
         assert!(old.contains(short) && old.contains(whole), "{old}");
         let new = with(4_200_000_000, 2, true);
         assert!(new.contains("5002000a0202fa56ea00fa56ea00") && !new.contains("d011"), "{new}");
-        // Numbers that fit need no second path (RFC 6793 4.2.2).
+        // An AS number that fits into two octets needs no AS4_PATH (RFC 6793 4.2.2).
         assert!(!with(65_010, 2, false).contains("d011"));
     }
 }

@@ -1,4 +1,4 @@
-//! Options of a session's socket.
+//! Socket options for BGP sessions: TCP MD5 signatures and TTL security.
 
 use crate::config::PASSWORD_MAX;
 use gslb_serve::set_option;
@@ -7,15 +7,16 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
 
-/// The kernel's `struct tcp_md5sig`: an address in 128 bytes, flags, prefix length, key length, interface, key.
+/// Size of the kernel's `struct tcp_md5sig`: a 128-byte address, flags, prefix length, key length, interface index and
+/// key.
 const SIZE: usize = 128 + 8 + PASSWORD_MAX;
-/// Where the length of the key stands, and the key.
+/// Offsets of the key length and of the key in `struct tcp_md5sig`.
 const KEY_LENGTH: usize = 130;
 const KEY: usize = 136;
-/// What packets begin with, so that the receiver can tell how far they came (RFC 5082 3).
+/// Initial TTL of outgoing packets. The receiver derives the hop count from it (RFC 5082 3).
 const TTL: u8 = 255;
 
-/// The request for one neighbour; none: the password is too long.
+/// Builds the `struct tcp_md5sig` for a peer. Returns `None` if the password is too long.
 fn request(peer: SocketAddr, password: &[u8]) -> Option<[u8; SIZE]> {
     let address = match peer {
         SocketAddr::V4(v4) => {
@@ -36,14 +37,14 @@ fn request(peer: SocketAddr, password: &[u8]) -> Option<[u8; SIZE]> {
     Some(bytes)
 }
 
-/// Has a socket sign what it sends to a neighbour (RFC 2385), and drop what is not signed alike.
+/// Enables TCP MD5 signatures for a peer (RFC 2385). The kernel then drops segments without a valid signature.
 pub(super) fn sign(socket: BorrowedFd<'_>, peer: SocketAddr, password: &str) -> io::Result<()> {
     let too_long = || io::Error::other(format!("the password has more than {PASSWORD_MAX} bytes"));
     let bytes = request(peer, password.as_bytes()).ok_or_else(too_long)?;
     set_option(socket, libc::IPPROTO_TCP, libc::TCP_MD5SIG, &bytes)
 }
 
-/// Has a socket pass the TTL security of a neighbour, whether or not that has it.
+/// Makes the socket send with TTL 255, which peers with TTL security (GTSM, RFC 5082) require and other peers accept.
 pub(super) fn send_full_ttl(socket: BorrowedFd<'_>, peer: SocketAddr) -> io::Result<()> {
     let socket = SockRef::from(&socket);
     match peer {
@@ -52,12 +53,12 @@ pub(super) fn send_full_ttl(socket: BorrowedFd<'_>, peer: SocketAddr) -> io::Res
     }
 }
 
-/// Has a socket drop what comes from more hops away.
+/// Makes the socket drop packets from more than `hops` hops away.
 pub(super) fn take_within(socket: BorrowedFd<'_>, peer: SocketAddr, hops: u8) -> io::Result<()> {
     let (level, name) = match peer {
         SocketAddr::V4(_) => (libc::IPPROTO_IP, libc::IP_MINTTL),
         SocketAddr::V6(_) => (libc::IPPROTO_IPV6, libc::IPV6_MINHOPCOUNT),
     };
-    // A direct neighbour's packets arrive as they were sent.
+    // Packets from a directly connected peer arrive with their initial TTL.
     set_option(socket, level, name, &i32::from(TTL - (hops - 1)))
 }

@@ -1,4 +1,4 @@
-//! The messages of a router, and what is wrong with them (RFC 4271 6).
+//! Parses and validates the BGP messages that a router sends (RFC 4271 6).
 
 use super::end::{
     BAD_HOLD_TIME, BAD_IDENTIFIER, BAD_LENGTH, BAD_TYPE, BAD_VERSION, End, INVALID_NETWORK,
@@ -11,10 +11,10 @@ use super::message::{
 use crate::config::Family;
 use std::net::Ipv4Addr;
 
-/// Longest message (RFC 4271 4.1).
+/// Maximum message length, in bytes (RFC 4271 4.1).
 const LONGEST: usize = 4_096;
-/// The type of an optional parameter that holds capabilities, and that of none, which tells that lengths have two
-/// octets (RFC 9072 2).
+/// Types of optional parameters in an OPEN message: capabilities, and the marker for the extended format with two-octet
+/// lengths (RFC 9072 2).
 const CAPABILITIES: u8 = 2;
 const EXTENDED: u8 = 255;
 
@@ -24,18 +24,18 @@ pub(super) struct PeerOpen {
     pub(super) id: Ipv4Addr,
     pub(super) hold_s: u16,
     pub(super) is_wide: bool,
-    /// Which routes it takes; one that names no families takes IPv4 alone.
+    /// The address families that the router accepts. A router that lists no families accepts only IPv4.
     pub(super) families: Vec<Family>,
 }
 
-/// A message of a router that does not end the session.
+/// A received message that does not end the session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Received {
     Open(PeerOpen),
-    /// Routes, which the node does not take.
+    /// An UPDATE message. The node ignores its routes.
     Update,
     Keepalive,
-    /// It asks for the routes of a family again; none: of one that this node does not know.
+    /// A request to resend the routes of an address family. `None` if the family is unknown to this node.
     Refresh(Option<Family>),
 }
 
@@ -50,9 +50,9 @@ impl Received {
     }
 }
 
-/// Takes the first whole message out of what was received; none: more is needed.
+/// Removes the first complete message from the receive buffer and parses it. Returns `None` if more bytes are needed.
 pub(super) fn take(received: &mut Vec<u8>) -> Result<Option<Received>, End> {
-    // The greeting of another protocol may be shorter than a header.
+    // Check the marker first, because the banner of another protocol may be shorter than a BGP header.
     if received.iter().take(16).any(|byte| *byte != 0xff) {
         return Err(End::told(NOT_SYNCHRONIZED, &[], "it does not speak BGP"));
     }
@@ -88,7 +88,7 @@ pub(super) fn take(received: &mut Vec<u8>) -> Result<Option<Received>, End> {
     .map(Some)
 }
 
-/// The family that four octets name: its number, nothing, and that of unicast.
+/// Parses an address family from four octets: the AFI, a reserved octet and the unicast SAFI.
 fn read_family(bytes: &[u8]) -> Option<Family> {
     let [high, low, _, UNICAST] = bytes else { return None };
     match u16::from_be_bytes([*high, *low]) {
@@ -160,7 +160,8 @@ fn read_capabilities(open: &mut PeerOpen, parameters: Vec<(u8, &[u8])>) -> Resul
     Ok(())
 }
 
-/// Values, each behind a type of one octet and a length of so many; none: the last one is cut off.
+/// Parses type-length-value items with a one-octet type and a length field of `octets` octets. Returns `None` if the
+/// last item is truncated.
 fn values(mut bytes: &[u8], octets: usize) -> Option<Vec<(u8, &[u8])>> {
     let mut found = Vec::new();
     while let Some((kind, rest)) = bytes.split_first() {
@@ -173,8 +174,8 @@ fn values(mut bytes: &[u8], octets: usize) -> Option<Vec<(u8, &[u8])>> {
     Some(found)
 }
 
-/// Checks that the parts of an UPDATE can be told apart. What is wrong with an attribute concerns its routes alone
-/// (RFC 7606 2), and the node takes none.
+/// Checks the framing of an UPDATE message. Attributes are not validated: a malformed attribute only affects its routes
+/// (RFC 7606 2), and the node ignores all received routes.
 fn check_update(body: &[u8]) -> Result<(), End> {
     let parts = part(body).and_then(|(withdrawn, rest)| Some([withdrawn, part(rest)?.1]));
     let Some(parts) = parts else {
@@ -187,13 +188,13 @@ fn check_update(body: &[u8]) -> Result<(), End> {
     Err(End::told(INVALID_NETWORK, &[], "its UPDATE message has a malformed prefix"))
 }
 
-/// What stands behind a length of two octets, and the rest.
+/// Splits off a field with a two-octet length prefix. Returns the field and the remaining bytes.
 fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     rest.split_at_checked(u16::from_be_bytes(*length).into())
 }
 
-/// Whether these are IPv4 prefixes, each behind its length in bits.
+/// Returns whether `bytes` is a sequence of IPv4 prefixes, each preceded by its length in bits.
 fn are_prefixes(mut bytes: &[u8]) -> bool {
     while let Some((length, rest)) = bytes.split_first() {
         match rest.get(usize::from(length.div_ceil(8))..) {
@@ -237,7 +238,7 @@ mod tests {
         ]
     }
 
-    /// Everything that a stream holds until it ends or breaks, read in pieces of that size.
+    /// Parses a stream in chunks of `piece` bytes. Returns the messages, and the error that ended the session, if any.
     fn read(stream: &[u8], piece: usize) -> (Vec<Received>, Option<End>) {
         let (mut received, mut found) = (Vec::new(), Vec::new());
         for bytes in stream.chunks(piece) {
@@ -273,7 +274,8 @@ mod tests {
             Received::Refresh(Some(Family::Ipv6)),
         ];
         assert_eq!((found.as_slice(), end), (&wanted[..], None));
-        // Without capabilities: AS numbers of two octets, and IPv4 alone. Then the same with long lengths.
+        // An OPEN without capabilities means two-octet AS numbers and IPv4 only. The last two cases use the extended
+        // parameter format.
         let plain = [&[4, 0xfd, 0xe8, 0, 9][..], &ID.octets()].concat();
         let old = PeerOpen { asn: 65_000, is_wide: false, families: vec![Family::Ipv4], ..wide };
         for parameters in [&[0][..], &[255, 255, 0, 0], &[255, 255, 0, 5, 2, 0, 2, 2, 0]] {
@@ -311,7 +313,7 @@ mod tests {
             let end = end.unwrap_or_else(|| panic!("{bytes:?} is taken for {found:?}"));
             assert_eq!(end.notification, Some(notification(code, data)), "{bytes:?}: {}", end.why);
         }
-        // One that ends the session is not answered.
+        // A received NOTIFICATION ends the session without a reply.
         let (_, end) = read(&notification(Code(2, 2), &[]), 4);
         assert!(end.is_some_and(|end| end.notification.is_none() && end.why.contains("`as`")));
     }
@@ -323,7 +325,8 @@ mod tests {
             ..ProptestConfig::with_cases(2_000)
         })]
 
-        /// Whatever comes, it is read alike however the network cuts it, and each error has a number of its own.
+        /// Any input parses the same way however it is split into chunks, and every error has a header, OPEN or UPDATE
+        /// error code.
         #[test]
         fn spoilt_messages_are_read_or_refused(
             order in prop::collection::vec(any::<prop::sample::Index>(), 1..5),

@@ -1,4 +1,4 @@
-//! The session with one router.
+//! The BGP session with one router.
 
 use super::end::{
     BAD_IDENTIFIER, BAD_PEER_AS, Code, End, HOLD_TIMER_EXPIRED, SHUTDOWN,
@@ -21,31 +21,31 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{Instant, interval_at, sleep, sleep_until, timeout};
 
-/// How long a router may take to accept a connection, and to open the session.
+/// Timeout for connecting to a router, and again for the exchange of OPEN messages.
 const OPENING: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_secs(2);
-/// How long a router may take to read why the session ends.
+/// Maximum time to wait for a router to read the final NOTIFICATION and close the connection.
 const ENDING: Duration = Duration::from_millis(200);
-/// How much longer the path of a drained site gets.
+/// Number of extra AS numbers that a draining site prepends to its AS path.
 const DRAINED_PREPEND: usize = 3;
 
-/// What a refused connection means.
+/// The error message for a refused connection.
 const NOBODY: &str = "nothing listens there: does it speak BGP?";
-/// What to look at if a router hangs up.
+/// The hint that is shown when a router closes or resets the connection.
 const NEIGHBOUR: &str = "is this node a neighbour in its configuration?";
 
-/// The preference of routes among routers of the same AS, as is usual.
+/// The conventional default of LOCAL_PREF, which applies to routers in the same AS.
 const PREFERENCE: u32 = 100;
 
-/// What is announced to every router of a prefix.
+/// How a prefix is announced to all routers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::anycast) enum Level {
-    /// The routes as they are configured.
+    /// The route is announced with its configured attributes.
     Announced,
-    /// The same, and worse than those of any other site.
+    /// The route is announced, but with a lower preference than the route of any other site.
     Draining,
     Withdrawn,
-    /// Nothing, and the session ends: the node stops.
+    /// The node is stopping: nothing is announced, and the session is closed.
     Closed,
 }
 
@@ -78,7 +78,8 @@ impl Session {
         while !self.levels.borrow().are_closed() {
             let Err(why) = self.speak().await else { return };
             let (router, state) = (self.router.address.ip(), self.state.borrow().clone());
-            // A router that refused the session may only hang up from then on: what it said tells more.
+            // After rejecting a session, a router may just close further connections. Keep its earlier error, which is
+            // more informative.
             let known = state.problem.filter(|_| !state.is_up);
             let refusal = known.clone().filter(|known| known != NOBODY);
             let why = refusal.filter(|_| why.ends_with(NEIGHBOUR)).unwrap_or(why);
@@ -101,7 +102,7 @@ impl Session {
         });
     }
 
-    /// One session, until the node stops.
+    /// Connects and runs one session. Returns `Ok` when the node stops, and the reason if the session fails.
     async fn speak(&mut self) -> Result<(), String> {
         let stream = timeout(OPENING, self.connect()).await;
         let stream = stream.map_err(|_| self.unheard())?;
@@ -114,7 +115,7 @@ impl Session {
         ended.map_err(|end| end.why)
     }
 
-    /// What may be wrong if nobody accepts the connection.
+    /// Returns the error message for a connection timeout, with the likely causes.
     fn unheard(&self) -> String {
         let why = match (&self.router.password, self.router.ttl_security_hops) {
             (Some(_), Some(_)) => "does it have the same password? And TTL security, too?",
@@ -170,7 +171,7 @@ impl Session {
             let why = format!("its AS number is {asn}, not {wanted}: correct `as` of this router");
             return Err(End::told(BAD_PEER_AS, &[], why));
         }
-        // Those of other ASes may have the same (RFC 6286 2.2).
+        // A router in another AS may have the same router ID (RFC 6286 2.2).
         if peer.asn == own && peer.id == id {
             let why = format!("it has the node's own router id {id}: set another `router_id`");
             return Err(End::told(BAD_IDENTIFIER, &[], why));
@@ -182,7 +183,7 @@ impl Session {
         }
     }
 
-    /// Tells the router of every change, and in between that the node is there.
+    /// Runs the established session: sends an UPDATE for every route change, and periodic KEEPALIVE messages.
     async fn keep(
         &mut self,
         line: &mut Line,
@@ -210,7 +211,7 @@ impl Session {
                 next = line.next() => {
                     heard = Instant::now();
                     match next? {
-                        // Its filters may have changed: it gets the routes as if it had none.
+                        // The router's import filters may have changed, so resend all routes of the family.
                         Received::Refresh(Some(family)) => {
                             let prefixes = self.config.prefixes.iter().zip(&mut told);
                             let refreshed = prefixes.filter(|(of, _)| Family::of(of) == family);
@@ -232,7 +233,8 @@ impl Session {
         }
     }
 
-    /// What brings a router to these levels; `told` is what it was told last of each prefix.
+    /// Encodes the UPDATE messages that bring a router to `levels`. `sent` holds the level last sent for each prefix,
+    /// and is updated.
     fn updates(
         &self,
         levels: &Levels,
@@ -262,7 +264,7 @@ impl Session {
         match (self.config.router_id, local) {
             (Some(id), _) => id,
             (None, IpAddr::V4(v4)) => v4,
-            // Not unique for certain, and never 0 (RFC 6286).
+            // An ID derived from an IPv6 address may not be unique. It must not be 0 (RFC 6286).
             (None, IpAddr::V6(v6)) => Ipv4Addr::from_bits((v6.to_bits() as u32).max(1)),
         }
     }
@@ -287,23 +289,23 @@ impl Session {
     }
 }
 
-/// The attributes of routes that lose against those of any other site.
+/// Returns the attributes for a draining route, which routers prefer less than the route of any other site.
 fn worse(with: &Attributes) -> Attributes {
     let mut with = with.clone();
     with.communities.push(GRACEFUL_SHUTDOWN);
-    // Routers of the same AS go by preference alone.
+    // Routers in the same AS get an empty path, so only LOCAL_PREF is lowered for them.
     with.length += if with.length > 0 { DRAINED_PREPEND } else { 0 };
     with.preference = with.preference.map(|_| 0);
     with
 }
 
-/// The end of a session by a message that does not belong there (RFC 6608 3).
+/// Builds the error for a message that is not allowed in the session's current state (RFC 6608 3).
 fn unexpected(message: &Received, code: Code) -> End {
     let kind = message.kind();
     End::told(code, &[kind], format!("it sent a message of type {kind} at the wrong time"))
 }
 
-/// A connection, and what has come of the next message.
+/// A TCP connection to a router, with a buffer for received bytes that are not parsed yet.
 struct Line {
     stream: TcpStream,
     received: Vec<u8>,
@@ -314,7 +316,7 @@ impl Line {
         self.stream.write_all(&bytes).await.map_err(|error| End::silent(in_words(&error)))
     }
 
-    /// The next message; nothing is lost if this is given up.
+    /// Reads the next message. This method is cancel safe.
     async fn next(&mut self) -> Result<Received, End> {
         loop {
             if let Some(message) = take(&mut self.received)? {
@@ -327,8 +329,8 @@ impl Line {
         }
     }
 
-    /// Ends the session, and reads on until the router hangs up: closed with unread bytes, a connection is reset, and
-    /// the last message may be lost.
+    /// Sends the final NOTIFICATION, then reads until the router closes the connection. Closing a socket with unread
+    /// data resets the connection, which could discard the NOTIFICATION.
     async fn end(&mut self, notification: &[u8]) {
         let ended = async {
             self.stream.write_all(notification).await?;

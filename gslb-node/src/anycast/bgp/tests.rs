@@ -1,4 +1,4 @@
-//! Sessions with a router that the test plays.
+//! Tests of BGP sessions against a mock router.
 
 use super::end::{
     BAD_IDENTIFIER, BAD_PEER_AS, BAD_TYPE, Code, HOLD_TIMER_EXPIRED, UNEXPECTED_IN_ESTABLISHED,
@@ -23,11 +23,11 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// No test waits so long unless something is wrong.
+/// A generous timeout that only expires if a test fails.
 const LONG: Duration = Duration::from_secs(20);
 const ID: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 254);
 
-/// What routes are announced with.
+/// Returns sample path attributes for announcements.
 pub(super) fn attributes() -> Attributes {
     Attributes {
         asn: 65_010,
@@ -41,7 +41,7 @@ pub(super) fn attributes() -> Attributes {
     }
 }
 
-/// A router that waits for the node, and the node's session with it, which ends with this value.
+/// A mock router and the node's BGP session with it. Dropping the value ends the session.
 struct Router {
     listener: TcpListener,
     state: watch::Receiver<SessionState>,
@@ -50,11 +50,11 @@ struct Router {
 }
 
 impl Router {
-    /// `more`: lines of the router's table.
+    /// Starts the router and the session. `more` holds extra lines for the `[[anycast.routers]]` table.
     async fn new(more: &str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = listener.local_addr().unwrap();
-        // It drops what was not sent with the TTL of direct neighbours, and sends so itself.
+        // The mock router enforces TTL security for one hop, and itself sends with TTL 255.
         options::take_within(listener.as_fd(), at, 1).unwrap();
         options::send_full_ttl(listener.as_fd(), at).unwrap();
         let text = format!(
@@ -76,7 +76,7 @@ impl Router {
         Neighbour(stream.unwrap().0)
     }
 
-    /// Waits until `anycast status` would say this of the session.
+    /// Waits until the session's problem, as shown by `anycast status`, contains `wanted`.
     async fn says(&mut self, wanted: &str) {
         let said = |state: &SessionState| {
             state.problem.as_ref().is_some_and(|problem| problem.contains(wanted))
@@ -102,7 +102,7 @@ impl Neighbour {
         (head[18], body)
     }
 
-    /// The next message that is no sign of life.
+    /// Reads the next message that is not a KEEPALIVE.
     async fn next_but_keepalive(&mut self) -> (u8, Vec<u8>) {
         loop {
             let message = self.next().await;
@@ -112,7 +112,7 @@ impl Neighbour {
         }
     }
 
-    /// Opens the session, and takes the routes of both families.
+    /// Establishes the session and returns the UPDATE messages for both address families.
     async fn open(&mut self, asn: u32) -> Vec<(u8, Vec<u8>)> {
         assert_eq!(self.next().await.0, OPEN);
         self.send(&open(asn, 90, ID, &Family::ALL)).await;
@@ -127,7 +127,7 @@ async fn routes_are_sent_again_when_the_router_asks() {
     let mut node = router.accept().await;
     let routes = node.open(65_000).await;
     assert!(routes.iter().all(|(kind, _)| *kind == UPDATE), "{routes:?}");
-    // IPv6, a family that the node does not know, then IPv4.
+    // Request a refresh for IPv6, for an unknown family, and then for IPv4.
     for family in [[0, 2, 0, 1], [0, 25, 0, 70], [0, 1, 0, 1]] {
         node.send(&message(ROUTE_REFRESH, &family)).await;
     }
@@ -140,7 +140,7 @@ async fn what_comes_from_farther_away_is_dropped() {
     let router = Router::new("as = 65000").await;
     let at: SocketAddr = router.listener.local_addr().unwrap();
     router.accept().await;
-    // Sent with the system's own TTL, which is that of a neighbour many hops away.
+    // This connection uses the system's default TTL, so it appears to come from many hops away.
     let heard = timeout(Duration::from_millis(300), TcpStream::connect(at)).await;
     assert!(heard.is_err(), "{heard:?}");
 }
@@ -150,7 +150,7 @@ async fn a_router_of_the_same_as_gets_the_preference_and_no_path() {
     let router = Router::new("as = 65010\nlocal_pref = 50\nfamilies = [\"ipv4\"]").await;
     let mut node = router.accept().await;
     let (_, opened) = node.next().await;
-    // One family, route refresh and the AS number.
+    // The capabilities are one address family, route refresh and the four-octet AS number.
     assert_eq!(opened[9..], [16, 2, 14, 1, 4, 0, 1, 0, 1, 2, 0, 65, 4, 0, 0, 0xfd, 0xf2]);
     node.send(&open(65_010, 90, ID, &Family::ALL)).await;
     node.send(&keepalive()).await;
@@ -178,7 +178,7 @@ async fn a_message_that_ends_the_session_is_answered_with_the_reason() {
             "type 1",
         ),
         ([up.clone(), from(65_010, ID)].concat(), UNEXPECTED_IN_ESTABLISHED, &[OPEN], "type 1"),
-        // What stands behind it is not read any more.
+        // Messages that follow the invalid message are not processed.
         ([up, message(77, &[]), keepalive()].concat(), BAD_TYPE, &[77], "unknown type 77"),
         (open(65_010, 3, ID, &Family::ALL), HOLD_TIMER_EXPIRED, &[], "does not answer"),
     ];
@@ -212,7 +212,7 @@ async fn the_notification_of_the_router_is_what_status_says() {
     node.send(&notification(Code(2, 2), &[])).await;
     drop(node);
     router.says("it expects another AS number of this node").await;
-    // A router that only hangs up from then on changes nothing.
+    // The reported error stays the same if the router only closes the next connection.
     drop(router.accept().await);
     let mut node = router.accept().await;
     router.says("it expects another AS number of this node").await;

@@ -1,7 +1,8 @@
-//! Moves traffic away from regions whose load balancers report more than their limits, in steps, and back again.
+//! Gradually moves traffic away from regions whose load balancers exceed their limits, and back again.
 //!
-//! What a step does shows only later: resolvers keep answers for their TTL, connections live on, and reports are some
-//! seconds old. So each step waits until the last one can be seen, and traffic returns only as far as it then fits.
+//! A step takes effect with a delay, because resolvers cache answers for their TTL, connections stay open, and load
+//! reports are a few seconds old. Each step therefore waits until the previous step has taken effect, and a region only
+//! gets back as much traffic as fits within its limits.
 
 use crate::capacity::Capacity;
 use crate::capacity::balancers::used;
@@ -12,31 +13,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What shows of a change beside the TTL of the answers: connections that end, and reports.
+/// Time in addition to the TTL that a step needs to take effect, for connections to close and load reports to arrive.
 const SETTLES: Duration = Duration::from_secs(45);
-/// Steps come at least as often as this, however long answers are kept.
+/// Maximum interval between steps, regardless of the TTL.
 const SLOWEST: Duration = Duration::from_secs(600);
-/// How long a region keeps what it has without fresh reports.
+/// How long a region's traffic share stays unchanged while its load reports are missing.
 const BLIND: Duration = Duration::from_secs(600);
-/// A region below this part of its limits takes traffic of others, and its own back.
+/// Ratio of load to limit below which a region accepts traffic from other regions and gets its own traffic back.
 const ROOM: f64 = 0.9;
-/// Most that a region gives away in one step.
+/// Smallest factor by which one step multiplies the share of its traffic that a region keeps.
 const LESS: f64 = 0.8;
-/// Most that it gets back in one, and least, per mille of all its traffic.
+/// Largest and smallest increase of a region's share in one step, in per mille of its full traffic.
 const MORE: f64 = 100.0;
 const LITTLE: f64 = 10.0;
-/// What every region keeps, per mille: without traffic nothing would tell that it is well again.
+/// Smallest share that a region keeps, in per mille. Without any traffic, its recovery could not be detected.
 const LEAST: f64 = 50.0;
 const WHOLE: f64 = 1_000.0;
 
-/// What a region is known to have to do.
+/// The load of a region relative to its limits.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Use {
-    /// This part of its limits.
+    /// The highest ratio of load to limit.
     Part(f64),
-    /// Reports are missing, but were there a moment ago.
+    /// Load reports have been missing for less than `REPORT_TIMEOUT`.
     Unclear,
-    /// They have been missing for long, or nothing is limited any more.
+    /// Load reports have been missing for at least `REPORT_TIMEOUT`, or the region has no limits.
     Unknown,
 }
 
@@ -55,24 +56,25 @@ pub(crate) struct LoadLimiter {
     kept: Kept,
     stepped: Option<Instant>,
     heard: BTreeMap<RegionId, Instant>,
-    /// What was exceeded at the last step.
+    /// Description of the limits that were exceeded at the last step.
     pub(crate) why: Option<String>,
 }
 
 impl LoadLimiter {
-    /// Goes on where the last leader stopped.
+    /// Creates a limiter that continues from the shares that the previous leader committed.
     pub(crate) fn begin(state: &State) -> Self {
         let limited = state.load_shedding.iter().filter(|(region, _)| is_limited(state, region));
         let kept = limited.map(|(region, kept)| (region.clone(), *kept)).collect();
-        // Its last step may not show yet.
+        // The previous leader's last step may not have taken effect yet.
         let stepped = (!state.load_shedding.is_empty()).then(Instant::now);
         Self { kept, stepped, ..Self::default() }
     }
 
-    /// What regions keep of their traffic for their limits, per mille; who is not named keeps all.
+    /// Takes the next step if it is due. Returns the share of its traffic that each region keeps, in per mille. Regions
+    /// that are not listed keep all of their traffic.
     pub(crate) async fn look(&mut self, capacity: &Capacity, state: &State) -> &Kept {
         let regions = &state.config.regions;
-        // The others can shed no load any more.
+        // Regions whose limits were removed no longer shed load.
         self.kept.retain(|region, _| is_limited(state, region));
         if self.kept.is_empty() && regions.values().all(|region| region.limits.is_none()) {
             return &self.kept;
@@ -114,7 +116,7 @@ fn is_limited(state: &State, region: &RegionId) -> bool {
     state.config.regions.get(region).is_some_and(|region| region.limits.is_some())
 }
 
-/// How long it takes until a step shows.
+/// Returns how long a step needs to take effect.
 fn rest(state: &State) -> Duration {
     let pools = state.config.pools.values();
     let limited = pools.filter(|pool| pool.regions().iter().any(|of| is_limited(state, of)));
@@ -124,7 +126,7 @@ fn rest(state: &State) -> Duration {
     (Duration::from_secs(ttl.into()) + SETTLES).min(SLOWEST)
 }
 
-/// The regions beside which another one of the same pool has room.
+/// Returns the regions that share a pool with another region that has headroom.
 fn takers<'s>(state: &'s State, uses: &BTreeMap<RegionId, Use>) -> BTreeSet<&'s RegionId> {
     let mut found = BTreeSet::new();
     for pool in state.config.pools.values() {
@@ -140,7 +142,8 @@ fn takers<'s>(state: &'s State, uses: &BTreeMap<RegionId, Use>) -> BTreeSet<&'s 
     found
 }
 
-/// The next step. Where no other region has room, traffic would only go round, so nothing moves.
+/// Computes the shares after the next step. A region only sheds load if another region has headroom, because the
+/// overload would otherwise just move between regions.
 fn step(kept: &Kept, uses: &BTreeMap<RegionId, Use>, can_give: impl Fn(&RegionId) -> bool) -> Kept {
     let next = |(region, of): (&RegionId, &Use)| {
         let now = kept.get(region).map_or(WHOLE, |kept| f64::from(*kept));
@@ -155,7 +158,7 @@ fn step(kept: &Kept, uses: &BTreeMap<RegionId, Use>, can_give: impl Fn(&RegionId
         let then = then.clamp(LEAST, WHOLE) as u16;
         (then < 1_000).then(|| (region.clone(), then))
     };
-    // One that is out for now does not come back to all of its traffic at once.
+    // A disabled region keeps its reduced share, so that it does not get all of its traffic at once when it returns.
     let out = kept.iter().filter(|(region, _)| !uses.contains_key(*region));
     let out = out.map(|(region, kept)| (region.clone(), *kept));
     out.chain(uses.iter().filter_map(next)).collect()
@@ -165,7 +168,7 @@ fn step(kept: &Kept, uses: &BTreeMap<RegionId, Use>, can_give: impl Fn(&RegionId
 mod tests {
     use super::*;
 
-    /// The next step where all regions are in one pool.
+    /// Computes the next step for regions that are all in one pool.
     fn next_step(kept: &Kept, uses: &BTreeMap<RegionId, Use>) -> Kept {
         step(kept, uses, |region| uses.iter().any(|(id, of)| id != region && of.has_room()))
     }
@@ -176,25 +179,26 @@ mod tests {
         format!("r{region}").parse().unwrap()
     }
 
-    /// Regions whose clients follow what they keep with the delay of caches and connections.
+    /// A simulation of regions whose clients follow the shares with the delay of caches and open connections.
     struct World {
-        /// The connections that each can take.
+        /// The connection limit of each region.
         most: [f64; REGIONS],
         connections: [f64; REGIONS],
         kept: Kept,
     }
 
-    /// What was seen of the regions over some hours.
+    /// The result of a simulation run.
     struct Seen {
-        /// How often what a region keeps turned from less to more or back.
+        /// Number of times that a region's share changed direction.
         turns: usize,
-        /// The largest part of its limit that any region had in the last hour.
+        /// The highest ratio of load to limit of any region in the last hour.
         fullest: f64,
         kept: Kept,
     }
 
     impl World {
-        /// Clients go where regions tie, by what these keep: what one gives away goes to the others.
+        /// Returns the steady-state connections of each region. Clients are spread evenly, and shed traffic is
+        /// distributed in proportion to the shares.
         fn aimed_at(&self, clients: f64) -> [f64; REGIONS] {
             let keeps = std::array::from_fn(|at| {
                 self.kept.get(&id(at)).map_or(1.0, |k| f64::from(*k) / WHOLE)
@@ -205,14 +209,14 @@ mod tests {
             keeps.map(|keep| own * keep + away * keep / all)
         }
 
-        /// Some hours, a second at a time, with reports that are `late` seconds old.
+        /// Simulates `hours` hours in steps of one second, with load reports that are `report_delay_s` seconds old.
         fn run(&mut self, hours: usize, late: usize, clients: impl Fn(usize) -> f64) -> Seen {
             let (mut past, mut directions) = (Vec::new(), [0_i32; REGIONS]);
             let mut seen = Seen { turns: 0, fullest: 0.0, kept: Kept::new() };
             for second in 0..hours * 3_600 {
                 let aim = self.aimed_at(clients(second));
                 for (now, aim) in self.connections.iter_mut().zip(aim) {
-                    // Half a minute of TTL, and connections that live as long.
+                    // Models a TTL of 30 s and connections that last about as long.
                     *now += (aim - *now) / 40.0;
                 }
                 past.push(self.connections);
@@ -249,7 +253,7 @@ mod tests {
                 let steady = start().run(6, late, |_| 1_000.0);
                 assert!(steady.turns <= 3, "{most:?} {late}: {} turns", steady.turns);
                 assert!(steady.fullest <= 1.02, "{most:?} {late}: {}", steady.fullest);
-                // Twice as many by day as by night, and some noise.
+                // Twice as many clients by day as by night, plus some noise.
                 let clients = |second: usize| {
                     let hour = second as f64 / 3_600.0;
                     let noise = (second as f64 / 7.0).sin() * 20.0;

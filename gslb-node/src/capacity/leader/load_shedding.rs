@@ -1,4 +1,4 @@
-//! Sheds load from regions over their capacity, and aborts drills that overload one.
+//! Sheds load from regions that exceed their capacity, and aborts drills that overload a region.
 
 use super::load_limits::LoadLimiter;
 use crate::capacity::Capacity;
@@ -12,13 +12,13 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
-/// How often it looks while nothing changes.
+/// Interval between checks while the state does not change.
 const LOOK: Duration = Duration::from_secs(1);
-/// Load shedding that is not urgent changes at most once in this time.
+/// Minimum interval between changes of load shedding that are not urgent.
 const CALM: Duration = Duration::from_secs(60);
-/// What regions keep that differs by less is left as it is, per mille.
+/// Largest difference in a region's share that does not cause a change, in per mille.
 const SLACK: u16 = 20;
-/// A region that is asked for more than this times what it can take does not wait.
+/// Ratio of demand to capacity above which a region sheds load immediately.
 const URGENT: f64 = 1.02;
 
 pub(crate) async fn watch(capacity: &Capacity) {
@@ -44,7 +44,7 @@ pub(crate) async fn watch(capacity: &Capacity) {
     }
 }
 
-/// Gives drills up by which a region is asked for more than it can take; tells whether there was one.
+/// Aborts the drills that push a region over its capacity. Returns whether there was such a drill.
 async fn give_up_drills(capacity: &Capacity, cells: &Cells, state: &State) -> bool {
     let takes = |drill: &&Drill| {
         !drill.overrules && matches!(drill.phase(), Phase::RampingDown | Phase::Holding)
@@ -74,7 +74,8 @@ struct Limited {
     exceeded: Option<String>,
 }
 
-/// Proposes what regions keep if it is another; tells whether it did.
+/// Proposes new traffic shares if they differ enough and a change is urgent or due. Returns whether the proposal
+/// succeeded.
 async fn shed_load(
     capacity: &Capacity,
     demand: Demand,
@@ -110,14 +111,14 @@ async fn shed_load(
     capacity.context.propose_as_leader(command).await
 }
 
-/// What regions with a capacity keep now.
+/// Returns the current shares of the regions that shed load and have a declared capacity.
 fn by_capacity(state: &State) -> Kept {
     let declared = capacities(state);
     let kept = state.load_shedding.iter().filter(|(region, _)| declared.contains_key(*region));
     kept.map(|(region, kept)| (region.clone(), *kept)).collect()
 }
 
-/// What regions keep, but no more than these: some of what is asked for is not known, or they have limits.
+/// Caps each region's share at its value in `caps`. Used when the demand is incomplete, and to apply load limits.
 fn at_most(mut kept: Kept, before: &Kept) -> Kept {
     for (region, before) in before {
         kept.entry(region.clone()).and_modify(|now| *now = (*now).min(*before)).or_insert(*before);
@@ -125,7 +126,7 @@ fn at_most(mut kept: Kept, before: &Kept) -> Kept {
     kept
 }
 
-/// Whether what regions keep is another, by more than what is not worth a change.
+/// Returns whether any region's share differs by more than `SHARE_TOLERANCE`, or load shedding starts or ends.
 fn differs(one: &Kept, other: &Kept) -> bool {
     let whole = 1_000;
     let of = |kept: &Kept, region| kept.get(region).copied().unwrap_or(whole);

@@ -1,5 +1,5 @@
-//! Agrees on which part of its servers each load balancer has up, as probes hear of it: clients follow where the pool has
-//! `partial_weight`.
+//! Commits the percentage of servers that are up behind each load balancer, as measured by probes. Pools with
+//! `partial_weight` scale the weights of their endpoints by this percentage.
 
 use crate::capacity::Capacity;
 use crate::capacity::balancers::ProbeResult;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 const LOOK: Duration = Duration::from_secs(2);
-/// What changes by less moves no clients, percent: servers come and go all the time.
+/// Smallest change that is committed, in percentage points. Single servers come and go all the time.
 const STEP: u8 = 10;
 
 pub(crate) async fn follow(capacity: &Capacity) {
@@ -31,7 +31,7 @@ pub(crate) async fn follow(capacity: &Capacity) {
     }
 }
 
-/// Whether a monitor may hear of servers that clients follow.
+/// Returns whether a pool with `partial_weight` has a monitor that can report the percentage of servers that are up.
 fn is_told(state: &State) -> bool {
     let config = &state.config;
     let monitors = config.pools.values().filter(|pool| pool.partial_weight);
@@ -41,7 +41,8 @@ fn is_told(state: &State) -> bool {
         .any(|monitor| matches!(monitor.check, Check::Balancer(_) | Check::Agent(_)))
 }
 
-/// What differs from the agreed shares, by the median of what nodes hear; none: all servers are up.
+/// Returns the shares to commit, using the median of the nodes' measurements. A share of `None` means that all servers
+/// are up.
 fn changed(
     agreed: &BTreeMap<EndpointId, u8>,
     probes: &[ProbeResult],

@@ -1,6 +1,7 @@
-//! Removing what is removed already succeeds, so that a script can run again; a name that never existed fails.
+//! Makes removals idempotent, so that a script can be run again. Removing a name that never existed still fails.
 //!
-//! Nothing is logged for it. That a name once existed is known from the audit trail, which earlier versions wrote, too.
+//! A repeated removal writes no log entry. The audit trail, including records of earlier versions, shows whether a name
+//! once existed.
 
 use super::Changes;
 use super::make::{notes, proposal};
@@ -11,32 +12,33 @@ use gslb_model::limits::AUDIT_MAX;
 use gslb_state::command::RemoveNode;
 use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
-/// How many of the newest records of the audit trail are searched.
+/// Number of recent audit records that are searched for an earlier removal.
 const SEARCHED: usize = 100 * AUDIT_MAX;
 
-/// What the reply has in the place of the change, as that of an `apply` which changes nothing.
+/// Change description in the reply to a repeated removal. An `apply` that changes nothing uses the same text.
 pub(crate) const NO_CHANGES: &str = "no changes";
 
 pub(crate) struct AlreadyRemoved {
-    /// What would have removed it: the caller needs the role for that.
+    /// Proposal that would have removed the object. The caller must have the role that it requires.
     pub(crate) proposal: Proposal,
     pub(crate) revision: Revision,
     pub(crate) notes: Vec<String>,
 }
 
-/// Looks whether a request was refused only because its work is done; else the refusal stands.
+/// Checks whether a request was refused only because its object is already removed. Otherwise returns `refusal` as the
+/// error.
 pub(crate) async fn already_removed(
     changes: &Changes,
     ask: &ChangeRequest,
     refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
     let is = |code: ErrorCode| refusal.body.code == code;
-    // With `expect`, an override that has ended is a conflict.
+    // With `expect`, clearing an override that has already ended is refused as a conflict.
     let is_clear = matches!(ask, ChangeRequest::Clear(_));
     if !(is(ErrorCode::NotFound) || is_clear && is(ErrorCode::Conflict)) {
         return Err(refusal);
     }
-    // A node that lags behind may not know yet that the name is in use again.
+    // Read linearizably, because a lagging node may not have seen that the name is in use again.
     let Ok((state, _)) = changes.context.read(Consistency::Linearizable).await else {
         return Err(refusal);
     };
@@ -50,7 +52,8 @@ pub(crate) async fn already_removed(
     Ok(AlreadyRemoved { proposal, revision: state.revision(), notes })
 }
 
-/// A node is asked for by its name, and removed by its number.
+/// Finds the earlier removal of a node in the audit trail, by name or ID. Returns the proposal, which needs the ID, and
+/// a note.
 async fn node(changes: &Changes, state: &State, typed: &str) -> Option<(Proposal, String)> {
     let number = |entry: &AuditEntry| match entry.removal()? {
         Removal::Node { id, name } if name == typed || id.to_string() == typed => Some(id),
@@ -60,7 +63,8 @@ async fn node(changes: &Changes, state: &State, typed: &str) -> Option<(Proposal
     Some((Command::RemoveNode(RemoveNode { id: number(&entry)? }).into(), by_whom(&entry)))
 }
 
-/// Why a command has nothing left to do; none: it removes nothing, or what it names is unknown.
+/// Returns a note on why a removal has nothing left to do. Returns `None` if the command is not a removal, or if its
+/// object is unknown.
 async fn other(changes: &Changes, state: &State, proposal: &Proposal) -> Option<String> {
     let expired = match &proposal.command {
         Command::RemoveToken(of) => Some(Removal::ExpiredToken(&of.name)),
@@ -69,7 +73,7 @@ async fn other(changes: &Changes, state: &State, proposal: &Proposal) -> Option<
         Command::SetSecondary(of) if of.secondary.is_none() => None,
         Command::SetRule(of) if of.rule.is_none() => None,
         Command::SetSchedule(of) if of.plan.is_none() => None,
-        // Only a removal has a condition: that there are such records.
+        // Only a removal of records has a condition, namely that the records exist.
         Command::UpdateRecords(of) if !of.conditions.is_empty() => None,
         _ => return nothing_to_end(state, proposal),
     };
@@ -80,7 +84,8 @@ async fn other(changes: &Changes, state: &State, proposal: &Proposal) -> Option<
     newest(&changes.audit.trail, &state.audit, ended_it).await.map(|entry| by_whom(&entry))
 }
 
-/// What is set on a region, endpoint or zone has no name of its own: it is enough that these exist.
+/// Returns a note if a command would end an override, probe pause, drill or zone signing that is not active. No audit
+/// record is needed: it is enough that the target exists.
 fn nothing_to_end(state: &State, proposal: &Proposal) -> Option<String> {
     let unsigned = |zone| {
         let is_unsigned = state.config.zones.contains_key(zone) && !state.dnssec.contains_key(zone);
@@ -90,7 +95,8 @@ fn nothing_to_end(state: &State, proposal: &Proposal) -> Option<String> {
         Command::ClearOverride(clear) => {
             let target = &clear.target;
             let hint = state.hint_for_clear(target);
-            // After the refusal a plain `gslbctl clear` clears the weight, or says what keeps traffic away.
+            // Keep the refusal if `gslbctl clear` needs it: the CLI then clears the weight, or reports the setting that
+            // keeps traffic away.
             let means_more =
                 proposal.expect.is_none() && (has_weight(state, target) || hint.is_some());
             let is_clear = target.exists(&state.config) && !state.overrides.contains_key(target);
@@ -119,7 +125,7 @@ fn has_weight(state: &State, target: &OverrideTarget) -> bool {
     state.weights.get(&weighed).is_some()
 }
 
-/// The newest record of the audit trail that fits.
+/// Returns the newest audit record that matches `predicate`.
 async fn newest(
     trail: &Trail,
     audit: &Audit,

@@ -36,7 +36,7 @@ pub(crate) async fn start(
     Ok(Json(DrillStarted { id, revision, change, projected, measured, stays }))
 }
 
-/// Estimates the shares of the regions in a state. Returns `None` if they are not ready in time.
+/// Estimates each region's share of the traffic in a state. Returns `None` if the estimate is not ready in time.
 async fn project(changes: &Changes, state: Agreed) -> Option<Projection> {
     let measured =
         changes.capacity.asked_lately(PATIENCE).await.filter(|cells| is_representative(cells));

@@ -1,7 +1,7 @@
-//! What a change of traffic did to the answers, in one sentence for the caller.
+//! Summarizes in one sentence how a change moves traffic between regions.
 //!
-//! It rests on the queries of the last minutes, as a plan does. While nobody has asked for a steered name,
-//! every country counts alike, and the sentence says so.
+//! Like a plan, the summary is based on the queries of the last minutes. If no steered name has been queried, it
+//! assumes equal traffic from every country and notes this assumption.
 
 use super::Changes;
 use super::staying::staying_after;
@@ -17,13 +17,13 @@ use jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Most regions that are named.
+/// Maximum number of regions that a summary lists by name.
 const NAMED: usize = 3;
 
-/// An override that lasts longer ends on another day.
+/// Override duration from which the end time is shown with its date, in ms.
 const DAY_MS: u64 = 12 * 3_600_000;
 
-/// Less than this part of the answers is none.
+/// Share of the answers below which traffic counts as zero.
 const NONE: f64 = 0.000_5;
 
 /// The summary of a committed change.
@@ -31,12 +31,13 @@ const NONE: f64 = 0.000_5;
 pub(crate) struct Summary {
     pub(crate) effect: Option<Effect>,
     pub(crate) stays: Vec<StayingNames>,
-    /// Whether a part was not ready in time.
+    /// Whether part of the summary was omitted because it was not ready in time.
     pub(crate) is_incomplete: bool,
 }
 
 impl Changes {
-    /// Summarizes the effect of a committed command on the answers, if it is about a region or the brake.
+    /// Summarizes the effect of a committed command on the answers. The summary is empty unless the command concerns a
+    /// region or the mass-failure brake.
     pub(crate) async fn summary(
         &self,
         before: Arc<State>,
@@ -106,7 +107,8 @@ pub(crate) fn region_of(state: &State, command: &Command) -> Option<RegionId> {
     }
 }
 
-/// It in words; `has_some`: clients stay on the region whom no other one can take.
+/// Builds the effect of a command and its summary sentence. `keeps_clients` is true if some clients stay on the region
+/// because no other region can take them.
 fn effect(
     before: &State,
     after: &State,
@@ -127,7 +129,8 @@ fn effect(
         let own = shares.get(region).copied().unwrap_or_default();
         let until = until(after, command).unwrap_or_default();
         let others = of_others(region, own, &shares, moved);
-        // Nobody may have asked of late for what stays.
+        // The names that stay on the region may have had no recent queries, so a share of zero does not prove that it
+        // gets no clients.
         let of_region = match own.after < NONE && has_some {
             true => format!("{region} keeps only clients that no other region can take"),
             false => of_region(region, own),
@@ -140,7 +143,7 @@ fn effect(
     Effect { summary, moved, failing: 0.0, assumed, shares }
 }
 
-/// What it does that the frozen results of a pool are applied.
+/// Builds the effect of releasing the mass-failure brake, which applies the frozen health results of a pool.
 fn of_brake(shift: &Shift, assumed: bool, failing: f64) -> Effect {
     let moved = shift.moved / shift.queries.max(f64::MIN_POSITIVE);
     let mut summary = match moved < NONE {
@@ -153,7 +156,8 @@ fn of_brake(shift: &Shift, assumed: bool, failing: f64) -> Effect {
     Effect { summary, moved, failing, assumed, shares: BTreeMap::new() }
 }
 
-/// The part of the clients that get no healthy endpoint after a change; and what they get, if it makes them more.
+/// Returns the share of clients that get no healthy endpoint after a change. If the change raises that share, also
+/// returns a description of their answers.
 pub(crate) fn failing_after(states: [&State; 2], asked: &Cells) -> (f64, Option<String>) {
     let clients = states.map(|state| {
         let found = ClientAnswers::new(asked, state, &Checks::agreed(state), &BTreeSet::new());
@@ -185,7 +189,7 @@ fn of_region(region: &RegionId, RegionShare { before, after }: RegionShare) -> S
     }
 }
 
-/// How much moves, and which regions gain or lose most by it.
+/// Describes how much traffic moves, and which other regions gain or lose the most.
 fn of_others(
     region: &RegionId,
     own: RegionShare,
@@ -265,7 +269,7 @@ fn why_nothing(
     }
 }
 
-/// Why no pool has a region that is up, before and after a change.
+/// Describes why a region is out of service in all of its pools, both before and after a change.
 fn why_out(state: &State, region: &RegionId) -> String {
     let said = state.overrides.get(&OverrideTarget::Region(region.clone()));
     match said.filter(|of| of.kind != OverrideKind::ForceUp) {
@@ -361,7 +365,7 @@ policy = "order"
             StayingNames::in_words(&stays),
             ["clients of pool old (old.shop.example) stay on fra: no other region can take them"]
         );
-        // Only the other name was asked for.
+        // The demand contains only the other name, www.shop.example.
         let shift = asked.shift(&state, &after);
         let told = effect(&state, &after, &region, &command, &shift, false, true).summary;
         let expected = "fra keeps only clients that no other region can take until 00:01 UTC; 100 % of all traffic moves, \

@@ -23,7 +23,7 @@ use gslb_api::{Applied, Asked, ChangeRequest, Consistency, StayingNames};
 use gslb_state::{Command, Proposal, Revision, State as Agreed};
 use std::sync::Arc;
 
-/// `POST /v1/changes`: makes any one change; the same body as for `/v1/plan`.
+/// `POST /v1/changes`: makes a single change of any kind. The body is the same as for `/v1/plan`.
 pub(crate) async fn make(
     changes: Arc<Changes>,
     operator: Operator,
@@ -32,7 +32,7 @@ pub(crate) async fn make(
     change(&changes, operator, &ask).await
 }
 
-/// Has the cluster agree on a change, and says what it did to the answers.
+/// Commits a change, and replies with its effect on the answers.
 pub(crate) async fn change(
     changes: &Changes,
     operator: Operator,
@@ -79,7 +79,7 @@ async fn agreed_change(
 
 /// The commands that carry out a request.
 pub(crate) struct Steps {
-    /// Committed first, if the proposal needs it.
+    /// Command that must be committed before the proposal, if any.
     pub(crate) prerequisite: Option<Command>,
     pub(crate) proposal: Proposal,
 }
@@ -103,8 +103,10 @@ pub(crate) fn notes(state: &Agreed, command: &Command) -> Vec<String> {
     notes.into_iter().flat_map(|notes| notes(state, command)).collect()
 }
 
-/// Has the cluster agree on a command; gives where it applied and the id that it was given. Whether
-/// the caller's role is enough is looked up here too, so that what would be refused does not go through the log.
+/// Commits a command, and returns its revision and the ID that it assigned, if any.
+///
+/// The caller's role is checked here as well as when the command is applied, so that forbidden commands stay out of the
+/// Raft log.
 pub(crate) async fn propose(
     changes: &Changes,
     proposal: impl Into<Proposal>,

@@ -38,13 +38,14 @@ pub(crate) struct Changes {
     pub(super) dnssec: Arc<Dnssec>,
     pub(super) geoip: Arc<Geoip>,
     pub(super) summaries: summaries::Summaries,
-    /// For what takes much memory, too: one at a time.
+    /// Lock that lets only one memory-intensive request run at a time.
     large: Arc<tokio::sync::Mutex<()>>,
-    /// By which callers find out what differs of a large configuration.
+    /// Cached checksums of the configuration's parts. Callers compare them to find the parts of a large configuration
+    /// that differ.
     pub(super) sums: Mutex<Sums>,
 }
 
-/// That of a caller who may look into whole configurations, until it is dropped.
+/// Guards that let a caller process whole configurations until they are dropped.
 pub(crate) type Turn = (OwnedMutexGuard<()>, OwnedMutexGuard<()>);
 
 impl Changes {
@@ -62,8 +63,9 @@ impl Changes {
         }
     }
 
-    /// Waits for a caller's turn: whole configurations are looked into one after the other, so that ten of them take
-    /// the memory of one. Of each caller only one is in the line, so that nobody stands behind hundreds of another.
+    /// Waits for a caller's turn to process a whole configuration. These requests run one at a time to limit memory
+    /// use. Each caller has at most one request in the shared queue, so that hundreds of requests from one caller
+    /// cannot starve the others.
     pub(crate) async fn turn(&self, who: &Who) -> Turn {
         let own = self.context.queues.turn(who.key()).await;
         (own, Arc::clone(&self.large).lock_owned().await)

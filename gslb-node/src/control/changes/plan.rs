@@ -1,4 +1,4 @@
-//! What a change would do, by the code that decides and what the nodes are asked for.
+//! Previews a change by running the real steering code on the measured query demand.
 
 use super::already_removed::{NO_CHANGES, already_removed};
 use super::effect::{failing_after, region_of};
@@ -18,7 +18,7 @@ use gslb_data_path::demand::{self, Cells, capacities};
 use gslb_state::{Command, Proposal, State as Agreed};
 use std::sync::Arc;
 
-/// `POST /v1/plan`: previews a change by current traffic, and changes nothing.
+/// `POST /v1/plan`: previews the effect of a change on the current traffic, without making the change.
 pub(crate) async fn plan(
     changes: Arc<Changes>,
     Extension(who): Extension<Who>,
@@ -63,14 +63,14 @@ async fn preview(changes: &Changes, who: &Who, ask: &ChangeRequest) -> Result<Js
     forecast(changes, steps.proposal).await.map(Json)
 }
 
-/// Whether clients may be led elsewhere by it at once, so that there is something to forecast.
+/// Returns whether a command can move clients immediately, so that a traffic forecast is useful.
 fn has_forecast(command: &Command) -> bool {
     moves_clients(command) || matches!(command, Command::StopDrill(_) | Command::AcceptBrake(_))
 }
 
-/// Tries a command on a copy of this node's state, and tells where that leads what is asked for.
+/// Applies a command to a copy of this node's state, and forecasts where the current queries would be routed.
 pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<PlanReply> {
-    // What a change comes to, not its first step; and a region that starts slowly will have all its answers.
+    // Forecast the final result of the change, not its first step. Regions in slow start count with their full share.
     let (now, asked) =
         (changes.context.cluster.state().once_started(), changes.capacity.asked().await);
     let overload = changes.capacity.refuse_overload(&proposal).await.err();
@@ -103,7 +103,7 @@ pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<Pl
             missing_observers: asked.missing_observers,
         })
     };
-    // Much may be asked for, by many places.
+    // The forecast is slow with many queried names and client locations, so run it on a low-priority thread.
     off_requests("cannot preview the change: see the node's log", work).await?
 }
 
@@ -112,7 +112,7 @@ pub(crate) fn without_quorum(context: &Context) -> Option<String> {
     is_alone.then(|| "there is no quorum: see gslbctl status".to_owned())
 }
 
-/// What a change that moves no answers would set.
+/// Previews a change that moves no traffic, by showing the affected settings before and after it.
 fn settings(now: &Agreed, actor: &str, steps: &make::Steps) -> Result<PlanReply> {
     let make::Steps { prerequisite, proposal } = steps;
     let prepared = prerequisite.as_ref().map(|command| now.tried(command)).transpose()?;

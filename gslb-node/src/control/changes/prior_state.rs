@@ -41,7 +41,8 @@ impl Changes {
     }
 }
 
-/// Returns whether two states have the same configuration, health and runtime settings, whoever set them and when.
+/// Returns whether two states have the same configuration, health and runtime settings, ignoring the author and time of
+/// each setting.
 fn steer_alike(one: &State, other: &State) -> bool {
     let [settings, other_settings] = [one, other].map(|state| {
         let weights = &state.weights;
@@ -82,7 +83,7 @@ mod tests {
         let (missed, own) = (set_weight(Some(&pool), 20), set_weight(None, 50));
         node.control.features.context.agree(missed.clone(), Origin::new("ann")).await.unwrap();
         let current = node.cluster.state();
-        // This entry separates the revisions, but changes no answer.
+        // This log entry adds a revision in between, but changes no answer.
         node.control.features.context.agree(missed, Origin::new("bob")).await.unwrap();
         let (revision, _) =
             node.control.features.context.agree(own.clone(), Origin::new("ann")).await.unwrap();

@@ -1,4 +1,5 @@
-//! The routes that changes have of their own beside `POST /v1/changes`: `gslb-api` has the table.
+//! The dedicated route of each kind of change, an alternative to `POST /v1/changes`. `gslb-api` defines the route
+//! table.
 
 use super::Changes;
 use super::make::change;
@@ -31,7 +32,7 @@ pub(crate) fn routes() -> Router<Control> {
     })
 }
 
-/// The change that is asked for: its fields stand in the path, and in the body or the query.
+/// Builds a change request from the path parameters and the JSON body, or the query string for DELETE.
 async fn asked(
     route: &Route,
     named: BTreeMap<String, String>,

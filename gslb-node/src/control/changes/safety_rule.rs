@@ -1,4 +1,4 @@
-//! Safety rules.
+//! Lists the safety rules, and warns about active change freezes.
 
 use crate::context::{Context, Params, Result};
 use axum::Json;
@@ -8,7 +8,7 @@ use gslb_state::State as Agreed;
 use gslb_state::safety::Rule;
 use std::sync::Arc;
 
-/// `GET /v1/rules`: the safety rules.
+/// `GET /v1/rules`: lists the safety rules.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -25,7 +25,7 @@ pub(crate) async fn list(
     Ok(Json(RulesReply { revision: state.revision(), read, rules: rules.collect() }))
 }
 
-/// The freezes that hold now: whoever is about to change something is refused.
+/// Returns a warning for each active change freeze, during which changes are refused.
 pub(crate) fn freeze_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
     let holds = |rule: &Rule| matches!(rule, Rule::Freeze(freeze) if freeze.holds(now_ms));
     let held = state.rules.iter().filter(|(_, of)| holds(&of.rule));

@@ -1,5 +1,5 @@
-//! Addresses that several regions share, as anycast addresses of cloud load balancers: DNS cannot move clients
-//! from one region to another there.
+//! Warns about addresses that several regions share, such as the anycast addresses of cloud load balancers. DNS cannot
+//! move the clients of such an address from one region to another.
 
 use gslb_model::{Config, PoolId, RegionId, Target};
 use gslb_state::command::SetWeight;
@@ -7,7 +7,8 @@ use gslb_state::{Command, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// Which addresses keep leading to a region that a command is to relieve.
+/// Returns a note for each shared address that keeps routing clients to a region although a command reduces the
+/// region's traffic.
 pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<String> {
     let (region, pool) = match command {
         Command::SetOverride(set) if set.kind != OverrideKind::ForceUp => match &set.target {

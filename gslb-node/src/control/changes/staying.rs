@@ -1,5 +1,5 @@
-//! The names that no other region can take over from one that is taken out: what a reply, a preview and `status` tell of
-//! them.
+//! Finds the names that stay on an out-of-service region because no other region can take them. Replies, previews and
+//! `status` list these names.
 
 use gslb_api::StayingNames;
 use gslb_model::RegionId;
@@ -9,7 +9,7 @@ pub(crate) fn staying(state: &State) -> Vec<StayingNames> {
     state.stuck_names().iter().map(StayingNames::new).collect()
 }
 
-/// Those that a change brings about, and all of the region that it is about.
+/// Returns the names that a change leaves stuck on an out-of-service region, and all names that are stuck on `region`.
 pub(crate) fn staying_after(
     before: &State,
     after: &State,
@@ -26,9 +26,9 @@ pub(crate) fn staying_after(
     told.map(StayingNames::new).collect()
 }
 
-/// The same of a configuration that is to be put.
+/// Returns the names that a new configuration would leave stuck on an out-of-service region.
 pub(crate) fn staying_by(before: &State, put: &Command) -> Vec<StayingNames> {
-    // To try a large configuration takes a while, and where nothing is taken out nothing stays.
+    // Applying a large configuration is slow, and no name can be stuck unless something is out of service.
     if !before.takes_something_out() {
         return Vec::new();
     }

@@ -1,4 +1,5 @@
-//! Computes the summaries in the reply to a change: its effect, the names that stay, and the projection of a drill.
+//! Computes the summaries in the reply to a change: its effect on traffic, the names that stay on an out-of-service
+//! region, and the projection of a drill.
 //!
 //! A summary is computed after the change is committed, and the reply omits one that is late or fails.
 
@@ -11,7 +12,8 @@ use tokio::time::timeout;
 /// How long a reply waits for a summary.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A late summary cannot be cancelled, so this limits the threads that late summaries occupy.
+/// Maximum number of summaries that are computed at once. A late summary cannot be cancelled, so this limits the
+/// threads that late summaries occupy.
 const CONCURRENT_MAX: usize = 4;
 
 /// The note that replaces an omitted summary.

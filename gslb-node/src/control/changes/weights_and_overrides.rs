@@ -6,7 +6,7 @@ use gslb_model::{Endpoint, Pool};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, OverrideKind, OverrideTarget, State as Agreed};
 
-/// Notes for who sets a weight: whose weight ends by it, and what it does not do.
+/// Returns notes for a caller that sets a weight: the runtime weight that it replaces, and any limits on its effect.
 pub(crate) fn weight_notes(state: &Agreed, command: &Command) -> Vec<String> {
     let Command::SetWeight(set) = command else { return Vec::new() };
     let mut notes: Vec<String> = standing_weight(state, set).into_iter().collect();
@@ -27,7 +27,7 @@ pub(crate) fn weight_notes(state: &Agreed, command: &Command) -> Vec<String> {
     notes
 }
 
-/// Whose weight a change ends, and why that was set.
+/// Describes the runtime weight that a change ends, with its author, age and reason.
 fn standing_weight(state: &Agreed, set: &SetWeight) -> Option<String> {
     let was = set.standing(state)?;
     let since = span_words(now_ms(state).saturating_sub(was.at_ms) / 1_000);
@@ -38,7 +38,7 @@ fn standing_weight(state: &Agreed, set: &SetWeight) -> Option<String> {
     Some(format!("this ends the runtime weight {weight} set by {actor} {since} ago{why}"))
 }
 
-/// Notes for who changes an override: whose override ends by it, and what it does not do.
+/// Returns notes for a caller that sets or clears an override: the override that it ends, and any limits on its effect.
 pub(crate) fn override_notes(state: &Agreed, command: &Command) -> Vec<String> {
     let (target, ends, set) = match command {
         Command::SetOverride(set) => (&set.target, "replaces", Some(set)),
@@ -98,7 +98,7 @@ fn narrower_overrides(state: &Agreed, target: &OverrideTarget) -> Vec<String> {
     told.collect()
 }
 
-/// The weights that still stand on a region whose override ends.
+/// Returns a note for each runtime weight that remains on a region after its override ends.
 fn weights_by_hand(state: &Agreed, target: &OverrideTarget) -> Vec<String> {
     let (region, only) = match target {
         OverrideTarget::Region(region) => (region, None),
@@ -121,7 +121,8 @@ fn weights_by_hand(state: &Agreed, target: &OverrideTarget) -> Vec<String> {
     told.collect()
 }
 
-/// That what is let go of, or forced up, is down by its probes, and what comes of that.
+/// Returns a note if endpoints of an override's target fail their health checks. `consequence` describes the effect on
+/// the answers.
 fn still_down(state: &Agreed, target: &OverrideTarget, but: &str) -> Option<String> {
     let is_meant = |pool: &Pool, endpoint: &Endpoint| match target {
         OverrideTarget::Region(region) => endpoint.region == *region,
@@ -134,7 +135,8 @@ fn still_down(state: &Agreed, target: &OverrideTarget, but: &str) -> Option<Stri
     (down > 0).then(|| format!("{down} of its {} endpoints are down: {but}", meant.len()))
 }
 
-/// What keeps something out that is to be forced up: whatever takes out more counts first.
+/// Returns a note if a forced-up target stays out of service because a wider override, on its region or pool, takes
+/// precedence.
 fn wider_override(state: &Agreed, target: &OverrideTarget) -> Option<String> {
     let wider: Vec<OverrideTarget> = match target {
         OverrideTarget::Region(_) => Vec::new(),

@@ -1,4 +1,4 @@
-//! Users, tokens, and who the caller is.
+//! API handlers that list users and tokens, and identify the caller.
 
 use crate::context::{Context, Params, Result, Who};
 use axum::{Extension, Json};
@@ -8,13 +8,13 @@ use gslb_state::command::{PutToken, PutUser};
 use gslb_state::{Command, State, Token, User};
 use std::sync::Arc;
 
-/// `GET /v1/whoami`: who the caller is, and what it may do.
+/// `GET /v1/whoami`: returns the caller's identity and permissions.
 pub(crate) async fn whoami(Extension(who): Extension<Who>) -> Json<WhoReply> {
     let proof = who.caller.to_string();
     Json(WhoReply { name: who.name, proof, from: who.caller.from, grant: (&who.grant).into() })
 }
 
-/// `GET /v1/users`: the users and their roles.
+/// `GET /v1/users`: lists the users and their roles.
 pub(crate) async fn users(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -29,7 +29,7 @@ pub(crate) async fn users(
     Ok(Json(UsersReply { revision: state.revision(), read, users }))
 }
 
-/// `GET /v1/tokens`: the bearer tokens, without their hashes.
+/// `GET /v1/tokens`: lists the bearer tokens, without their hashes.
 pub(crate) async fn tokens(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -44,7 +44,7 @@ pub(crate) async fn tokens(
     Ok(Json(TokensReply { revision, read, time_ms, tokens }))
 }
 
-/// The regions and zones of a role that the configuration lacks, with what may be meant.
+/// Returns a note for each region or zone of a grant that is not in the configuration, and suggests a similar name.
 pub(crate) fn grant_notes(state: &State, command: &Command) -> Vec<String> {
     let (Command::PutUser(PutUser { grant, .. }) | Command::PutToken(PutToken { grant, .. })) =
         command

@@ -1,4 +1,4 @@
-//! Invites, and the one route for a node that has only its token.
+//! API handlers for invites, and the `/join` route for a new node that has only an invite token.
 
 use super::nodes::unnumbered;
 use crate::certificates::issuing::{issuing_key, joiner, sign_granted};
@@ -23,7 +23,7 @@ use gslb_state::{Command, Generation, Invite, KnownNode, NodeRecord, RefusalCode
 use std::sync::Arc;
 use std::time::SystemTime;
 
-/// `GET /v1/invites`: the invites that were not used yet.
+/// `GET /v1/invites`: lists the invites that have not been used yet.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -46,14 +46,15 @@ pub(crate) async fn list(
     }))
 }
 
-/// `POST /v1/invites`: invites a new node; only the hash of its token is sent.
+/// `POST /v1/invites`: invites a new node. The request contains only the hash of the invite token.
 pub(crate) async fn put(
     changes: Arc<Changes>,
     operator: Operator,
     Body(ask): Body<InviteRequest>,
 ) -> Result<Json<Invited>> {
     let for_ms = duration("for", &ask.lasts)?;
-    // Nobody could be let in by it otherwise; any node may be asked, so this one must be able to.
+    // An invite is useless without the issuing key. The new node may contact any member, so this node must be able to
+    // decrypt the key.
     issuing_key(&changes.context, &changes.context.cluster.state()).map(drop)?;
     let Json(Applied { revision, .. }) =
         change(&changes, operator, &ChangeRequest::Invite(ask)).await?;
@@ -68,8 +69,8 @@ pub(crate) async fn put(
     }))
 }
 
-/// The secrets of the agreed state for the present cluster key and for the next one, if the issuer's key is sealed under
-/// that.
+/// Returns commands that encrypt the DNSSEC and TSIG keys under both the current and the next cluster key. They are
+/// needed only if the new issuing key is encrypted under the next cluster key.
 fn secrets_for_both(context: &Context, issuer: &[u8], ask: &IssuerRequest) -> Result<Vec<Command>> {
     let state = context.cluster.state();
     if state.dnssec.is_empty() && state.tsig_keys.is_empty() {
@@ -112,10 +113,10 @@ fn next_cluster_key(cluster: &ClusterKey, ask: &IssuerRequest) -> Option<Cluster
     cluster.open_next(&unhex(ask.next_cluster_key.as_deref()?)?).ok()
 }
 
-/// Refuses a key by which no node could be let in, before it takes the place of one that works.
+/// Rejects an issuing key that could not admit any node, before it replaces a working key.
 fn check_issuer(context: &Context, sealed: &[u8], ask: &IssuerRequest) -> Result<()> {
     let identity = &context.identity;
-    // A node that opens nothing can judge nothing.
+    // Without a cluster key, this node cannot decrypt the issuing key to check it.
     let Some(cluster) = identity.cluster_key().ok().flatten() else { return Ok(()) };
     let next = next_cluster_key(&cluster, ask);
     let opened =
@@ -139,7 +140,7 @@ fn check_issuer(context: &Context, sealed: &[u8], ask: &IssuerRequest) -> Result
     Ok(())
 }
 
-/// `PUT /v1/issuer`: gives the nodes a key to sign certificates of nodes.
+/// `PUT /v1/issuer`: sets the key with which the nodes sign node certificates.
 pub(crate) async fn put_issuer(
     changes: Arc<Changes>,
     operator: Operator,
@@ -161,10 +162,10 @@ pub(crate) async fn put_issuer(
     Ok(Json(Applied::new(revision, change)))
 }
 
-/// `POST /join`: a new node joins with the one-time token of its invite; needs no certificate.
+/// `POST /join`: admits a new node that presents the one-time token of its invite. Requires no certificate.
 ///
-/// It stands at the API, since that is where operators' tools reach the nodes from anywhere; the port
-/// for other nodes stays closed to whoever has no certificate. Requests are rate-limited before they come here.
+/// This route is on the API port, which operators' tools can reach from anywhere, so that the peer port stays closed to
+/// callers without a certificate. Requests are rate-limited before they reach this handler.
 pub(crate) async fn join(
     context: Arc<Context>,
     line: Option<Extension<Line>>,
@@ -173,7 +174,7 @@ pub(crate) async fn join(
     let from = line.map_or_else(String::new, |line| line.0.from);
     let (name, sha256) = known_invite(&context, &ask.token).await?;
     let key = key_of_request(&ask.request).map_err(ApiError::bad_request)?;
-    // What this node cannot do it must not begin: the invite would be spent.
+    // Check that this node can issue a certificate first, or a failure would use up the invite.
     let (cluster_key, _) = issuing_key(&context, &context.cluster.state())?;
     let spend = SpendInvite { name: name.clone(), sha256, key };
     let (_, id) = context.agree(Command::SpendInvite(spend), joiner(&name, from)).await?;
@@ -203,7 +204,8 @@ pub(crate) async fn join(
     }))
 }
 
-/// The invite of a token: this node may not have heard of it yet, so the newest state is asked too.
+/// Looks up the invite for a token. If the local state lacks the invite, retries with a linearizable read, because this
+/// node may lag.
 async fn known_invite(context: &Context, token: &str) -> Result<(String, [u8; 32])> {
     if let Some(found) = find_invite(&context.cluster.state().joining, token) {
         return Ok(found);

@@ -1,4 +1,4 @@
-//! The nodes of the cluster.
+//! API handlers that list, add and remove nodes.
 
 use crate::context::reports::{Reports, lines, observer_line, own_line};
 use crate::context::{ApiError, Body, Operator, Params, Result};
@@ -11,7 +11,7 @@ use gslb_api::{
 };
 use std::sync::Arc;
 
-/// `GET /v1/nodes`: the nodes, their addresses and roles.
+/// `GET /v1/nodes`: lists the nodes with their addresses and roles.
 pub(crate) async fn list(
     reports: Arc<Reports>,
     Params(ask): Params<ReadParams>,
@@ -19,7 +19,7 @@ pub(crate) async fn list(
     let (state, read) = reports.context.read(ask.consistency).await?;
     let mut nodes = lines(&state, &reports.context.cluster.status());
     if reports.context.cluster.is_observer() {
-        // It knows of no other.
+        // An observer has no records of other observers.
         nodes.extend(
             state.observers.contains_key(&reports.context.node_id()).then(|| own_line(&reports)),
         );
@@ -32,7 +32,7 @@ pub(crate) async fn list(
     Ok(Json(NodesReply { revision: state.revision(), read, nodes }))
 }
 
-/// `POST /v1/nodes`: adds a node and gives it its number; it joins when it runs.
+/// `POST /v1/nodes`: adds a node and assigns its ID. The node joins the cluster once it is running.
 pub(crate) async fn add(
     changes: Arc<Changes>,
     operator: Operator,
@@ -47,7 +47,7 @@ pub(super) fn unnumbered() -> ApiError {
     ApiError::internal("the cluster did not assign a number to the node")
 }
 
-/// `DELETE /v1/nodes/{node}`: removes a node for good, by number or name.
+/// `DELETE /v1/nodes/{node}`: removes a node permanently, by ID or name.
 pub(crate) async fn remove(
     changes: Arc<Changes>,
     operator: Operator,

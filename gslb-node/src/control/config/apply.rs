@@ -1,4 +1,4 @@
-//! Sending and reading the declared configuration.
+//! API handlers that apply and export the configuration.
 
 use super::diff::diff;
 use super::dynamic_records;
@@ -38,11 +38,11 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// Says where the configuration last changed: what `expect` takes.
+/// Response header with the revision of the last configuration change. Clients pass its value as `expect`.
 const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
 
-/// `PUT /v1/config`: replaces the configuration; the body is a traffic file that names no other file. Every role may ask for a
-/// dry run: it changes nothing.
+/// `PUT /v1/config`: replaces the configuration. The body is a traffic file that refers to no other file. Every role
+/// may request a dry run, which changes nothing.
 pub(crate) async fn apply(
     changes: Arc<Changes>,
     operator: Operator,
@@ -54,7 +54,8 @@ pub(crate) async fn apply(
     };
     let turn = changes.turn(&operator.who).await;
     let (before, places) = (changes.context.cluster.state(), changes.geoip.table());
-    // Whoever may do everything vouches for all endpoints that a file has.
+    // An apply by an unrestricted caller approves sending secret headers to all endpoints, so the caller must send the
+    // whole file.
     if params.one_zone && operator.who.grant.is_for_all() && !before.secrets_withheld.is_empty() {
         return Err(ApiError::conflict(
             "some endpoints wait for the secret headers of their monitors (gslbctl status names them): apply the whole \
@@ -79,7 +80,7 @@ pub(crate) async fn apply(
     let (config, notes) = read.map_err(|faults| {
         ApiError::invalid(format!("{} faults; nothing was changed", faults.0.len()), faults)
     })?;
-    // What was not sent is kept of the configuration that was compared, and of no other.
+    // The parts that were not sent come from the configuration that was compared, so require that it is still current.
     let kept_of = sent.map(|_| before.config_index);
     let expect = expected(params.expect.as_deref(), &before)?.or(kept_of);
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
@@ -89,7 +90,7 @@ pub(crate) async fn apply(
     replace(&changes, operator, replacement, &params, Some(turn)).await
 }
 
-/// The parts that were sent; none: the document is whole.
+/// Returns the configuration parts that the request contains, or `None` if it contains the whole document.
 fn sent_parts(params: &ConfigParams, state: &Agreed) -> Result<Option<BTreeSet<Part>>> {
     let Some(of) = &params.parts_of else {
         let what = "`parts` needs `parts_of`, from GET /v1/config/sums";
@@ -105,7 +106,8 @@ fn sent_parts(params: &ConfigParams, state: &Agreed) -> Result<Option<BTreeSet<P
     parts.collect::<Result<_, String>>().map(Some).map_err(ApiError::bad_request)
 }
 
-/// `GET /v1/config/sums`: hashes of the parts of the configuration, so that only what differs need be sent.
+/// `GET /v1/config/sums`: returns a hash of each part of the configuration, so that a client can send only the parts
+/// that differ.
 pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     let state = changes.context.cluster.state();
     let config = config_revision(&state).to_string();
@@ -123,12 +125,11 @@ pub(super) struct Replacement {
     /// The state that the proposal is based on.
     pub(super) before: Arc<Agreed>,
     pub(super) proposal: Proposal,
-    /// The notes for the caller so far.
+    /// Notes for the caller that have been collected so far.
     pub(super) notes: Vec<String>,
 }
 
-/// Replaces the configuration that a state has, or tells what that would do; `notes` go before what else is
-/// to be known of it.
+/// Replaces the configuration, or previews the replacement. The notes in the `Replacement` come first in the reply.
 pub(super) async fn replace(
     changes: &Changes,
     operator: Operator,
@@ -137,7 +138,7 @@ pub(super) async fn replace(
     turn: Option<Turn>,
 ) -> Result<Json<ConfigApplied>> {
     let (state, asked) = (Arc::clone(&before), proposal.clone());
-    // To go far back takes a while: off the threads that answer requests.
+    // Rolling back to an old revision is slow, so use the blocking pool.
     let resolved = spawn_blocking(move || state.resolved(&asked)).await;
     let resolved = resolved.ok().transpose()?.flatten().unwrap_or_else(|| proposal.clone());
     let Command::PutConfig(put) = resolved.command else {
@@ -146,7 +147,8 @@ pub(super) async fn replace(
     };
     notes.extend(withheld_notes(&before, &put, &operator.who.grant));
     let is_preview = params.dry_run || params.plan;
-    // Whoever was told what is lost, or overrules safety, is not held up by it.
+    // The removal rule does not apply if the caller confirmed the removal, overrides the safety rules, or rolls back a
+    // configuration that killed this node.
     let is_exempt = params.confirmed || params.override_safety || changes.ends_fallback(&proposal);
     let rule = max_removal(&before).filter(|_| !is_exempt);
     let is_asked = is_preview || rule.is_some();
@@ -189,7 +191,7 @@ pub(super) async fn replace(
     Ok(Json(with_trial(changes, &before, &proposal, reply).await))
 }
 
-/// Adds the result of the trial to a preview.
+/// Adds to a preview the result of the trial, which builds the change within the memory and CPU budget.
 async fn with_trial(
     changes: &Changes,
     before: &Agreed,
@@ -210,12 +212,12 @@ async fn with_trial(
 struct Put {
     before: Arc<Agreed>,
     proposal: Proposal,
-    /// The proposal, resolved to the configuration that it leads to.
+    /// The proposal, resolved to the configuration that it produces.
     put: PutConfig,
     notes: Vec<String>,
 }
 
-/// Commits a configuration, and only then describes it.
+/// Commits a configuration, and then builds the reply that describes it.
 async fn commit(
     changes: &Changes,
     operator: Operator,
@@ -227,7 +229,8 @@ async fn commit(
         Err(error) if !error.is_by_rule() => return Err(error),
         committed => committed,
     };
-    // Without a timeout: an empty list of changes means that nothing changed.
+    // This comparison has no timeout and is never omitted, because an empty list of changes would mean that nothing
+    // changed.
     let compared = compared(&before, &put, params, notes).await;
     let mut reply = match (committed, compared) {
         (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
@@ -268,7 +271,8 @@ impl Consequences {
     }
 }
 
-/// Returns the work that finds the consequences of a configuration.
+/// Returns a closure that finds the names that a configuration leaves stuck, and the changes by other users that it
+/// reverts.
 fn consequences(
     before: &Arc<Agreed>,
     put: &PutConfig,
@@ -285,7 +289,7 @@ fn consequences(
     }
 }
 
-/// Builds the start of a reply: the objects that a configuration changes, and notes on runtime settings.
+/// Builds the first part of a reply: the objects that a configuration changes, and notes on runtime settings.
 async fn compared(
     before: &Arc<Agreed>,
     put: &PutConfig,
@@ -312,7 +316,7 @@ struct Description {
     stays: Vec<StayingNames>,
 }
 
-/// The reply to a change before it is made.
+/// Builds the reply to a change, with the revision from before the change.
 fn unchanged(
     before: &Agreed,
     params: &ConfigParams,
@@ -341,7 +345,7 @@ struct Undo {
     inverse: Proposal,
 }
 
-/// Undoes a change that was no apply by the command `inverse`, or tells what that would do.
+/// Undoes a change other than an `apply` by means of its inverse command, or previews the undo.
 async fn undo_change(
     changes: &Changes,
     operator: Operator,
@@ -390,8 +394,8 @@ async fn foresee_refusal(
     reply.notes.extend(reply.refused.as_ref().map(|why| format!("this would be refused: {why}")));
 }
 
-/// Notes of what a new document may not say but the agreed configuration says already: it must not keep anybody
-/// from changing something else.
+/// Turns diagnostics that the current configuration also has into notes, so that an existing problem does not block
+/// unrelated changes. Fails if any diagnostic is new.
 fn known_doubts(doubts: Vec<Fault>, agreed: &Config) -> Result<Vec<String>, Faults> {
     if doubts.is_empty() {
         return Ok(Vec::new());
@@ -402,7 +406,8 @@ fn known_doubts(doubts: Vec<Fault>, agreed: &Config) -> Result<Vec<String>, Faul
     Faults(new).or(known.iter().map(note).collect())
 }
 
-/// Why a change would be refused, by the state or for what regions can take; not for a freeze, which ends.
+/// Returns the reason why a change would be refused: no quorum, the replicated state, or the capacity of the regions.
+/// Change freezes are ignored, because they are temporary.
 async fn would_be_refused(
     changes: &Changes,
     before: &Arc<Agreed>,
@@ -419,7 +424,7 @@ async fn would_be_refused(
     }
 }
 
-/// `GET /v1/config`: the configuration as a traffic file; weights set at run time are comments above it.
+/// `GET /v1/config`: returns the configuration as a traffic file. Runtime weights appear as comments at the top.
 pub(crate) async fn export(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -440,7 +445,7 @@ pub(crate) async fn export(
     Ok((headers, text))
 }
 
-/// The log index that `expect` means: `42`, or `1.42` of the present history.
+/// Parses `expect` into a log index. Accepts `42`, or `1.42` if 1 is the current history number.
 pub(crate) fn expected(text: Option<&str>, state: &Agreed) -> Result<Option<u64>> {
     let Some(text) = text else { return Ok(None) };
     let revision = revision(text, state)
@@ -454,14 +459,14 @@ pub(crate) fn expected(text: Option<&str>, state: &Agreed) -> Result<Option<u64>
     Ok(Some(revision.index))
 }
 
-/// The revision that a text means: `42`, or `1.42`.
+/// Parses a revision such as `1.42`. A plain index such as `42` refers to the current history.
 pub(crate) fn revision(text: &str, state: &Agreed) -> Result<Revision, &'static str> {
     let in_present = |index| Revision { history: state.history, index };
     text.parse().map(in_present).or_else(|_| text.parse())
 }
 
-/// A line for each runtime weight: whether it stands over `next`, or ends with it; and for each override
-/// that ends with it.
+/// Returns a note for each runtime weight, on whether it stays in effect under `next` or ends. Also returns a note for
+/// each override that `next` ends.
 fn runtime_notes(state: &Agreed, next: &Config) -> Vec<String> {
     let note = |region: &RegionId, of: &RuntimeWeight, pool: String| {
         let flag = if pool.is_empty() { String::new() } else { format!(" --pool {pool}") };

@@ -1,4 +1,4 @@
-//! What differs between two configurations, object by object.
+//! Compares two configurations object by object.
 
 use gslb_api::{ChangeKind, ObjectChange};
 use gslb_model::zone::{Records, Zone, write::line};
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 const LINES_MAX: usize = 40;
 
-/// Every object that differs, in the order of the canonical form.
+/// Returns every object that differs between two configurations, in the order of the canonical traffic file.
 pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
     let mut changes = Vec::new();
     macro_rules! compare {
@@ -53,8 +53,8 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
     changes
 }
 
-/// Compares one kind of object. `lines_of` tells the lines of one that is declared now, and of a zone that is new,
-/// whose records nobody has seen yet.
+/// Appends the differences for one kind of object. `lines_of` returns the diff lines of an object that was changed or
+/// added. Only zones have lines when they are added, so that their records can be reviewed.
 fn compare<K: Ord + ToString, V: Eq>(
     kind: &str,
     old: &BTreeMap<K, Arc<V>>,
@@ -74,8 +74,8 @@ fn compare<K: Ord + ToString, V: Eq>(
     }
 }
 
-/// An object with the table in front of each line that lies in an inner one, as `endpoints[web-1].weight = 5`: a line
-/// alone would not say whose weight it is.
+/// Prefixes each line of a nested TOML table with the table's path, as in `endpoints[web-1].weight = 5`. Without the
+/// prefix, a diff line would not show which endpoint it belongs to.
 fn by_table(text: &str) -> String {
     let (mut out, mut inner, mut number) = (String::new(), None::<(&str, String)>, 0);
     for line in text.lines() {
@@ -97,8 +97,8 @@ fn by_table(text: &str) -> String {
     out
 }
 
-/// The lines that one text has and the other has not. The canonical form orders its lines, so no
-/// longest common subsequence is needed to tell what changed.
+/// Returns the lines that occur in only one of two texts. The canonical form has a fixed line order, so no
+/// longest-common-subsequence algorithm is needed.
 fn differing_lines(old: &str, new: &str) -> Vec<String> {
     let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
     old.lines().for_each(|line| *counts.entry(line).or_default() -= 1);
@@ -118,7 +118,7 @@ fn differing_lines(old: &str, new: &str) -> Vec<String> {
     cut_short(lines, count)
 }
 
-/// The first of `count` lines, and how many more there are.
+/// Truncates a diff of `count` lines to `LINES_MAX`, and appends the number of omitted lines.
 fn cut_short(mut lines: Vec<String>, count: usize) -> Vec<String> {
     lines.truncate(LINES_MAX);
     if count > lines.len() {
@@ -127,7 +127,8 @@ fn cut_short(mut lines: Vec<String>, count: usize) -> Vec<String> {
     lines
 }
 
-/// The same of two zones, whose records are in order already and may be a million.
+/// Returns the diff lines for the records of two zones. The records are already sorted, and there may be a million of
+/// them.
 fn differing_records(old: &Records, new: &Records) -> Vec<String> {
     let (mut lines, mut count) = (Vec::new(), 0);
     for (records, others, sign) in [(old, new, '-'), (new, old, '+')] {

@@ -1,4 +1,4 @@
-//! What an apply means for records that were set one by one.
+//! Notes on how an `apply` affects dynamic records, which are set outside the traffic file.
 
 use gslb_model::Config;
 use gslb_model::zone::{type_word, write};
@@ -6,12 +6,13 @@ use gslb_state::State as Agreed;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many are told by name.
+/// Maximum number of RRsets that the notes list by name.
 const TOLD: usize = 10;
-/// How many stand above an exported file.
+/// Maximum number of dynamic records that are listed at the top of an exported traffic file.
 const LISTED: usize = 1_000;
 
-/// The records that `next` has no room for, and those that are served again with it.
+/// Returns notes on the dynamic records that the configuration `next` hides, and on the hidden records that it serves
+/// again.
 pub(crate) fn record_notes(state: &Agreed, next: &Config) -> Vec<String> {
     if state.single_records.is_empty() {
         return Vec::new();
@@ -40,7 +41,7 @@ pub(crate) fn record_notes(state: &Agreed, next: &Config) -> Vec<String> {
     notes
 }
 
-/// How many are served beside `next`, for its preview.
+/// Returns a preview note with the number of dynamic records that are still served under the configuration `next`.
 pub(crate) fn staying(state: &Agreed, next: &Arc<Config>) -> Option<String> {
     let after = Agreed { config: Arc::clone(next), ..state.clone() };
     let (records, stay) = match after.single_records().filter(|of| of.hidden.is_none()).count() {
@@ -51,7 +52,7 @@ pub(crate) fn staying(state: &Agreed, next: &Arc<Config>) -> Option<String> {
     Some(format!("{records} set beside the file {stay}: gslbctl record list"))
 }
 
-/// The lines above an exported file.
+/// Returns the comment lines that list the dynamic records at the top of an exported traffic file.
 pub(crate) fn listed(state: &Agreed) -> Vec<String> {
     let count = state.single_records().count();
     let records = match count {

@@ -1,4 +1,4 @@
-//! The recently applied configurations, and undoing them.
+//! API handlers that list, compare and undo recent changes.
 
 use super::apply;
 use super::apply::{Replacement, expected, replace};
@@ -18,7 +18,7 @@ use gslb_state::history::{AppliedConfig, Inverse, Past, Revert};
 use gslb_state::{Command, RefusalCode, Revision, State as Agreed};
 use std::sync::Arc;
 
-/// `GET /v1/history`: the changes that can be undone.
+/// `GET /v1/history`: lists the changes that can be undone.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -57,7 +57,7 @@ fn line(state: &Agreed, of: &AppliedConfig) -> AppliedLine {
     }
 }
 
-/// `GET /v1/history/diff`: what differs between the configurations of two revisions.
+/// `GET /v1/history/diff`: returns the differences between the configurations of two revisions.
 pub(crate) async fn compare(
     context: Arc<Context>,
     Extension(who): Extension<Who>,
@@ -73,7 +73,8 @@ pub(crate) async fn compare(
     Ok(Json(HistoryDiff { from, to, changes }))
 }
 
-/// `POST /v1/history/{revision}/undo`: undoes one change, `newest` the last apply; parameters and answer as of `PUT /v1/config`.
+/// `POST /v1/history/{revision}/undo`: undoes one change. The revision `newest` selects the last apply. Parameters and
+/// reply are the same as for `PUT /v1/config`.
 pub(crate) async fn undo(
     changes: Arc<Changes>,
     operator: Operator,
@@ -82,7 +83,7 @@ pub(crate) async fn undo(
 ) -> Result<Json<ConfigApplied>> {
     let state = newest(&changes.context).await?;
     let to = if of == "newest" {
-        // What was the newest when this was asked must be so when it applies.
+        // Set `expect`, so that the undo fails if another configuration is applied in the meantime.
         params.expect.get_or_insert_with(|| state.config_index.to_string());
         let none_left = "there is nothing left to undo: gslbctl history lists what was applied";
         let newest = state.applied.newest_standing();
@@ -93,7 +94,8 @@ pub(crate) async fn undo(
     revert(&changes, operator, state, Past::Undo(to), params).await
 }
 
-/// `POST /v1/history/{revision}/restore`: goes back to the whole configuration of a revision; parameters and answer as of `PUT /v1/config`.
+/// `POST /v1/history/{revision}/restore`: rolls back to the whole configuration of a revision. Parameters and reply are
+/// the same as for `PUT /v1/config`.
 pub(crate) async fn restore(
     changes: Arc<Changes>,
     operator: Operator,
@@ -117,7 +119,7 @@ async fn revert(
     let command = Command::Revert(Revert { to, expect, reason, overrules });
     let mut notes = notes(&state, to);
     notes.extend(rollback_warning(&state, to));
-    // Undoing a drain or a weight must not wait for a large file that is being read.
+    // Undoing a drain or a weight must not wait while a large traffic file is being parsed.
     let turn = match state.undoes_one_change(&command) {
         true => None,
         false => Some(changes.turn(&operator.who).await),
@@ -137,7 +139,8 @@ fn notes(state: &Agreed, to: Past) -> Vec<String> {
     std::iter::once(taken).chain(again).collect()
 }
 
-/// The newest state, or without a quorum what this node has: then nothing is changed anyway.
+/// Returns the latest committed state. Without a quorum it returns the local state, which is safe because no change can
+/// be committed then.
 async fn newest(context: &Context) -> Result<Arc<Agreed>> {
     let cluster = &context.cluster;
     let state = cluster.linearizable().await.unwrap_or_else(|_| cluster.state());
@@ -150,7 +153,7 @@ fn revision(text: &str, state: &Agreed) -> Result<Revision> {
     read.map_err(|expected| ApiError::bad_request(format!("{text:?}: {expected}")))
 }
 
-/// Refuses while members of the version before keep nothing.
+/// Fails during an upgrade from a version that keeps no configuration history.
 fn check_kept(state: &Agreed) -> Result<()> {
     if state.keeps_applied() {
         return Ok(());

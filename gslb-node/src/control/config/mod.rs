@@ -1,4 +1,4 @@
-//! The routes of the declared configuration.
+//! API handlers for the declared configuration.
 //!
 //! ```text
 //! traffic file -> apply -> diff, removal, dynamic_records, taken_back -> preview, or a proposal

@@ -1,4 +1,4 @@
-//! What a new configuration would take from clients: names, and how much they are asked for.
+//! Finds the names that a new configuration would remove, and their query rates.
 
 use crate::context::ApiError;
 use crate::control::changes::Changes;
@@ -12,24 +12,25 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// Most zones and names that are told by name.
+/// Maximum number of zones, and of names, that a removal report lists.
 const TOLD: usize = 100;
 
 impl Changes {
-    /// Returns whether a proposal takes back a configuration that has killed this node, which never served its names.
+    /// Returns whether a proposal rolls back a configuration that has killed this node. The node never served the names
+    /// of that configuration.
     pub(crate) fn ends_fallback(&self, proposal: &Proposal) -> bool {
         matches!(proposal.command, Command::Revert(_))
             && self.context.pending.borrow().failed.contains(&ServingPart::Configuration)
     }
 
-    /// What a configuration would remove of that of a state; none: nothing is.
+    /// Returns the names that `next` would remove from the current configuration, or `None` if it removes no name.
     pub(crate) async fn removal(&self, state: &Arc<State>, next: &Arc<Config>) -> Option<Removal> {
         let (state, next) = (Arc::clone(state), Arc::clone(next));
         let compare = move || {
             let (old, new) = (state.with_secondary_zones(), state.with_secondary_zones_of(next));
             (removed(&old, &new), old, new)
         };
-        // Much may be declared: off the threads that answer requests.
+        // Slow with large configurations, so use the blocking pool.
         let (gone, old, new) = spawn_blocking(compare).await.ok()?;
         if gone.is_empty() {
             return None;
@@ -39,13 +40,14 @@ impl Changes {
     }
 }
 
-/// The rule by which nothing is removed unasked that clients need, and its name.
+/// Returns the name and definition of the safety rule that requires confirmation before names in use are removed, if it
+/// is set.
 pub(crate) fn max_removal(state: &State) -> Option<(&String, &SafetyRule)> {
     state.rules.iter().find(|(_, of)| of.rule == Rule::MaxRemoval)
 }
 
-/// The refusal by that rule. Only the nodes know what is asked for, so that the one that takes a request
-/// judges it, and no state does.
+/// Builds the refusal for a violation of the removal rule. Query rates are not in the replicated state, so the node
+/// that receives the request enforces this rule.
 pub(crate) fn refused_removal(name: &str, of: &SafetyRule, removal: &Removal) -> ApiError {
     let what = format!(
         "safety rule {name} (by {}: {}): {removal}\nIf this is intended, add --confirm-removal {}, \
@@ -55,13 +57,13 @@ pub(crate) fn refused_removal(name: &str, of: &SafetyRule, removal: &Removal) ->
     ApiError::refused(RefusalCode::SafetyRule, what)
 }
 
-/// The names that one configuration answers and the next one does not, each with its zone.
+/// Returns the names that `old` answers and `new` does not, as pairs of zone apex and name.
 fn removed(old: &Config, new: &Config) -> Vec<(DnsName, DnsName)> {
     let none = Records::default();
     let mut gone: Vec<(DnsName, DnsName)> = Vec::new();
     let has_same_zones = old.zones.keys().eq(new.zones.keys());
     for (apex, zone) in &old.zones {
-        // Where no zone comes or goes, one that is the same loses nothing.
+        // An unchanged zone can lose names only if other zones are added or removed.
         if has_same_zones && new.zones.get(apex) == Some(zone) {
             continue;
         }
@@ -81,7 +83,7 @@ fn removed(old: &Config, new: &Config) -> Vec<(DnsName, DnsName)> {
         if !old.names.contains_key(name) || is_answered(new, name) {
             continue;
         }
-        // One that has records too was met with these.
+        // A steered name that also has static records was already found by the loop over the zones.
         if let Some(zone) = old.zone_of(name).filter(|_| !has_records(old, name)) {
             gone.push((zone.name.clone(), name.clone()));
         }
@@ -157,7 +159,7 @@ mod tests {
         let shop = ("shop.example", "a 60 A 192.0.2.1\na 60 TXT x\nb 60 A 192.0.2.1\n");
         let old = config(&[shop, ("old.example", "")], &["www.shop.example", "old.example"]);
         assert!(removed(&old, &old).is_empty());
-        // Another address, another zone that takes over, a static record in the place of a steered one.
+        // A name is not removed if its address changes, or if a static record replaces its steering.
         let moved = "a 5 A 192.0.2.9\nb 60 A 192.0.2.1\nwww 60 A 192.0.2.9\n";
         let new = config(&[("shop.example", moved), ("old.example", "")], &["old.example"]);
         assert!(removed(&old, &new).is_empty());

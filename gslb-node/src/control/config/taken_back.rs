@@ -1,4 +1,4 @@
-//! Changes since a file was exported, which applying it would revert.
+//! Finds changes that were made after a traffic file was exported, and that applying the file would revert.
 
 use super::diff::diff;
 use gslb_api::TakenBack;
@@ -6,10 +6,10 @@ use gslb_state::history::AppliedConfig;
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Applied configurations that are compared one by one; a file that is older than so many is too old to tell.
+/// Maximum number of configurations applied since the export. An older file is not checked.
 const STEPS_MAX: usize = 100;
 
-/// Returns the `changed` objects that somebody other than `actor` changed last, after the file was `exported`.
+/// Returns the `changed` objects that a user other than `actor` changed last, after the file was `exported`.
 pub(crate) fn taken_back(
     state: &State,
     actor: &str,
@@ -42,7 +42,7 @@ fn find(
     for of in steps {
         let after = state.config_at(of.revision)?;
         for path in diff(&before, &after).into_iter().map(|change| change.path) {
-            // Who has changed it since knows what it is now.
+            // Only the last change of an object counts, because its author has seen the earlier changes.
             last.remove(&path);
             if of.actor != actor && changed.contains(&path) {
                 let (actor, reason) = (of.actor.clone(), of.reason.clone());

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// How long a change waits for DNS to open, and how often that is looked at.
+/// How long a change request waits for the DNS listeners to open, and the poll interval of that wait.
 const DNS_WITHIN: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_millis(10);
 
@@ -42,12 +42,12 @@ const OBSERVER_TELLS: [&str; 9] = [
     "/metrics",
 ];
 
-/// What the listener knows of a connection beside its [`Peer`].
+/// Details of an API connection that the listener adds to each request, in addition to the [`Peer`].
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
-    /// The address at the other end, without a port.
+    /// Remote IP address, without the port.
     pub(crate) from: String,
-    /// The first 16 hexadecimal digits of the SHA-256 of the certificate that was shown.
+    /// First 16 hexadecimal digits of the SHA-256 hash of the client certificate. Empty without a certificate.
     pub(crate) certificate: String,
 }
 
@@ -58,14 +58,14 @@ pub(crate) struct Authenticator {
     pub(crate) throttle: Throttle,
 }
 
-/// Lets requests of known callers through, each with its [`Who`].
+/// Middleware that authenticates the caller, applies its rate limit and adds its [`Principal`] to the request.
 pub(crate) async fn identify(
     authenticator: Arc<Authenticator>,
     mut request: Request,
     next: Next,
 ) -> Result<Response> {
     let mut line = request.extensions().get::<Line>().cloned();
-    // What a caller says of itself must not get it more attempts.
+    // Rate-limit by the socket address. A caller must not gain attempts by changing the forwarded address in a header.
     let address = line.as_ref().map_or_else(String::new, |line| line.from.clone());
     let from = seen_from(&address, request.headers());
     if let Some(line) = &mut line {
@@ -77,7 +77,8 @@ pub(crate) async fn identify(
         refused.map_or_else(|| who(&authenticator.context, peer, line, request.headers()), Err);
     if let Err(error) = &found {
         authenticator.metrics.refused(error.body.code.as_str());
-        // Counted apart: who is known is served, whoever else tries from the same address.
+        // Failed sign-ins have their own bucket, so that they cannot lock out an authenticated caller at the same
+        // address.
         take(&authenticator, &format!("? {address}"), UNKNOWN, 1.0)?;
         tracing::warn!(from, why = error.message(), "sign-in refused");
     }
@@ -95,9 +96,10 @@ pub(crate) async fn identify(
     Ok(next.run(request).await)
 }
 
-/// From where it is asked: a console says for whom, and through which proxy that came.
+/// Returns the origin of a request for logs and audit records. A console sends the addresses of its user and proxy in a
+/// header, and they precede the socket address.
 fn seen_from(address: &str, headers: &HeaderMap) -> String {
-    /// More than a person and a proxy say nothing.
+    /// Maximum number of forwarded addresses: the user and one proxy.
     const MOST: usize = 2;
     let said = headers.get(PERSON_HEADER).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let said = said.split(',').map(|part| part.trim().parse::<IpAddr>());
@@ -110,7 +112,7 @@ fn seen_from(address: &str, headers: &HeaderMap) -> String {
     way.join(" via ")
 }
 
-/// Lets changes through once this node answers DNS: who changes something wants to see what it does.
+/// Middleware that delays changes until this node answers DNS queries, so that the caller can observe their effect.
 pub(crate) async fn after_dns(dns: Arc<Dns>, request: Request, next: Next) -> Result<Response> {
     let until = Instant::now() + DNS_WITHIN;
     while request.method() != Method::GET && !dns.is_open() {
@@ -123,7 +125,7 @@ pub(crate) async fn after_dns(dns: Arc<Dns>, request: Request, next: Next) -> Re
     Ok(next.run(request).await)
 }
 
-/// Lets anonymous requests through, rate-limited by address.
+/// Middleware that rate-limits anonymous requests by source address.
 pub(crate) async fn slow_down(
     authenticator: Arc<Authenticator>,
     request: Request,
@@ -135,8 +137,8 @@ pub(crate) async fn slow_down(
     Ok(next.run(request).await)
 }
 
-/// What an observer leaves to the members: it knows no users and no tokens, and of the state only what
-/// answers follow from.
+/// Returns an error if this node is an observer and only a member can handle the request. An observer has no users or
+/// tokens, and only the part of the state that determines DNS answers.
 fn off_limits(context: &Context, request: &Request, peer: Option<&Peer>) -> Option<ApiError> {
     if !context.cluster.is_observer() {
         return None;
@@ -152,7 +154,8 @@ fn off_limits(context: &Context, request: &Request, peer: Option<&Peer>) -> Opti
     Some(ApiError::observer(&members))
 }
 
-/// Who it is, if that is proved; a token goes before a certificate, for it was given on purpose.
+/// Authenticates the caller. A bearer token takes precedence over a client certificate, because a token is sent
+/// deliberately.
 fn who(
     context: &Context,
     peer: Option<Peer>,
@@ -183,7 +186,7 @@ fn who(
         });
     }
     let (name, proof) = match peer {
-        // Its certificate may be valid for years.
+        // The certificate of a removed node may remain valid for years.
         Some(Peer::Node(id) | Peer::Observer(id)) if state.has_removed(id) => {
             return Err(ApiError::forbidden(format!("node {id} was removed from this cluster")));
         }
@@ -202,7 +205,7 @@ fn who(
     Ok(Who { name, caller: caller(proof, certificate), grant, node: None })
 }
 
-/// Counts a request of a caller; 429 if there are too many.
+/// Charges a request to the caller's rate limit. Returns a 429 error if the limit is exceeded.
 fn take(authenticator: &Authenticator, caller: &str, bucket: Bucket, cost: f64) -> Result<()> {
     authenticator.throttle.take(caller, bucket, cost, Instant::now()).map_err(|wait| {
         let seconds = wait.as_secs_f64().ceil().max(1.0);

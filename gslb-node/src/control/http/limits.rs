@@ -1,4 +1,4 @@
-//! Limits the rate of requests of each caller.
+//! Limits each caller's request rate with a token bucket.
 //!
 //! ```text
 //!  a request --> its caller's bucket: so many drops fit, so many come back a second
@@ -18,18 +18,18 @@ pub(crate) struct Bucket {
     per_second: f64,
 }
 
-/// For a caller that is known: well above what a person or a pipeline does.
+/// Rate limit of an authenticated caller, well above the needs of a person or a CI pipeline.
 pub(crate) const KNOWN: Bucket = Bucket { burst: 2_000.0, per_second: 1_000.0 };
-/// For an address whose callers were not known: nobody finds a token by guessing.
+/// Rate limit of unauthenticated requests from one address, low enough to prevent token guessing.
 pub(crate) const UNKNOWN: Bucket = Bucket { burst: 30.0, per_second: 2.0 };
 
-/// What a request counts for that looks into whole configurations, or into where all traffic would go.
+/// Rate limit cost of a request that processes a whole configuration or forecasts all traffic.
 const LARGE_COST: f64 = 50.0;
 
-/// Most callers that are kept apart; beyond it those whose buckets are full are forgotten.
+/// Maximum number of tracked callers. At this limit, callers whose buckets are full are evicted.
 const CALLERS_MAX: usize = 10_000;
 
-/// What a request counts for; a preview takes a node as long as the change itself.
+/// Returns the rate limit cost of a request. A preview costs as much as the change, because it takes as long.
 pub(crate) fn cost(method: &Method, path: &str) -> f64 {
     let is_large = match path {
         "/v1/config" => method == Method::PUT,
@@ -60,7 +60,8 @@ impl Level {
 }
 
 impl Throttle {
-    /// Takes a request's cost out of its caller's bucket, or says how long to wait.
+    /// Deducts the cost of a request from the caller's bucket. Returns the time to wait if the bucket has too few
+    /// tokens.
     pub(crate) fn take(
         &self,
         caller: &str,

@@ -1,4 +1,4 @@
-//! The API's sockets: who is at the other end of each connection.
+//! The API listeners, which accept connections and identify the client of each TLS connection.
 
 use super::authenticate::Line;
 use axum::Router;
@@ -13,9 +13,8 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-/// Serves `routes` until `stop` turns true; each request carries where it came from, and its
-/// [`gslb_identity::Peer`] if the caller showed a certificate of the cluster. Who may ask for what is for the
-/// routes to say.
+/// Serves `routes` over TLS until `stop` becomes true. Each request carries its source address, and its
+/// [`gslb_identity::Peer`] if the caller presented a certificate of the cluster. Authorization is left to the routes.
 pub(crate) async fn serve_tls(
     listener: TcpListener,
     identity: Arc<Identity>,
@@ -26,7 +25,7 @@ pub(crate) async fn serve_tls(
         .await;
 }
 
-/// Serves `routes` without TLS until `stop` turns true: for a loopback listener that changes nothing.
+/// Serves `routes` without TLS until `stop` becomes true. Intended for a read-only loopback listener.
 pub(crate) async fn serve_plain(
     listener: TcpListener,
     routes: Router,
@@ -40,7 +39,7 @@ async fn open(
     stream: TcpStream,
     from: IpAddr,
 ) -> Option<(TlsStream<TcpStream>, Extensions)> {
-    // The certificate of now: it may have been replaced since the last connection.
+    // Get the TLS configuration for each connection, because the certificate may have been replaced.
     let acceptor = TlsAcceptor::from(identity.api_server_config());
     let Ok(tls) = acceptor.accept(stream).await else {
         tracing::debug!("an API client's TLS handshake failed");

@@ -1,4 +1,5 @@
-//! A removed node has stale state: it says so in every reply, and accepts no changes.
+//! Handles requests to a node that was removed from the cluster. Its state is stale, so it marks every reply and
+//! accepts no changes.
 
 use axum::extract::Request;
 use axum::http::{HeaderValue, Method};
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use crate::context::Context;
 use crate::context::error::ApiError;
 
-/// Marks the answers of a node that was removed, so that clients ask another one.
+/// Middleware that marks the responses of a removed node, so that clients switch to another node.
 pub(crate) async fn mark_removed(context: Arc<Context>, request: Request, next: Next) -> Response {
     if !context.was_removed() {
         return next.run(request).await;

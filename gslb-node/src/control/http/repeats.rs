@@ -1,8 +1,8 @@
 //! Recognises repeated requests, so that a change that is sent again applies once.
 //!
-//! A caller numbers its changes under an id of its own. Requests overlap and overtake each other, ids are shared by
-//! several connections, and a script may begin its numbers again: so the number alone says nothing. Only the same
-//! request of the same caller, down to its body, is a repeat.
+//! A caller numbers its changes under a client ID of its own choice. The number alone does not identify a request:
+//! requests overlap and are reordered, several connections share an ID, and a script may restart its numbering. A
+//! request is therefore a repeat only if the caller and the whole request, including the body, are the same.
 
 use crate::context::caller::ChangeId;
 use crate::context::error::{ApiError, Result};
@@ -18,11 +18,11 @@ use gslb_model::digest::{hex, sha256};
 use gslb_state::Generation;
 use std::sync::Arc;
 
-/// Names the sender of a change: 128 random bits in hexadecimal.
+/// Header with the client ID of a change: 128 random bits in hexadecimal.
 const CLIENT: &str = "gslb-client";
 const SEQ: &str = "gslb-seq";
 
-/// Gives changes whose caller numbers them their [`ChangeId`].
+/// Middleware that adds a [`ChangeId`] to each change request that has a client ID and a sequence number.
 pub(crate) async fn tell_repeats(
     context: Arc<Context>,
     request: Request,
@@ -31,7 +31,8 @@ pub(crate) async fn tell_repeats(
     if request.method() == Method::GET {
         return Ok(next.run(request).await);
     }
-    // Until all members do it, one of them would take a repeat for another change.
+    // Derive IDs from the content only once all members do so. Otherwise a retry at another member would get a
+    // different ID.
     let by_content = context.cluster.state().generation >= Generation::FOURTEENTH;
     let request = match sent_id(request.headers())? {
         None => request,
@@ -46,7 +47,7 @@ fn with(mut request: Request, id: ChangeId) -> Request {
     request
 }
 
-/// Reads the whole request, for what it asks is a part of its id.
+/// Reads the request body, and adds an ID that is derived from the whole request.
 async fn with_whole_id(request: Request, sent: ChangeId) -> Result<Request> {
     let (parts, body) = request.into_parts();
     let body = body_bytes(Request::from_parts(parts.clone(), body), &()).await?;
@@ -54,10 +55,11 @@ async fn with_whole_id(request: Request, sent: ChangeId) -> Result<Request> {
     Ok(with(Request::from_parts(parts, Body::from(body)), id))
 }
 
-/// The id of a request by its number, its caller and all that it asks for; whichever node it is sent to.
+/// Derives the ID of a request from its client ID, sequence number, caller, method, path and body. The ID is the same
+/// on every node.
 fn whole_id(sent: ChangeId, parts: &Parts, body: &[u8]) -> ChangeId {
     let who = parts.extensions.get::<Who>().map(|who| (who.caller.proof, who.name.as_str()));
-    // HTTP/2 names the node in the address, too.
+    // Use only the path and query, because an HTTP/2 URI also contains the address of the node.
     let target = parts.uri.path_and_query();
     let whole = format!("{sent:?} {who:?} {} {target:?} {}", parts.method, hex(&sha256(body)));
     let [client @ .., _, _, _, _, _, _, _, _, _, _, _, _, _, _, _, _] = sha256(whole.as_bytes());

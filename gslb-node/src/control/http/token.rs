@@ -10,14 +10,14 @@ pub(crate) fn find<'a>(access: &'a Access, text: &str) -> Option<(&'a str, &'a T
     Some((name.as_str(), token))
 }
 
-/// The invite that a text is the token of: the name of its node, and the hash.
+/// Finds the invite for a token. Returns the name of the invited node and the hash of the token.
 pub(crate) fn find_invite(joining: &Joining, text: &str) -> Option<(String, [u8; 32])> {
     let (name, invite) = known(&joining.invites, text, |invite| invite.sha256)?;
     Some((name.clone(), invite.sha256))
 }
 
-/// The comparison takes as long whether the name is unknown or the secret is wrong, and tells nothing
-/// of how much of a guess was right.
+/// Finds the entry whose name and hash match a token. The comparison takes constant time, so it reveals neither whether
+/// the name exists nor how much of a guess was right.
 fn known<'a, T>(
     all: &'a BTreeMap<String, T>,
     text: &str,
@@ -57,7 +57,7 @@ mod tests {
             bad[at] ^= 1;
             assert!(find(&access, std::str::from_utf8(&bad).unwrap()).is_none(), "byte {at}");
         }
-        // A token without a hash that could be compared is none: zeros are no hash of any text.
+        // An unknown name is compared with an all-zero hash, which no token matches.
         assert!(find(&Access::default(), "gslb_ci_00").is_none());
     }
 }

@@ -1,4 +1,4 @@
-//! What clients get now: the one source for status, metrics and the console.
+//! Computes the answers that clients currently get. Status, metrics and the console all use this result.
 //!
 //! ```text
 //! agreed state, without what this node leaves out by its own probes --+
@@ -20,21 +20,21 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use tokio::task::spawn_blocking;
 
-/// What this node answers, and what that leads clients to.
+/// The current answers of this node, and their effect on clients.
 #[derive(Default)]
 pub(crate) struct AnswersNow {
-    /// The agreed state, without the endpoints that this node leaves out by its own probes.
+    /// The replicated state, without the endpoints that this node excludes based on its own probes.
     pub(crate) state: Arc<State>,
     pub(crate) checks: Checks,
-    /// None: there is no steered name.
+    /// Shares of the clients by the kind of answer that they get. `None` if there is no steered name.
     pub(crate) clients: Option<ClientsNow>,
-    /// Endpoints that fail their health checks and are given out all the same.
+    /// Endpoints that are in answers although they fail their health checks.
     pub(crate) failing: BTreeSet<EndpointId>,
 }
 
 #[cfg(test)]
 impl AnswersNow {
-    /// By a state alone, as if every country asked alike.
+    /// Computes the answers from a state alone, assuming equal demand from every country.
     pub(crate) fn of(state: &State) -> Self {
         let (subtracted, own, cells, servfail) = Default::default();
         let basis = Basis { agreed: Arc::new(state.clone()), subtracted, own, cells, servfail };
@@ -47,11 +47,11 @@ struct Basis {
     subtracted: Arc<Subtracted>,
     own: OwnVerdicts,
     cells: Option<Arc<Cells>>,
-    /// The zones that this node answers nothing but SERVFAIL for.
+    /// Zones for which this node answers every query with SERVFAIL.
     servfail: BTreeSet<DnsName>,
 }
 
-/// The last result, for many ask at once: pages, terminals and Prometheus.
+/// Cache of the last result, because console pages, terminals and Prometheus request it at the same time.
 #[derive(Default)]
 pub(crate) struct LastAnswers(Mutex<Option<(Basis, Arc<AnswersNow>)>>);
 
@@ -85,7 +85,7 @@ impl Basis {
         let asked = self.cells.clone().filter(|cells| cells.config_index == state.config_index);
         let found = |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &self.servfail);
         let measured = asked.as_deref().and_then(found);
-        // What nobody has asked for lately may be asked for next.
+        // Also check uniform demand, because a name without recent queries may be queried at any time.
         let all = match measured.is_none() || checks.have_failures() {
             true => found(&alike(&state)),
             false => None,
@@ -107,7 +107,7 @@ impl Clients {
         Self { features, last_answers: LastAnswers::default() }
     }
 
-    /// What clients get, as it was worked out last, for a scrape.
+    /// Returns the client shares that were computed last, for a metrics scrape.
     pub(crate) fn last_clients(&self) -> Option<ClientsNow> {
         let last = self.last_answers.0.lock().ignore_poison();
         last.as_ref()?.1.clients.clone()
@@ -117,7 +117,7 @@ impl Clients {
         let Features { context, capacity, dnssec, probes, serving, .. } = &*self.features;
         let cells = capacity.asked_lately(PATIENCE).await;
         let raft = context.cluster.status();
-        // What one node finds counts only while it cannot agree on it with the others.
+        // Local probe results count only while this node cannot commit them, for lack of a quorum.
         let is_alone = is_lost(&raft) && !context.cluster.is_observer();
         let own = if is_alone { probes.board.verdicts() } else { OwnVerdicts::new() };
         let state = Arc::clone(&agreed);
@@ -130,13 +130,13 @@ impl Clients {
             return last;
         }
         let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
-        // Much may be asked for, by many places: off the threads that answer requests.
+        // Slow with many queried names and client locations, so use the blocking pool.
         let work = move || {
             let now = Arc::new(basis.answers(|state| uniform.of(state)));
             clients.last_answers.keep(basis, &now);
             now
         };
-        // Whatever cannot be worked out, the state is there.
+        // If the computation panics, return at least the state.
         let unknown = |_| Arc::new(AnswersNow { state, ..AnswersNow::default() });
         spawn_blocking(work).await.unwrap_or_else(unknown)
     }
@@ -153,9 +153,9 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
     ClientsNow { state, healthy, failing, unchecked, fallback, unanswered, away, measured }
 }
 
-/// To a tenth, but neither all nor nothing unless it is.
+/// Converts a share to a percentage with one decimal. Never rounds to 0 or 100 unless the share is 0 or 1.
 fn in_percent(part: f64) -> f64 {
-    /// What sums of shares are apart by their rounding.
+    /// Tolerance for floating-point error in sums of shares.
     const EXACT: f64 = 1e-9;
     match (part * 1_000.0).round() / 10.0 {
         _ if part < EXACT => 0.0,

@@ -1,4 +1,4 @@
-//! Endpoints by probing node, and overrides.
+//! API handlers for the health of endpoints, with the vote of each probing node, and for overrides.
 
 use super::clients::{AnswersNow, Clients};
 use super::health_filter::Chosen;
@@ -18,7 +18,7 @@ use gslb_state::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// `GET /v1/health`: every endpoint with its state and the reason.
+/// `GET /v1/health`: returns every endpoint with its state and the reason for that state.
 pub(crate) async fn health(
     context: Arc<Context>,
     own_probes: Arc<Probes>,
@@ -45,7 +45,7 @@ pub(crate) async fn health(
         if held.contains(line.id.as_str()) {
             line.why = EndpointCause::Frozen;
         }
-        // Why this node's probes come to no result, if they do not.
+        // If no node has voted, show the warning that explains why this node's probes have no result.
         if line.votes.is_empty() && line.reason.is_empty() {
             line.reason = doubts.get(line.id.as_str()).map_or_else(String::new, |of| (*of).clone());
         }
@@ -72,7 +72,7 @@ pub(crate) async fn health(
     }))
 }
 
-/// `GET /v1/overrides`: drains and forced states.
+/// `GET /v1/overrides`: lists the drains and forced states.
 pub(crate) async fn overrides(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -98,7 +98,7 @@ fn endpoint(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> EndpointHealt
     let state = &*now.state;
     let why = state.endpoint_state(pool, endpoint).1;
     let agreed = state.health.agreed.get(&endpoint.id);
-    // What an operator says counts since it was said, and a drill since its last step.
+    // The state dates from the last step of a drill, or else from the time when an override was set.
     let said = state.override_for(pool, endpoint).map(|(of, _)| of.since_ms);
     let drill = state.drill_on(&pool.id, &endpoint.region).filter(|_| why == Why::Drill);
     let said = drill.and_then(|drill| drill.taken.last()).map(|step| step.at_ms).or(said);
@@ -121,9 +121,9 @@ fn endpoint(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> EndpointHealt
     }
 }
 
-/// Every endpoint that fails its health checks.
+/// Returns every endpoint that fails its health checks.
 ///
-/// `own` are the probes of the asked node: by them it says that one recovers.
+/// `own` holds this node's probes, which show whether an endpoint is recovering.
 pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEndpoint> {
     let state = &*now.state;
     let mut probes: BTreeMap<&str, Vec<&ProbeLine>> = BTreeMap::new();
@@ -134,7 +134,7 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
         let probes = probes.get(id.as_str()).map_or(&[][..], Vec::as_slice);
         let recovery = Recovery::from_phases(probes.iter().map(|probe| Some(&probe.phase)));
         match reason(state, id) {
-            // The others were not told of it yet.
+            // No down vote has been committed yet, so use the reason from this node's probes.
             voted if voted.is_empty() => {
                 let down = probes.iter().find(|probe| probe.phase != ProbePhase::Up);
                 (down.map_or_else(String::new, |probe| probe.reason.clone()), false)
@@ -149,7 +149,7 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
         for of in pool.endpoints.iter().filter(fails) {
             let agreed = state.health.agreed.get(&of.id).filter(|health| !health.up);
             let votes = state.health.votes.get(&of.id).into_iter().flatten();
-            // The brake holds it.
+            // While the mass-failure brake keeps the endpoint up, use the time of the first down vote.
             let voted = votes.filter(|(_, vote)| !vote.up).map(|(_, vote)| vote.since_ms).min();
             let (reason, recovering) = reason(&of.id);
             down.push(DownEndpoint {
@@ -167,7 +167,7 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
     down
 }
 
-/// What the probing nodes saw that call an endpoint down, and whether their probes lack something.
+/// Returns the failure reasons from the down votes for an endpoint, and notes if the probes lack their secret headers.
 fn reason(state: &Agreed, endpoint: &EndpointId) -> String {
     let mut seen = seen(state, endpoint);
     if !seen.is_empty() && !state.withheld_from(endpoint).is_empty() {
@@ -176,7 +176,8 @@ fn reason(state: &Agreed, endpoint: &EndpointId) -> String {
     seen
 }
 
-/// What they saw: once if all saw the same, else with who saw it.
+/// Formats the reasons of the down votes for an endpoint. Names the nodes behind each reason, unless all votes have the
+/// same reason.
 fn seen(state: &Agreed, endpoint: &EndpointId) -> String {
     let votes = || state.health.votes.get(endpoint).into_iter().flatten();
     let mut seen: BTreeMap<&str, Vec<u64>> = BTreeMap::new();

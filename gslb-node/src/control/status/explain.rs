@@ -1,4 +1,4 @@
-//! Why a client gets the answer that it gets.
+//! Explains why a client gets a particular DNS answer.
 
 use super::explain_reasons;
 use crate::anycast::arrivals::sites_reached;
@@ -26,7 +26,7 @@ const FAILED: &str = "cannot explain the answer: see the node's log";
 const IN_FALLBACK: &str = "; this node serves the last state that worked, so other nodes may answer \
                            differently (see gslbctl status)";
 
-/// `GET /v1/explain`: why a client gets the answer that it gets.
+/// `GET /v1/explain`: explains which answer a client gets for a name, and why.
 pub(crate) async fn explain(
     features: Arc<Features>,
     Params(params): Params<ExplainParams>,
@@ -57,7 +57,7 @@ fn served_state(features: &Features) -> Arc<Agreed> {
     features.serving.fallback.filter(&features.context.cluster.state())
 }
 
-/// The state with a region down, whatever its probes and operators say.
+/// Returns a copy of the state in which a region is forced down, regardless of its probes and its region override.
 fn with_down(state: &Agreed, region: &RegionId) -> Arc<Agreed> {
     let assumed = Override {
         kind: OverrideKind::ForceDown,
@@ -78,7 +78,7 @@ fn region(features: &Features, text: &str) -> Result<RegionId> {
     found.cloned().ok_or_else(|| ApiError::not_found(format!("there is no region {text}")))
 }
 
-/// The address of a client, the first one of its prefix, or one in its country.
+/// Parses the `client` parameter. Returns the given address, the first address of a prefix, or an address in a country.
 async fn client(features: &Features, text: &str) -> Result<IpAddr> {
     let text = text.trim();
     let Some(country) = Country::named(text) else {
@@ -90,7 +90,7 @@ async fn client(features: &Features, text: &str) -> Result<IpAddr> {
     })
 }
 
-/// An address, or the first one of a prefix.
+/// Parses an IP address, or the address part of a prefix.
 fn address(whose: &str, text: &str) -> Result<IpAddr> {
     let text = text.trim();
     let address = text.split_once('/').map_or(text, |(address, _)| address);
@@ -112,11 +112,11 @@ fn tell(
     let agreed = Arc::new(Agreed { config: agreed.served_config(), ..(*agreed).clone() });
     let state = without(&agreed, &features.serving.subtracted());
     let state = out.as_ref().map_or_else(|| Arc::clone(&state), |region| with_down(&state, region));
-    // An alias of a steered name is answered as that.
+    // A CNAME that points to a steered name is explained as that steered name.
     let end = steered_end(&state.config, &name);
     let alias = std::mem::replace(&mut name, end);
     let zone = state.config.zone_of(&name).cloned();
-    // A client is asked about as resolvers tell of it: its subnet may hold several places.
+    // Model the client as an ECS subnet, as a resolver would send it. The subnet may span several locations.
     let subnet = Asker::Subnet { client, resolver: resolver.unwrap_or(client) };
     let asker = resolver.map_or(subnet, Asker::Source);
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
@@ -176,14 +176,15 @@ fn tell(
     }
 }
 
-/// The steered name at which the aliases of a name end, or the name itself.
+/// Follows the CNAME chain of a name. Returns the steered name at its end, or the original name if the chain ends
+/// elsewhere.
 fn steered_end(config: &Config, name: &DnsName) -> DnsName {
     let next = |at: &DnsName| {
         let zone = config.zone_of(at).filter(|_| !config.names.contains_key(at))?;
         let alias = zone.rrset(at, rtype::CNAME).next()?;
         DnsName::from_wire(alias.rdata).ok().filter(|next| next.is_in(&zone.name))
     };
-    // As many as the nodes follow.
+    // Follow as many CNAMEs as the query path does.
     let chain = std::iter::successors(Some(name.clone()), next).take(10);
     chain.last().filter(|end| config.names.contains_key(end)).unwrap_or_else(|| name.clone())
 }
@@ -256,7 +257,8 @@ fn shares(regions: &[ExplainedRegion]) -> String {
     shares.iter().map(share).collect::<Vec<_>>().join(", ")
 }
 
-/// The host name that a name is answered by, if no address is known behind any of its pool.
+/// Returns the first host name of a pool if `name` is answered with resolved addresses and none of the pool's host
+/// names has resolved.
 fn without_address(state: &Agreed, name: &DnsName, pool: &Pool) -> Option<DnsName> {
     if !state.config.resolves_aliases(name, pool) {
         return None;
@@ -273,7 +275,8 @@ fn without_address(state: &Agreed, name: &DnsName, pool: &Pool) -> Option<DnsNam
     hosts?.into_iter().next()
 }
 
-/// What a client gets that is led to none of the regions of the pool.
+/// Describes the answer for a client that is not routed to any region of the pool. Returns `None` if the client does
+/// get a region.
 fn fallback_summary(decision: &Explanation, why: &str) -> Option<String> {
     let what = match (decision.all_down.as_ref()?, &decision.fallback) {
         (AllDownAction::Nodata, _) => "NODATA".to_owned(),

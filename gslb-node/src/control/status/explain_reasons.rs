@@ -1,10 +1,10 @@
-//! Why each filter put each region where it is, in words.
+//! Describes why each filter of a policy ranked each region as it did.
 
 use gslb_api::{ExplainedRegion, ExplainedStep, Explanation, RegionReason, StepReasons};
 use gslb_model::{Failover, Filter, Region};
 use gslb_state::{Dial, State};
 
-/// For each step of a decision, a line for each region.
+/// Returns the reasons for each step of a steering decision, with one entry per region.
 pub(crate) fn tell(state: &State, decision: &Explanation) -> Vec<StepReasons> {
     let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
     let filters = policy.map_or(&[][..], |policy| &policy.filters);
@@ -74,7 +74,8 @@ fn weight_reason(state: &State, pool: &str, weight: u16, region: &Region) -> Str
         .map(|(_, set)| (set.weight, " for this pool"))
         .or_else(|| Some((state.weights.regions.get(&region.id)?.weight, "")));
     let origin = runtime.map_or_else(String::new, |(runtime, place)| {
-        // Without weights of the pool it is the weight itself.
+        // If the pool declares no weight for the region, the runtime weight equals the weight shown, so do not repeat
+        // it.
         let value = own.map_or_else(String::new, |_| format!(" {runtime}"));
         format!(", runtime weight{value}{place} (declared: {})", region.weight)
     });

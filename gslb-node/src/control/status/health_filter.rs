@@ -1,4 +1,4 @@
-//! Which endpoints a request is about.
+//! Filters the endpoints of a health request by region, pool and state.
 
 use crate::context::{ApiError, Result};
 use gslb_api::{HealthParams, HealthState};
@@ -6,7 +6,7 @@ use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Which endpoints a request is about; of what it does not name, all.
+/// Filter for the endpoints of a health request. An empty set matches all endpoints.
 pub(crate) struct Chosen {
     regions: BTreeSet<RegionId>,
     pools: BTreeSet<PoolId>,
@@ -14,8 +14,8 @@ pub(crate) struct Chosen {
 }
 
 impl Chosen {
-    /// Reads the names, however their letters are written. One that nothing declared has is an error: an empty
-    /// answer would look as if all was well.
+    /// Parses the filter parameters, ignoring letter case. An unknown name is an error, because an empty reply would
+    /// look as if all endpoints were healthy.
     pub(crate) fn new(config: &Config, ask: &HealthParams) -> Result<Self> {
         let state = |word: String| {
             let word = word.replace(['-', '_'], " ");
@@ -32,14 +32,14 @@ impl Chosen {
         })
     }
 
-    /// Whether an endpoint is meant, but for its state.
+    /// Returns whether an endpoint matches the region and pool filters.
     pub(crate) fn holds(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         (self.pools.is_empty() || self.pools.contains(&pool.id))
             && (self.regions.is_empty() || self.regions.contains(&endpoint.region))
     }
 
-    /// Whether one in this state is meant; who asks for what is down means also what operators or the brake have
-    /// given out all the same.
+    /// Returns whether an endpoint matches the state filter. `down` also matches failing endpoints that an override or
+    /// the mass-failure brake keeps in answers.
     pub(crate) fn holds_state(&self, state: HealthState, fails: bool) -> bool {
         self.states.is_empty()
             || self.states.contains(&state)

@@ -1,4 +1,4 @@
-//! The whole cluster at a glance.
+//! API handlers for the cluster status and the runtime weights.
 
 use super::clients::Clients;
 use super::endpoints::{down_endpoints, override_lines};
@@ -20,7 +20,8 @@ use gslb_model::RegionId;
 use gslb_state::RuntimeWeight;
 use std::sync::Arc;
 
-/// `GET /v1/status`: warnings, regions and nodes; asks every node first.
+/// `GET /v1/status`: returns the warnings, regions and nodes of the cluster. Requests a fresh report from every node
+/// first.
 pub(crate) async fn status(
     features: Arc<Features>,
     reports: Arc<Reports>,
@@ -89,7 +90,7 @@ pub(crate) async fn status(
     }))
 }
 
-/// `GET /v1/weights`: the weights that are set at run time.
+/// `GET /v1/weights`: lists the runtime weights.
 pub(crate) async fn weights(
     context: Arc<Context>,
     Params(ask): Params<ReadParams>,
@@ -112,7 +113,7 @@ pub(crate) async fn weights(
     }))
 }
 
-/// Why this node cannot know what clients get, if it cannot.
+/// Returns the reason if this node's state is too stale to show which answers clients get.
 fn blind(features: &Features, raft: &RaftStatus) -> Option<String> {
     if features.context.was_removed() {
         let what = "This node was removed from the cluster, so this status is outdated.";

@@ -1,4 +1,4 @@
-//! The report of this node.
+//! Builds this node's report from the state of all features.
 
 use crate::context::Context;
 use crate::context::budget::own_budget;
@@ -72,7 +72,7 @@ pub(crate) fn feed_line(features: &Features) -> Option<FeedLine> {
     let cluster = &features.context.cluster;
     let status = cluster.feed_status()?;
     let places = cluster.fed_places().map(|places| places.borrow().edition.clone());
-    // What operators declare lies over the files here as there: only these are compared.
+    // Compare only the GeoIP files, because both nodes apply the same declared locations on top of them.
     let own = features.geoip.report.borrow().edition.clone();
     let places = places.filter(|offered| !offered.is_empty() && *offered != own);
     Some(FeedLine {

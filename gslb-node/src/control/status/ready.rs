@@ -1,4 +1,4 @@
-//! What load balancers and Prometheus ask.
+//! Handlers for liveness, readiness, metrics and the OpenAPI document.
 
 use super::clients::Clients;
 use super::own_report::feed_line;
@@ -13,20 +13,20 @@ use std::sync::Arc;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// `GET /livez`: the process answers.
+/// `GET /livez`: returns `ok` while the process is running.
 pub(crate) async fn live() -> &'static str {
     "ok\n"
 }
 
-/// `GET /v1/openapi.json`: this API as an OpenAPI 3.1 document.
+/// `GET /v1/openapi.json`: returns the description of this API as an OpenAPI 3.1 document.
 pub(crate) async fn openapi() -> impl IntoResponse {
     ([(CONTENT_TYPE, "application/json")], gslb_api::OPENAPI)
 }
 
-/// `GET /readyz`: whether this node should be sent queries, line by line.
+/// `GET /readyz`: reports whether this node should receive DNS queries, with one line per check.
 ///
-/// `[+]` holds, `[-]` does not and makes it 503, `[!]` does not but is no reason to send queries
-/// elsewhere: a node without a leader or behind the others goes on answering.
+/// `[+]` marks a check that passed, and `[-]` a failure that makes the status 503. `[!]` marks a failure that does not
+/// affect readiness: a node that has no leader or lags behind keeps answering queries.
 pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
     let raft = features.context.cluster.status();
     let (agreed, served) = (features.context.cluster.state().revision(), features.context.served());
@@ -35,7 +35,7 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
         None => lines.add("[+]", "state", "ok"),
         Some(why) => lines.add("[!]", "state", &format!("gets no updates: {why}")),
     }
-    // A drained node answers what is still asked of it.
+    // A drained node reports that it is not ready, but still answers the queries that reach it.
     if features.context.cluster.state().desired_roles.role(features.context.node_id()).drained {
         lines.add("[-]", "drained", "by an operator; to end it: gslbctl node drain NODE --clear");
     }
@@ -78,9 +78,9 @@ impl Lines {
     }
 }
 
-/// `GET /metrics`: metrics in the text format of Prometheus.
+/// `GET /metrics`: returns the metrics in the Prometheus text format.
 pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> impl IntoResponse {
-    // The scrape reads what this leaves behind.
+    // Refresh the cached client shares, which the scrape reads.
     clients.answers_now(features.context.cluster.state()).await;
     ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode())
 }

@@ -12,11 +12,12 @@ use gslb_state::{
 };
 use std::collections::BTreeMap;
 
-/// What is known of a region in all pools together.
+/// Status of a region, collected over all pools.
 #[derive(Default)]
 struct Gathered {
     pools: Vec<RegionPool>,
-    /// What operators say of each of its endpoints, as far as it is the same; none: no endpoint yet.
+    /// Override kind that all endpoints of the region share. `Some(None)` if they have no common override, and `None`
+    /// before the first endpoint.
     said: Option<Option<OverrideKind>>,
 }
 
@@ -43,7 +44,7 @@ pub(crate) fn regions(
             id: region.id.to_string(),
             state: match (health_state(&pools, said), drilled(state, &region.id)) {
                 (HealthState::Down, Some(_)) => HealthState::Drill,
-                // It stays in pools that have no other region.
+                // A drilled region keeps serving the pools that have no other region, so it can be partly up.
                 (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
                 (state, _) => state,
             },
@@ -98,7 +99,7 @@ fn drilled<'s>(state: &'s Agreed, region: &RegionId) -> Option<&'s Drill> {
     state.drills.running.values().find(|drill| drill.region == *region && drill.keep == 0)
 }
 
-/// What is known without the health checks.
+/// Builds the status of a region in a pool. The caller fills in the counts of health check results.
 fn region_pool(state: &Agreed, pool: &Pool, region: &RegionId, of: RegionInPool) -> RegionPool {
     let key = (pool.id.clone(), region.clone());
     RegionPool {
@@ -136,7 +137,7 @@ fn health_state(pools: &[RegionPool], said: Option<OverrideKind>) -> HealthState
     }
 }
 
-/// A part in percent, to the nearest tenth.
+/// Returns `part` as a percentage of `total`, rounded to one decimal. Returns `None` if `total` is zero.
 fn percent(part: f64, total: f64) -> Option<f64> {
     (total > 0.0).then(|| tenths(100.0 * part / total))
 }
@@ -175,7 +176,8 @@ mod tests {
         assert_eq!(percent(0.0, 0.0), None);
     }
 
-    /// Given out, passing, failing and given out, without a result; two endpoints of which one must be up.
+    /// Builds a pool with two endpoints, of which one must be up. The arguments count the endpoints that are up, that
+    /// pass their checks, that are in answers although failing, and that have no result.
     fn pool(up: usize, sound: usize, failing: usize, unknown: usize) -> RegionPool {
         let (of, min_healthy, is_up) = (2, 1, up > 0);
         let (pool, weight, runtime, started_per_mille) = ("web".to_owned(), 100, None, None);
@@ -207,7 +209,8 @@ mod tests {
             (vec![pool(0, 2, 0, 0)], Some(OverrideKind::Drain), Drained),
             (vec![pool(0, 2, 0, 0)], Some(OverrideKind::ForceDown), ForcedDown),
             (vec![up.clone(), down.clone()], Some(OverrideKind::Drain), Partial),
-            // The brake holds it, an operator forces it up, or nothing else is left.
+            // Failing endpoints stay in answers because of the mass-failure brake, a force-up override, or the lack of
+            // an alternative.
             (vec![pool(2, 0, 2, 0)], None, Failing),
             (vec![pool(0, 0, 2, 0)], None, Failing),
             (vec![up, pool(2, 0, 2, 0)], None, Failing),

@@ -1,4 +1,4 @@
-//! The first line of `status`: that all is well, or how clients are affected.
+//! Builds the first line of `status`, which reports either that all is well or how clients are affected.
 
 use super::clients::AnswersNow;
 use crate::config::WhenStale;
@@ -13,9 +13,9 @@ use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::{OverrideKind, OverrideTarget, Why};
 use std::collections::BTreeSet;
 
-/// Most regions that the line names.
+/// Maximum number of regions that the summary lists by name.
 const REGIONS: usize = 3;
-/// What else than a region that is out is felt by clients.
+/// Warnings that affect clients even if no region is out of service.
 const FELT: [WarningCode; 5] = [
     WarningCode::FamilyOut,
     WarningCode::Capacity,
@@ -32,19 +32,19 @@ pub(crate) struct Known<'a> {
     pub(crate) nodes: &'a [NodeStatus],
     pub(crate) warnings: &'a [String],
     pub(crate) codes: &'a [WarningCode],
-    /// Why the asked node cannot know what clients get, if it cannot.
+    /// Reason why this node's state is too stale to show which answers clients get, if it is.
     pub(crate) blind: Option<String>,
-    /// What the asked node does in Raft, and with queries, if it has no quorum.
+    /// This node's Raft status and its behaviour when stale. `None` while it has a quorum.
     pub(crate) lost: Option<(&'a RaftStatus, WhenStale)>,
 }
 
-/// Returns " by OWNER (REASON)", or an empty string on an observer, which receives neither.
+/// Returns " by OWNER (REASON)". Returns an empty string on an observer, which receives neither owners nor reasons.
 fn set_by(set: &gslb_state::Override) -> String {
     if set.owner.is_empty() { String::new() } else { format!(" by {} ({})", set.owner, set.reason) }
 }
 
 impl Known<'_> {
-    /// What clients feel, else whether anything needs a look.
+    /// Returns the summary line: the impact on clients if there is any, and otherwise the number of warnings.
     pub(crate) fn summary(&self) -> String {
         if let Some(why) = &self.blind {
             return why.clone();
@@ -66,7 +66,7 @@ impl Known<'_> {
         causes.iter().find_map(|cause| cause(self))
     }
 
-    /// What is said while clients get what they should.
+    /// Returns the summary line for the case that no outage or failover affects clients.
     fn unfelt(&self) -> String {
         let config = &self.now.state.config;
         let is_felt = self.codes.iter().any(|code| FELT.contains(code));
@@ -109,7 +109,7 @@ impl Known<'_> {
         self.now.clients.as_ref().is_some_and(|of| of.state == ClientsState::Moved)
     }
 
-    /// The regions whose weight is another than the file says.
+    /// Describes the regions whose runtime weight differs from the weight in the traffic file.
     fn weights(&self) -> String {
         let is_set = |region: &&RegionStatus| region.weight != region.declared;
         let set = self.regions.iter().filter(is_set).take(REGIONS);
@@ -153,7 +153,8 @@ impl Known<'_> {
             .map(|endpoint| endpoint.region.as_str())
             .collect();
         let regions = self.regions.iter().filter(|of| affected.contains(of.id.as_str()));
-        // That all are down by their checks goes without saying.
+        // Name only the regions that an operator or a drill took out. Failed health checks are the obvious cause for
+        // the rest.
         let taken = regions.filter(|of| {
             matches!(of.state, HealthState::Drained | HealthState::ForcedDown | HealthState::Drill)
         });
@@ -165,7 +166,7 @@ impl Known<'_> {
             .then(|| format!("No region is up for {}{taken}: {gets}.", name_words(&names)))
     }
 
-    /// The names whose pool is such a one.
+    /// Returns the steered names whose pool matches `predicate`.
     fn names_of(&self, is_meant: impl Fn(&Pool) -> bool) -> Vec<&DnsName> {
         let config = &self.now.state.config;
         let pools = config.pools.values().filter(|pool| is_meant(pool));
@@ -174,7 +175,8 @@ impl Known<'_> {
         names.map(|name| &name.name).collect()
     }
 
-    /// Names whose clients are led to what the probes call down, for the brake does not believe them.
+    /// Describes the names whose clients may get failed endpoints because the mass-failure brake has frozen the health
+    /// results.
     fn frozen(&self) -> Option<String> {
         let names = self.names_of(|pool| !self.now.state.held_by_brake(&pool.id).is_empty());
         (!names.is_empty()).then(|| {
@@ -186,7 +188,7 @@ impl Known<'_> {
         })
     }
 
-    /// Names whose clients are led to endpoints that fail, for another reason.
+    /// Describes the names whose clients get failing endpoints for a reason other than the mass-failure brake.
     fn failing(&self) -> Option<String> {
         let (state, failing) = (&*self.now.state, &self.now.failing);
         let names = self.names_of(|pool| pool.endpoints.iter().any(|of| failing.contains(&of.id)));
@@ -216,7 +218,8 @@ impl Known<'_> {
         let away: Vec<&RegionId> = moved.iter().map(|of| of.region).collect();
         let mut instead: Vec<&RegionId> = Vec::new();
         for region in moved.iter().flat_map(|of| &of.instead) {
-            // One that takes over here may lose others there.
+            // A region can take over clients for one name and lose clients for another. Do not list such a region as a
+            // replacement.
             if !instead.contains(&region) && !away.contains(&region) {
                 instead.push(region);
             }
@@ -240,7 +243,7 @@ impl Known<'_> {
         })
     }
 
-    /// Why a region has not the clients that it would have.
+    /// Describes why a region does not get its usual clients.
     fn why(&self, Moved { region, .. }: &Moved<'_>) -> String {
         let state = &*self.now.state;
         let since = |ms: u64| span_words(self.now_ms.saturating_sub(ms) / 1_000);
@@ -261,7 +264,7 @@ impl Known<'_> {
             (HealthState::Down | HealthState::Partial, _) => {
                 let here = state.config.endpoints().filter(|(_, of)| of.region == **region);
                 let agreed = here.filter_map(|(_, of)| state.health.agreed.get(&of.id));
-                // It is down since the last one fell that held it up.
+                // The region has been down since the most recent failure of one of its endpoints.
                 let fell = agreed.filter(|health| !health.up).map(|health| health.since_ms).max();
                 let pools = if word == HealthState::Partial { " in some pools" } else { "" };
                 let mut down =
@@ -303,7 +306,7 @@ impl Known<'_> {
 }
 
 pub(crate) fn name_words(names: &[&DnsName]) -> String {
-    // As people type it: without the dot of the root.
+    // Omit the trailing dot, as users do when they type a name.
     let first = names.first().map_or_else(String::new, ToString::to_string);
     let first = first.strip_suffix('.').filter(|name| !name.is_empty()).unwrap_or(&first);
     match names.len() {
@@ -341,7 +344,7 @@ mod tests {
 
     const MINUTE: u64 = 60_000;
 
-    /// Two names, one of which prefers fra, with endpoints that have been down since minute 1.
+    /// Builds a state with two names, one of which prefers fra. The endpoints in `down` have been down since minute 1.
     fn world(down: &[&str]) -> State {
         let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
         let more = "[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[names]]\nname = \"api.g.example\"\npool = \"web\"\n";
@@ -407,7 +410,7 @@ mod tests {
             fra.contains("fra was drained 6 minutes ago by ") && fra.contains("(CHG-1)"),
             "{fra}"
         );
-        // By www nobody is led to iad while fra is up.
+        // www is not affected, because it sends no clients to iad while fra is up.
         assert!(drained("iad").starts_with("Clients of api.g.example get fra instead of iad"));
     }
 

@@ -1,4 +1,4 @@
-//! Metrics of pools, regions and tiers that lack something; healthy ones have no series.
+//! Metrics of degraded pools, regions and failover tiers. There is no time series while they are healthy.
 
 use gslb_model::RegionId;
 use gslb_state::State;
@@ -45,7 +45,8 @@ mod tests {
     use gslb_state::Health;
     use std::sync::Arc;
 
-    /// Pool `web` with two endpoints in each of `fra iad sin`, and names of several policies over it.
+    /// Traffic file with the pool `web`, which has endpoints in fra, iad and sin, and three names with different
+    /// policies.
     const DOCUMENT: &str = r#"
 [[zones]]
 name = "g.example"
@@ -100,7 +101,8 @@ pool = "web"
         }
     }
 
-    /// The values that are told while these endpoints are down and `fra` was left, if it was.
+    /// Returns the metric lines while the endpoints in `down` are down. If `awaits_failback` is set, fra awaits manual
+    /// failback.
     fn told(down: &[&str], left: bool) -> Vec<String> {
         let mut state = State { config: declared(DOCUMENT), ..State::default() };
         let fallen =

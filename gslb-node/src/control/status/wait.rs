@@ -1,4 +1,4 @@
-//! What this node serves, and waiting until every node serves a revision.
+//! API handlers that report this node's state, and wait until every node serves a revision.
 
 use crate::context::peers::ASK_WITHIN;
 use crate::context::reports::Reports;
@@ -12,16 +12,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-/// Longest that one node holds a request back, ms.
+/// Maximum time for which a node holds a long-poll request, in ms.
 const HOLD_MS_MAX: u64 = 3_000;
-/// Longest wait of a caller, ms.
+/// Maximum timeout that a caller may request, in ms.
 const WAIT_MS_MAX: u64 = 300_000;
-/// Between two looks at what the observers said.
+/// Interval at which the observers' reports are polled.
 const LOOK: Duration = Duration::from_millis(50);
-/// Between two tries to reach a node that did not answer.
+/// Delay between attempts to reach a node that did not respond.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// `GET /v1/node`: the state of this node, at once or when it serves a revision.
+/// `GET /v1/node`: returns the state of this node, either immediately or once it serves a given revision.
 pub(crate) async fn node(
     reports: Arc<Reports>,
     Params(params): Params<NodeParams>,
@@ -35,7 +35,7 @@ pub(crate) async fn node(
     Ok(Json(reports.report()))
 }
 
-/// `GET /v1/wait`: answers when every reachable node serves a revision, or at the timeout.
+/// `GET /v1/wait`: waits until every reachable node serves a revision, or until the timeout.
 pub(crate) async fn wait(
     context: Arc<Context>,
     Params(params): Params<WaitParams>,
@@ -69,7 +69,7 @@ pub(crate) async fn wait(
     Ok(Json(WaitReply { done, revision, waited_ms, serving, behind, silent }))
 }
 
-/// Waits until every observer that is heard serves the revision, or the time is up.
+/// Waits until every reachable observer serves the revision, or until the deadline.
 async fn follow_observers(
     context: &Context,
     revision: Revision,
@@ -119,13 +119,13 @@ async fn until_served(context: &Context, revision: Revision) {
 
 enum End {
     Serves,
-    /// It was heard within 5 s, and served this when it was.
+    /// The node responded within the last 5 s. Holds the revision that it served then.
     Behind(Option<Revision>),
-    /// It has not been heard for 5 s.
+    /// The node has not responded for 5 s.
     Silent,
 }
 
-/// Waits for one node until it serves the revision, is silent, or the time is up.
+/// Waits until one node serves the revision or counts as silent, or until the deadline.
 async fn follow(context: &Context, id: u64, revision: Revision, until: Instant) -> End {
     if id == context.node_id() {
         return match timeout_at(until, until_served(context, revision)).await {

@@ -1,4 +1,4 @@
-//! Callers, roles, tokens and the audit trail, over a real cluster of one node.
+//! Tests of authentication, roles, tokens and the audit trail on a real single-node cluster.
 
 use super::test_node::{TRAFFIC, TestNode, text};
 use futures::StreamExt;
@@ -50,7 +50,7 @@ async fn every_route_but_liveness_refuses_a_caller_that_nobody_knows() {
         assert_eq!((status, text(&error["code"])), (401, "unauthorized"), "{path}");
         assert!(text(&error["message"]).contains("authorization: Bearer TOKEN"), "{error}");
     }
-    // A certificate of the cluster whose name has no role is somebody, but may do nothing.
+    // A certificate of the cluster whose name has no role is authenticated, but every request is forbidden.
     let (status, error) = lab.ask_as(user("bo"), &[], "GET", "/v1/status", "").await;
     assert_eq!((status, text(&error["code"])), (403, "forbidden"));
     assert!(text(&error["message"]).contains("gslbctl user add bo --role viewer"), "{error}");
@@ -135,7 +135,7 @@ async fn a_token_is_let_in_until_it_is_removed_and_is_stored_as_a_hash_only() {
         let (status, error) = ask(value, "GET", "/v1/status", "").await;
         assert_eq!((status, text(&error["code"])), (401, "unauthorized"), "{value}");
     }
-    // A token that is wrong is not made good by a certificate beside it.
+    // A valid client certificate does not make up for an invalid token.
     let headers = [("authorization", bad.as_str())];
     let ann = Some(Peer::Admin("ann".into()));
     assert_eq!(lab.ask_as(ann, &headers, "GET", "/v1/status", "").await.0, 401);
@@ -224,7 +224,7 @@ async fn nobody_waits_for_all_previews_of_another() {
     let headers = [("authorization", &*bearer)];
     let previews = (0..30).map(|_| lab.ask_as(None, &headers, "POST", &back, ""));
     let mut previews: FuturesUnordered<_> = previews.collect();
-    // As far as an apply waits for others: what is agreed on takes its own time.
+    // Use a dry run, so that only the wait behind other callers is measured and not the Raft commit.
     let apply = lab.ask("PUT", "/v1/config?dry_run=true", TRAFFIC);
     tokio::pin!(apply);
     let mut before = 0;

@@ -1,11 +1,11 @@
-//! A large traffic file, of which only the parts are sent that differ.
+//! Tests of applying a large traffic file by sending only the parts that differ.
 
 use super::test_node::{TRAFFIC, TestNode, declared};
 use gslb_api::ConfigSums;
 use gslbctl::config::traffic_parts::differing_parts;
 use serde_json::Value;
 
-/// The traffic file with so many names more.
+/// Returns the test traffic file with `names` additional names, one of which uses `policy`.
 fn traffic(names: u32, policy: &str) -> String {
     let mut text = TRAFFIC.to_owned();
     for name in 0..names {
@@ -44,7 +44,7 @@ async fn the_parts_that_differ_are_applied_as_the_whole_file_would_be() {
     sorted.sort_unstable();
     assert_eq!(changed, sorted);
     assert_eq!(node.cluster.state().config, declared(&next).config);
-    // The configuration that was compared is no longer the one that would be kept.
+    // The configuration has changed since the parts were compared, so the same request now conflicts.
     let (status, error) = node.ask("PUT", &path(&sent.parts_of), &sent.text).await;
     assert_eq!((status, error["code"].as_str()), (409, Some("conflict")), "{error}");
     let now = sums(&node).await.config;

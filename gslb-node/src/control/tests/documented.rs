@@ -1,4 +1,4 @@
-//! Holds every reply that a test gets against the OpenAPI document.
+//! Validates every reply that a test receives against the OpenAPI document.
 
 use axum::http::StatusCode;
 use gslb_api::OPENAPI;
@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 static DOCUMENT: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(OPENAPI).unwrap());
 
-/// Panics if a path answers what the document does not say.
+/// Panics if a reply does not match its schema in the OpenAPI document.
 pub(crate) fn hold(method: &str, path: &str, status: StatusCode, reply: &Value) {
     let path = path.split('?').next().unwrap_or_default();
     let is_same = |template: &str| {
@@ -16,7 +16,7 @@ pub(crate) fn hold(method: &str, path: &str, status: StatusCode, reply: &Value) 
         same && template.split('/').count() == path.split('/').count()
     };
     let paths = DOCUMENT["paths"].as_object().unwrap();
-    // A path as it stands goes before one with a part that may be anything.
+    // An exact path takes precedence over a path template with parameters.
     let exact = paths.get_key_value(path);
     let found = exact.or_else(|| paths.iter().find(|(template, _)| is_same(template)));
     let Some((_, operation)) = found else { return };
@@ -32,7 +32,8 @@ pub(crate) fn hold(method: &str, path: &str, status: StatusCode, reply: &Value) 
     }
 }
 
-/// Whether a value is what a schema says: as far as the document goes, and no field besides.
+/// Validates a value against a schema, and rejects undocumented fields. Supports only the schema features that the
+/// document uses.
 fn fits(value: &Value, schema: &Value) -> Result<(), String> {
     if let Some(name) = schema["$ref"].as_str() {
         return fits(value, DOCUMENT.pointer(name.trim_start_matches('#')).unwrap());

@@ -1,4 +1,4 @@
-//! `gslbctl` against a real node, over its real listener.
+//! Tests of `gslbctl` against a real node, through its TLS listener.
 
 use super::test_node::{TRAFFIC, TestNode};
 use crate::control::serve_tls;
@@ -21,7 +21,7 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-/// The context of an operator of the lab, which names these servers.
+/// Creates the `gslbctl` context of an admin of the test cluster, with the given server addresses.
 fn context(lab: &TestNode, servers: &[&str]) -> Context {
     let authority = Authority::load(lab.dir.path()).unwrap();
     let dir = lab.dir.path().join("ann");
@@ -31,7 +31,7 @@ fn context(lab: &TestNode, servers: &[&str]) -> Context {
     context
 }
 
-/// Serves the routes of the lab, or others in their place, at its address.
+/// Serves the test node's routes, or `custom_routes` if given, on the node's API address.
 fn serve(
     lab: &mut TestNode,
     others: Option<Router>,
@@ -48,7 +48,7 @@ fn serve(
 async fn the_next_node_is_asked_and_the_listener_ends_cleanly() {
     let mut lab = TestNode::with_traffic().await;
     let (address, stop, serving) = serve(&mut lab, None);
-    // Port 1 of loopback: nobody listens there.
+    // Nothing listens on port 1 of the loopback address.
     let client = Client::new(&context(&lab, &["127.0.0.1:1", &address])).unwrap();
     let status: StatusReply = client.get("/v1/status", &()).await.unwrap();
     assert_eq!(status.cluster, "lab");
@@ -104,7 +104,7 @@ async fn a_connection_that_the_node_is_about_to_close_is_not_reused() {
     }));
     client.get_text("/", &()).await.unwrap();
     tokio::time::pause();
-    // In steps: a task of its own puts the connection into the pool.
+    // Advance the time in steps, because a separate task returns the connection to the pool.
     for _ in 0..80 {
         tokio::time::advance(gslb_listener::HEADER_WITHIN / 100).await;
     }
@@ -113,7 +113,7 @@ async fn a_connection_that_the_node_is_about_to_close_is_not_reused() {
     assert_eq!(*connections.borrow(), 2);
 }
 
-/// What `gslbctl status` prints.
+/// Returns the output of `gslbctl status`.
 async fn status(context: &Context, screen: Option<(usize, usize)>) -> String {
     let (output, page) = Output::on_page(screen);
     let context = Some(context.path().to_owned());
@@ -141,7 +141,7 @@ async fn a_status_with_2500_pools_fits_a_terminal_and_is_whole_in_a_pipe() {
     let context = context(&lab, &[&address]);
     for (columns, lines) in [(80, 24), (120, 50)] {
         let text = status(&context, Some((columns, lines))).await;
-        // On a busy machine it also tells, in some lines more, that the disk is slow.
+        // On a busy machine, the output has extra lines that warn about a slow disk.
         let is_slow = text.contains("its disk is slow");
         assert!(is_slow || text.starts_with("All well: 2 regions up, 1 node.\n"), "{text}");
         assert!(text.contains("2,500 pools fully up"), "{text}");
@@ -187,7 +187,7 @@ async fn a_script_may_apply_as_often_as_it_likes() {
     let mut lab = TestNode::start().await;
     let (address, _stop, _) = serve(&mut lab, None);
     let client = Client::new(&context(&lab, &[&address])).unwrap();
-    // More than a caller may do at once, each with a change of its own.
+    // Send more applies than the rate limit allows in one burst, each with a different change.
     for weight in 1..=60 {
         let text = TRAFFIC.replace("id = \"iad\"\n", &format!("id = \"iad\"\nweight = {weight}\n"));
         let applied = client.put_toml("/v1/config", &ConfigParams::default(), text).await;

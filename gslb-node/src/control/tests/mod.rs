@@ -1,4 +1,4 @@
-//! The routes over a real cluster of one node.
+//! Tests of the API routes on a real single-node cluster.
 
 mod callers;
 mod config_parts;
@@ -15,7 +15,7 @@ use gslb_state::{Command, NodeRecord, Reply};
 use serde_json::{Value, json};
 use test_node::{TRAFFIC, TestNode, declared, text};
 
-/// The keys of an object, in order.
+/// Returns the keys of a JSON object, sorted and separated by spaces.
 fn keys(value: &Value) -> String {
     let mut keys: Vec<&str> = value.as_object().unwrap().keys().map(String::as_str).collect();
     keys.sort_unstable();
@@ -69,7 +69,7 @@ async fn a_code_of_no_country_is_refused_unless_it_is_agreed_already() {
     assert_eq!(status, 422, "{error}");
     let told = "UK is not an ISO 3166-1 code; did you mean GB?";
     assert_eq!(error["faults"][0]["message"], told);
-    // As an earlier version agreed on it.
+    // Commit the invalid code directly, as an earlier version would have accepted it.
     let put = PutConfig::new(declared(&with(&["UK"])).config);
     let done = lab.cluster.propose(Command::PutConfig(put), Origin::new("ann")).await.unwrap();
     assert!(matches!(done, Reply::Done { .. }), "{done:?}");
@@ -263,7 +263,7 @@ async fn a_retry_does_not_apply_twice() {
 async fn only_the_very_same_request_of_the_same_caller_is_a_repeat() {
     let lab = TestNode::with_traffic().await;
     let body = |weight: u8| format!(r#"{{"region":"fra","weight":{weight}}}"#);
-    // Replies overtake each other, and a second person has the same id.
+    // Sequence numbers arrive out of order or are reused, and a second user has the same client ID.
     let asked = [("ann", "8", 20), ("ann", "7", 21), ("ann", "8", 22), ("bo", "8", 20)];
     let mut revisions = std::collections::BTreeSet::new();
     for (name, seq, weight) in asked {
@@ -276,7 +276,7 @@ async fn only_the_very_same_request_of_the_same_caller_is_a_repeat() {
         let (_, weights) = lab.ask("GET", "/v1/weights", "").await;
         assert_eq!(weights["weights"][0]["weight"], weight, "{weights}");
     }
-    // A repeat that comes late takes nothing back.
+    // A late repeat does not revert newer changes.
     let headers = [("gslb-client", "00ab"), ("gslb-seq", "7")];
     let ann = Some(Peer::Admin("ann".into()));
     let (_, late) = lab.ask_as(ann, &headers, "POST", "/v1/weights", &body(21)).await;

@@ -1,4 +1,4 @@
-//! One real node of a cluster for tests: Raft on loopback, the API's routes, and a DNS listener without zones.
+//! A real single-node cluster for tests, with Raft on loopback, the API routes and a DNS listener without zones.
 
 use super::documented;
 use crate::compiling::Compiling;
@@ -43,10 +43,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tower::ServiceExt;
 
-/// No step of a test takes longer, even on a machine that is busy.
+/// Timeout for each step of a test, long enough for a busy machine.
 const SOON: Duration = Duration::from_secs(30);
 
-/// A file that declares one of each, with a static name beside the steered one.
+/// Minimal traffic file with one zone, pool, policy and steered name, two regions and one static name.
 pub(crate) const TRAFFIC: &str = r#"
 [[zones]]
 name = "g.example"
@@ -77,19 +77,19 @@ policy = "near"
 "#;
 
 pub(crate) struct TestNode {
-    /// Holds the authority, in its root.
+    /// Temporary directory of the node. The cluster's CA is stored at its root.
     pub(crate) dir: TempDir,
     pub(crate) identity: Arc<Identity>,
     pub(crate) cluster: Cluster,
     pub(crate) control: Control,
     pub(crate) routes: Router,
 
-    /// The bound socket of the API.
+    /// Bound socket of the API.
     pub(crate) listener: Option<TcpListener>,
 }
 
 impl TestNode {
-    /// Starts the node and waits until it leads.
+    /// Starts the node and waits until it is the leader.
     pub(crate) async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let [raft, listener] = [(), ()].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
@@ -140,14 +140,14 @@ impl TestNode {
         self.ask_as(Some(Peer::Admin("ann".into())), &[], method, path, body).await
     }
 
-    /// Asks for what must succeed.
+    /// Sends a request that must succeed, and returns the reply.
     pub(crate) async fn done(&self, method: &str, path: &str, body: &str) -> Value {
         let (status, reply) = self.ask(method, path, body).await;
         assert_eq!(status, 200, "{method} {path}: {reply}");
         reply
     }
 
-    /// Asks for what must be refused with this status and code; gives the message.
+    /// Sends a request that must fail with the given status and error code, and returns the error message.
     pub(crate) async fn refused(
         &self,
         method: &str,
@@ -160,7 +160,7 @@ impl TestNode {
         text(&error["message"]).to_owned()
     }
 
-    /// Asks with these headers; a body that is no JSON comes back as text.
+    /// Sends a request as `peer` with the given headers. A response body that is not JSON is returned as a JSON string.
     pub(crate) async fn ask_as(
         &self,
         peer: Option<Peer>,
@@ -191,7 +191,7 @@ impl TestNode {
         self.done("PUT", "/v1/config", TRAFFIC).await;
     }
 
-    /// One that has applied [`TRAFFIC`].
+    /// Starts a node and applies [`TRAFFIC`].
     pub(crate) async fn with_traffic() -> Self {
         let node = Self::start().await;
         node.apply().await;
@@ -203,7 +203,7 @@ pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// A state that has agreed on a file, and on nothing else.
+/// Returns a state that contains only the configuration of a traffic file.
 pub(crate) fn declared(text: &str) -> Agreed {
     let config = document::read(text, None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
@@ -215,7 +215,7 @@ pub(crate) fn set_weight(region: &str, weight: u16) -> Command {
     Command::SetWeight(SetWeight { region, pool, weight: Some(weight), reason, dial: true })
 }
 
-/// A publisher that serves each state as it is agreed.
+/// Spawns a stub publisher that reports each committed revision as served immediately.
 fn served(cluster: &Cluster) -> watch::Receiver<Revision> {
     let mut state = cluster.watch();
     let (publish, served) = watch::channel(state.borrow().revision());
@@ -250,7 +250,7 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
         budget,
         heartbeats: Heartbeats::default(),
         queues: Queues::default(),
-        // A node that was never heard is silent at once, as on a node that has run for a while.
+        // Backdate the start, so that a peer that never responded counts as silent immediately.
         started: Instant::now() - Duration::from_secs(60),
     });
     let wiring = Wiring {
@@ -270,7 +270,7 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
     wiring.into_features(|_| Ok(dns)).unwrap()
 }
 
-/// Three queries for the steered name, each for ten.
+/// Returns a sample of three queries for the steered name, each of which represents ten queries.
 fn demand() -> Sample {
     let name = Steered::key_of(b"\x03www\x01g\x07example\x00");
     let seen = |client: &str| {

@@ -1,4 +1,4 @@
-//! Guessing tokens is rate-limited.
+//! Tests of invites, the issuing key, and the rate limit on guessing invite tokens.
 
 use super::test_node::TestNode;
 use crate::control::http::authenticate::Line;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use tower::ServiceExt;
 
-/// Sends a token from an address; status, code of the error, and when to come back.
+/// Sends a join request with a token from an address. Returns the status, the error code and the `Retry-After` value.
 async fn ask_with_token(lab: &TestNode, from: &str, token: &str) -> (u16, String, Option<u64>) {
     let request = NodeKey::create().unwrap().request().unwrap();
     let body = json!({ "token": token, "request": request }).to_string();
@@ -55,7 +55,7 @@ async fn a_key_that_cannot_work_does_not_take_the_place_of_one_that_does() {
     assert_eq!(status, 200, "a key for the next cluster.key: {reply}");
 }
 
-/// Gives the nodes the key by which they sign certificates of nodes that join.
+/// Installs the issuing key with which the nodes sign the certificates of joining nodes.
 async fn let_nodes_sign(lab: &TestNode) {
     let authority = Authority::load(lab.dir.path()).unwrap();
     let key = ClusterKey::create().unwrap();
@@ -94,7 +94,8 @@ async fn invite(lab: &TestNode, name: &str) -> String {
     secret
 }
 
-/// Guesses until it is slowed down; how many guesses were heard, and when to come back.
+/// Guesses tokens until the rate limit applies. Returns the number of guesses that were checked, and the `Retry-After`
+/// value.
 async fn guess(lab: &TestNode, from: &str) -> (usize, Option<u64>) {
     for guesses in 0..1_000 {
         match ask_with_token(lab, from, &token::generate("n2").unwrap()).await {
@@ -112,10 +113,11 @@ async fn who_guesses_tokens_is_slowed_down_and_nobody_else_is() {
     let_nodes_sign(&lab).await;
     let (guesser, other) = ("192.0.2.66", "192.0.2.2");
     let (guesses, again) = guess(&lab, guesser).await;
-    // So many at once, and two a second while they are made.
+    // The limit allows a burst of 30 guesses, plus two per second.
     assert!(guesses >= 30, "{guesses}");
     assert!(again.is_some_and(|seconds| seconds >= 1), "{again:?}");
-    // Not even the right one, from there; but by now one more may be heard.
+    // Even a valid token is rate-limited from that address. Retry if the bucket has refilled enough for one request in
+    // the meantime.
     let mut number = 2;
     let secret = loop {
         let secret = invite(&lab, &format!("n{number}")).await;
@@ -126,9 +128,9 @@ async fn who_guesses_tokens_is_slowed_down_and_nobody_else_is() {
         }
         number += 1;
     };
-    // Elsewhere nobody notices.
+    // Other addresses are not affected.
     assert_eq!(ask_with_token(&lab, other, &secret).await.0, 200);
-    // It comes back by itself.
+    // The rate limit recovers over time.
     let mut replies = Vec::new();
     let soon = Instant::now() + gslb_slowdown::scaled(Duration::from_secs(20));
     while Instant::now() < soon && !replies.contains(&401) {

@@ -1,10 +1,10 @@
-//! Applied configurations and the way back to them, over a real cluster of one node.
+//! Tests of the configuration history and rollbacks on a real single-node cluster.
 
 use super::test_node::{TRAFFIC, TestNode, text};
 use gslb_identity::Peer;
 use serde_json::json;
 
-/// A file that removes the name which the lab is asked for.
+/// Traffic file that removes the name for which the test node has query demand.
 const OTHER: &str = "[[regions]]\nid = \"fra\"\n";
 
 async fn revision(lab: &TestNode, path: &str, body: &str) -> String {
@@ -28,7 +28,7 @@ async fn what_clients_ask_for_is_removed_only_by_who_was_told_or_overrules_safet
         revision(&lab, path, OTHER).await;
         lab.apply().await;
     }
-    // Without the rule it is as it was before there was one.
+    // Without the safety rule, the removal needs no confirmation.
     lab.done("DELETE", "/v1/rules/max-removal?reason=x", "").await;
     revision(&lab, "/v1/config", OTHER).await;
 }
@@ -39,7 +39,7 @@ async fn an_apply_is_listed_compared_taken_back_and_restored() {
     let first = revision(&lab, "/v1/config?reason=CHG-1", TRAFFIC).await;
     let exported = async || {
         let (_, export) = lab.ask("GET", "/v1/config", "").await;
-        // The first line says of which revision it is.
+        // Skip the first line, which contains the revision.
         text(&export).split_once('\n').unwrap().1.to_owned()
     };
     let export = exported().await;

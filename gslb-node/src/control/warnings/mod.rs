@@ -1,4 +1,4 @@
-//! The warnings of `status`. Each feature formats its own, and [`Seen::warnings`] puts them in order.
+//! The warnings of `status`. Each feature formats its own warnings, and [`ClusterView::warnings`] puts them in order.
 //!
 //! ```text
 //! state, node reports -> warnings of each feature, pools, overrides -> one list with codes, gravest first
@@ -23,19 +23,20 @@ use gslb_state::{Revision, State};
 
 pub(crate) struct Seen<'a> {
     pub(crate) state: &'a State,
-    /// The revision at which the nodes were asked.
+    /// Revision of the replicated state when the nodes were polled.
     pub(crate) at: Revision,
     pub(crate) now_ms: u64,
     pub(crate) regions: &'a [RegionStatus],
     pub(crate) members: &'a [NodeStatus],
     pub(crate) observers: &'a [NodeStatus],
-    /// Both.
+    /// The members, followed by the observers.
     pub(crate) nodes: &'a [NodeStatus],
     pub(crate) stays: &'a [StayingNames],
 }
 
 impl Seen<'_> {
-    /// Whether the cluster is lost, and all warnings with their codes: the gravest first.
+    /// Returns whether this node has lost the quorum or was removed, and all warnings with their codes, the most severe
+    /// first.
     pub(crate) fn warnings(
         &self,
         features: &Features,
@@ -43,7 +44,8 @@ impl Seen<'_> {
     ) -> (bool, Vec<(WarningCode, String)>) {
         let &Self { state, at, now_ms, regions, nodes, .. } = self;
         let (alarms, is_lost) = self.member_alarms(features, raft);
-        // Of a state that is old all else is only what was. Else what clients feel comes first.
+        // If the state is stale, node alarms come first, because all other warnings may be outdated. Otherwise warnings
+        // that affect clients come first.
         let (first, later) = if is_lost { (alarms, Vec::new()) } else { (Vec::new(), alarms) };
         let told = [
             (WarningCode::Node, first),
@@ -94,7 +96,8 @@ impl Seen<'_> {
         (is_lost, each.collect())
     }
 
-    /// What is wrong with the members, and whether all else is only what was.
+    /// Returns the alarms about members, and whether this node's state is stale because it has lost the quorum or was
+    /// removed.
     fn member_alarms(&self, features: &Features, raft: &RaftStatus) -> (Vec<String>, bool) {
         if features.context.cluster.is_observer() {
             return (cut_off(features).into_iter().collect(), false);
@@ -108,7 +111,7 @@ impl Seen<'_> {
     }
 }
 
-/// That this node is an observer which nobody feeds.
+/// Returns a warning if this node is an observer without an upstream node.
 fn cut_off(features: &Features) -> Option<String> {
     let feed = feed_line(features).filter(|feed| feed.upstream.is_none())?;
     let why = feed.failed.map_or_else(String::new, |why| format!(" Last attempt: {why}."));

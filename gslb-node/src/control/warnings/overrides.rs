@@ -5,12 +5,12 @@ use gslb_model::{PoolId, RegionId};
 use gslb_state::{Generation, Override, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeMap;
 
-/// What ends within so long is told.
+/// Time before an override expires at which the warning appears, in ms.
 const SOON_MS: u64 = 3_600_000;
 
-/// Overrides that have no end and stand for more than 72 h, and those that end within the hour.
+/// Returns warnings for permanent overrides that are older than 72 h, and for overrides that expire within an hour.
 ///
-/// One that was set for no longer than two hours does not tell: who set it has it in mind.
+/// An override that was set for two hours or less gets no expiry warning, because its author is still aware of it.
 pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let forgotten = state.overrides.iter().filter(|(_, of)| of.is_forgotten(now_ms));
     let forgotten = forgotten.map(|(target, of)| {
@@ -35,7 +35,7 @@ pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
     forgotten.chain(ending).collect()
 }
 
-/// Overrides that have clients led to what the probes call down.
+/// Returns warnings for force-up overrides that route clients to endpoints that fail their health checks.
 pub(crate) fn forced_warnings(state: &State) -> Vec<String> {
     if state.overrides.values().all(|of| of.kind != OverrideKind::ForceUp) {
         return Vec::new();
@@ -59,7 +59,7 @@ pub(crate) fn forced_warnings(state: &State) -> Vec<String> {
     told.collect()
 }
 
-/// A target as `gslbctl clear` takes it.
+/// Formats an override target as the arguments of `gslbctl clear`.
 fn clear_words(target: &OverrideTarget) -> String {
     match target {
         OverrideTarget::Region(id) => id.to_string(),
@@ -68,7 +68,8 @@ fn clear_words(target: &OverrideTarget) -> String {
     }
 }
 
-/// Weights that were set before the upgrade, which do not turn a region down under every policy.
+/// Returns warnings for runtime weights that predate traffic dials. Such a weight does not reduce a region's traffic
+/// under every policy.
 pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
     if state.generation < Generation::THIRTEENTH {
         return Vec::new();
@@ -138,7 +139,7 @@ mod tests {
         assert!(told(Some(24 * HOUR), 23 * HOUR - 1).is_empty());
         let ending = told(Some(24 * HOUR), 23 * HOUR + 30 * 60_000);
         assert!(ending[0].contains("ends in 30 minutes"), "{ending:?}");
-        // Who set it an hour ago knows; what has ended is over.
+        // Neither a short override nor an expired override causes a warning.
         assert!(told(Some(2 * HOUR), HOUR + 1).is_empty());
         assert!(told(Some(24 * HOUR), 24 * HOUR + 1).is_empty());
     }

@@ -7,8 +7,8 @@ use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, RegionId, Target};
 use gslb_state::{EndpointState, State, State as Agreed};
 
-/// Regions that are up in a pool while all of their IPv4 or all of their IPv6 endpoints are not: who asks for that
-/// family is led to others.
+/// Returns warnings for regions that are up in a pool although none of their IPv4 endpoints, or none of their IPv6
+/// endpoints, is up. Queries for that address family are routed to other regions.
 pub(crate) fn family_warnings(state: &State) -> Vec<String> {
     let pools = state.config.pools.values();
     pools.flat_map(|pool| of_pool(state, pool)).collect()
@@ -30,7 +30,7 @@ fn of_pool(state: &State, pool: &Pool) -> Vec<String> {
             true => "still contain these endpoints, because no other region has one that is up",
             false => "use other regions",
         };
-        // One that declares none is not expected to serve it.
+        // A region that declares no endpoint of this address family is not expected to serve it.
         for region in lacking {
             if endpoints(pool, region, is_v4).next().is_none() {
                 continue;
@@ -69,7 +69,8 @@ pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {
     told.collect()
 }
 
-/// Tells of tiers that hand over a part or all of what comes to them, though some of them is up.
+/// Returns warnings for failover tiers that pass some or all of their traffic to the next tier although some of their
+/// endpoints are up.
 pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
     let told = short_tiers(state).into_iter().map(|tier| {
         let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");

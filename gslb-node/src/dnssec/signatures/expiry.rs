@@ -1,5 +1,5 @@
-//! Until when the signatures hold that the node answers with. They are made anew long before, unless the machine slept:
-//! then the data path refuses signed answers for as long as it takes to make or fetch new ones.
+//! Tracks when the served signatures expire. They are renewed long before that, unless the machine was suspended. In
+//! that case the data path refuses signed answers until new signatures have been created or fetched.
 
 use gslb_clock as clock;
 use gslb_consensus::raft::WallClock;
@@ -11,12 +11,12 @@ use tokio::time::sleep;
 
 use super::feed::SignatureFeed;
 
-/// How often it is looked whether they have ended.
+/// Interval between checks for expiry.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Knows when the signatures end, and says so to the data path.
+/// Publishes the expiry time of the served signatures to the data path.
 pub(crate) struct SignaturesEnd {
-    /// By the voters' clocks, s since 1970; none: nothing is signed.
+    /// The earliest expiration by the voters' clocks, in seconds since the Unix epoch. `None` if no zone is signed.
     expiration_s: Option<u64>,
     clock: WallClock,
     feed: Option<SignatureFeed>,
@@ -24,7 +24,7 @@ pub(crate) struct SignaturesEnd {
 }
 
 impl SignaturesEnd {
-    /// Of what is answered with these keys.
+    /// Publishes and starts tracking the expiry of the signatures that were made with `keys`.
     pub(crate) fn new(
         keys: &ZoneKeys,
         clock: WallClock,
@@ -37,7 +37,8 @@ impl SignaturesEnd {
         this
     }
 
-    /// Returns once they have ended, if this node makes new ones; an observer waits to be told of them.
+    /// Returns once the signatures have expired. Never returns on an observer, which gets new signatures from its
+    /// upstream node.
     pub(crate) async fn reached(&self) {
         loop {
             sleep(LOOK).await;
@@ -48,7 +49,8 @@ impl SignaturesEnd {
         }
     }
 
-    /// Tells the data path: clocks are compared now and then, and an observer hears that signatures are good.
+    /// Publishes the expiry time by the local clock. The time changes when clocks are compared, and when an observer
+    /// hears from its upstream node.
     fn tell(&self) {
         let own_s = |at_s: u64| self.clock.own_ms(at_s.saturating_mul(1_000)) / 1_000;
         let good_s = self.feed.as_ref().map_or(0, SignatureFeed::good_until_s);
@@ -56,7 +58,7 @@ impl SignaturesEnd {
     }
 }
 
-/// Whether the signatures that are answered with have ended.
+/// Returns whether the served signatures have expired.
 pub(crate) fn has_passed(publication: &Publication) -> bool {
     publication.signatures_ended(clock::unix_ms() / 1_000)
 }

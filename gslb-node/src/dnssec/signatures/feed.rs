@@ -1,4 +1,4 @@
-//! An observer has no keys: it fetches the signatures that its answers need from the node that it follows.
+//! Fetches signatures for an observer from its upstream node, because observers have no private keys.
 //!
 //! ```text
 //!  new state or keys --compile a copy--> what is missing --fetch--> SignatureStore --> compile, publish
@@ -26,31 +26,32 @@ use super::validity::GOOD_FOR_S;
 use crate::compiling::{Compiling, LocalInputs, aside};
 use crate::dnssec::keyring;
 
-/// How often an observer asks which zones are signed.
+/// Interval at which an observer fetches the list of signed zones.
 const LOOK: Duration = Duration::from_secs(5);
-/// How often signatures are asked for that the followed node has not made yet, and how many times.
+/// Retry interval and number of attempts for signatures that the upstream node has not created yet.
 const AGAIN: (Duration, usize) = (Duration::from_millis(100), 30);
-/// More signatures than this in one fetch show that the followed node is signing a large change, not DNS updates.
+/// Number of signatures in one fetch above which the upstream node is assumed to be signing a large change rather than
+/// DNS updates.
 const ARRIVING: u64 = 200;
 
-/// A signed zone as observers are told of it; without a key there are no answers.
+/// A signed zone as it is sent to observers. A zone without a key cannot be served.
 type FedZone = (DnsName, Option<FedKey>);
 
 #[derive(Serialize, Deserialize)]
 struct FedKey {
     dnskey: Vec<u8>,
-    /// Whether it signs all, and whether it is published.
+    /// The second key during a rollover: its DNSKEY, whether it signs all RRsets, and whether it is published.
     second: Option<(Vec<u8>, bool, bool)>,
     for_records: Option<Vec<u8>>,
     published: Option<Vec<u8>>,
     inception: u32,
     expiration: u32,
-    /// Of two values up to generation 13.
+    /// The CDS record to publish. It has only two possible values up to format generation 13.
     cds: signing::Cds,
     hashes_names: bool,
 }
 
-/// What observers are told of the signed zones.
+/// Encodes the signed zones and their public keys for observers.
 pub(crate) fn told(keys: &ZoneKeys) -> Bytes {
     let second = |of: &signing::SecondKey| (of.key.dnskey.to_vec(), of.signs_all, of.is_published);
     let key = |key: &signing::ZoneKey| FedKey {
@@ -68,19 +69,19 @@ pub(crate) fn told(keys: &ZoneKeys) -> Bytes {
     postcard::to_stdvec(&zones).unwrap_or_default().into()
 }
 
-/// What this observer was told of the signed zones; one that is not there is not known yet.
+/// Decodes the signed zones that this observer has received. The keys of any other zone are not known yet.
 fn fed(store: &SignatureStore) -> BTreeMap<DnsName, Option<FedKey>> {
     let told = store.zones().borrow().clone();
     let zones: Vec<FedZone> = postcard::from_bytes(&told).unwrap_or_default();
     zones.into_iter().collect()
 }
 
-/// The inception of the signatures in the store, for each zone.
+/// Returns the inception time of the stored signatures for each zone.
 pub(crate) fn inceptions(store: &SignatureStore) -> impl Iterator<Item = u32> {
     fed(store).into_values().flatten().map(|key| key.inception)
 }
 
-/// The keys of the signed zones of a state; `signer` has the signatures of a zone.
+/// Builds the keys of the signed zones in `state`. `signer` returns the source of a zone's signatures.
 fn keys(
     state: &State,
     mut fed: BTreeMap<DnsName, Option<FedKey>>,
@@ -109,12 +110,13 @@ fn keys(
     zones.map(|zone| (zone.clone(), fed.remove(zone).flatten().map(|of| key(zone, of)))).collect()
 }
 
-/// Returns the signatures that were fetched, and records the missing ones.
+/// A signer that returns fetched signatures and records the missing signatures.
 #[derive(Debug)]
 pub(crate) struct FedSigner {
     store: Arc<SignatureStore>,
     missing: Mutex<BTreeSet<Signed>>,
-    /// Returned for a missing signature, so that compiling goes on. Such a result must not be served.
+    /// The value returned for a missing signature, so that compilation can continue. The compiled result must not be
+    /// served.
     placeholder: Option<Arc<[u8]>>,
 }
 
@@ -145,14 +147,15 @@ impl Sign for FedSigner {
     }
 }
 
-/// Fetches signatures for an observer; clones are the same one.
+/// Fetches signatures for an observer. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct SignatureFeed {
     cluster: Cluster,
     store: Arc<SignatureStore>,
-    /// The signer of everything that is served.
+    /// The signer for all served answers. It fails if a signature is missing.
     strict: Arc<FedSigner>,
-    /// When the followed node told of the signed zones last, s since 1970 by this node's clock.
+    /// Time of the last list of signed zones from the upstream node, in seconds since the Unix epoch by the local
+    /// clock.
     heard_s: Arc<AtomicU64>,
 }
 
@@ -162,13 +165,14 @@ impl SignatureFeed {
         Self { cluster: cluster.clone(), store: Arc::clone(store), strict, heard_s: Arc::default() }
     }
 
-    /// Until when signatures hold at least by what the followed node told, s since 1970 by this node's clock: that may be
-    /// wrong, and nobody compares it.
+    /// Returns the time until which the upstream node's signatures are known to be valid, in seconds since the Unix
+    /// epoch. It is relative to the local clock, because an observer's clock may be wrong and is never compared with
+    /// other clocks.
     pub(crate) fn good_until_s(&self) -> u64 {
         self.heard_s.load(Ordering::Relaxed).saturating_add(GOOD_FOR_S)
     }
 
-    /// Asks which zones are signed for as long as the node lives.
+    /// Periodically fetches the list of signed zones, until the node stops.
     pub(crate) async fn follow_zones(self) {
         loop {
             self.cluster.is_fed().await;
@@ -179,7 +183,7 @@ impl SignatureFeed {
 
     async fn ask_zones(&self) {
         match self.cluster.fetch_signed_zones().await {
-            // A node that has not compiled anything yet does not know.
+            // An empty reply means that the upstream node has not compiled a state yet.
             Ok(zones) if !zones.is_empty() => {
                 self.store.set_zones(zones);
                 self.heard_s.store(clock::unix_ms() / 1_000, Ordering::Relaxed);
@@ -189,11 +193,11 @@ impl SignatureFeed {
         }
     }
 
-    /// The keys of the signed zones, with all signatures that a state needs. A zone that some are missing of has no key,
-    /// and neither had those that are `served` without: nobody waits for them.
+    /// Fetches all signatures that `state` needs, and returns the keys of the signed zones. A zone with missing
+    /// signatures gets no key. Does not wait for zones that already have no key in `served`.
     ///
-    /// The followed node builds changes together that come close to each other, so it may never sign the serial of this
-    /// state: while signatures are missing, the `newest` state takes its place.
+    /// The upstream node builds closely spaced changes together, so it may never sign the serial of `state`. While
+    /// signatures are missing, `state` is therefore replaced with the result of `newest`.
     pub(crate) async fn prepare(
         &self,
         compiling: &Compiling,
@@ -203,12 +207,12 @@ impl SignatureFeed {
         served: &ZoneKeys,
     ) -> ZoneKeys {
         let is_new = |zone: &DnsName| !matches!(served.get(zone), Some(None));
-        // A node that is cut off has nobody to wait for.
+        // Do not retry while this node is cut off from the cluster.
         let tries = if parts.own.is_empty() { AGAIN.1 } else { 1 };
         let (mut missing, mut tries_left) = (BTreeMap::new(), tries);
         while tries_left > 0 {
             let newest = newest();
-            // The GeoIP data belongs to the state.
+            // Only switch to a newer state that uses the same GeoIP data.
             if newest.places == state.places {
                 *state = newest;
             }
@@ -220,7 +224,7 @@ impl SignatureFeed {
             if !missing.keys().any(is_new) {
                 break;
             }
-            // The followed node may need minutes for a large zone: wait for as long as it delivers.
+            // The upstream node may need minutes for a large zone, so keep waiting while signatures arrive.
             let is_arriving = self.store.changes() - fetched > ARRIVING;
             tracing::debug!(%revision, is_arriving, "waiting for signatures");
             tries_left = if is_arriving && tries > 1 { tries } else { tries_left - 1 };
@@ -237,7 +241,7 @@ impl SignatureFeed {
         keys
     }
 
-    /// Fetches the signatures that a state needs; the zones that some are still missing of, and why.
+    /// Fetches the signatures that `state` needs. Returns the zones that still lack signatures, each with the reason.
     async fn fetch_missing(
         &self,
         compiling: &Compiling,
@@ -283,7 +287,7 @@ impl SignatureFeed {
         missing
     }
 
-    /// Fetches what would be answered if regions failed, as far as it is there.
+    /// Prefetches the signatures of failover answers, as far as the upstream node has them.
     pub(crate) async fn fetch_ahead(
         &self,
         compiling: Compiling,
@@ -301,7 +305,7 @@ impl SignatureFeed {
         }
     }
 
-    /// Fetches the signatures that the active serving set has lacked, and returns how many of them are there now.
+    /// Fetches the signatures that the active serving set was missing, and returns how many of them are available now.
     pub(crate) async fn fetch_wanted(&self) -> usize {
         let wanted = self.strict.missing();
         if let Err(error) = self.fetch(&wanted).await {
@@ -310,9 +314,9 @@ impl SignatureFeed {
         wanted.iter().filter(|signed| self.store.get(signed).is_some()).count()
     }
 
-    /// Fetches signatures; how many there were.
+    /// Fetches the `missing` signatures into the store, and returns how many were received.
     async fn fetch(&self, missing: &BTreeSet<Signed>) -> Result<usize, String> {
-        /// Most signatures in one answer.
+        /// Maximum number of signatures per request.
         const MOST: usize = 50_000;
         let mut count = 0;
         for part in missing.iter().collect::<Vec<_>>().chunks(MOST) {

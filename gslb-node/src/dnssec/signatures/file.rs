@@ -1,5 +1,5 @@
-//! Keeps signatures in the data folder: members start without making them anew, and observers answer before the first node
-//! is followed.
+//! Stores signatures in the data directory. Members can then start without signing again, and observers can answer
+//! before they reach an upstream node.
 //!
 //! ```text
 //! signatures    1, the length of what is known of the signed zones (4 bytes, big-endian), that, then the signatures
@@ -17,7 +17,7 @@ pub(crate) fn path(data: &Path) -> PathBuf {
     data.join("signatures")
 }
 
-/// Takes in what is in the file; one of another format counts for nothing.
+/// Loads the file into `store`. Ignores a file that is missing or has another format.
 pub(crate) fn load(path: &Path, store: &SignatureStore) {
     let Ok(bytes) = fs::read(path) else { return };
     let parts = bytes.split_first().filter(|(format, _)| **format == FORMAT);

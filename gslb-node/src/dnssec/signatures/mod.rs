@@ -27,25 +27,26 @@ use crate::compiling::{Compiling, aside};
 use feed::SignatureFeed;
 use gslb_identity::Identity;
 
-/// The rest after the file was written, for each signature in it: each update of a zone brings new ones.
+/// Pause after writing the file, per stored signature. It limits the write load, because every zone update adds
+/// signatures.
 const REST: Duration = Duration::from_micros(150);
 
-/// Where signatures are, and where an observer gets them; clones are the same.
+/// The signature store with its file and, on an observer, its feed. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Signatures {
     pub(crate) store: Arc<SignatureStore>,
     pub(crate) keys: Keyring,
     file: PathBuf,
-    /// How many had come new when it was written.
+    /// The store's change counter at the last write of the file.
     kept: Arc<AtomicU64>,
-    /// Tells that it may lack some.
+    /// Notified when the store may have signatures that are not in the file yet.
     signed: Arc<Notify>,
-    /// Of an observer: it makes none.
+    /// The source of signatures on an observer, which cannot sign. `None` on a member.
     pub(crate) feed: Option<SignatureFeed>,
 }
 
 impl Signatures {
-    /// Those that are in the data folder.
+    /// Loads the signatures from the data directory.
     pub(crate) fn load(data: &Path, identity: &Arc<Identity>) -> Self {
         let (file, store) = (file::path(data), Arc::default());
         file::load(&file, &store);
@@ -53,7 +54,7 @@ impl Signatures {
         Self { store, keys, file, kept: Arc::default(), signed: Arc::default(), feed: None }
     }
 
-    /// The same; an observer fetches what is missing by its cluster.
+    /// Adds a feed that fetches missing signatures through `cluster`. Members pass `None`.
     pub(crate) fn fed_by(self, cluster: Option<&Cluster>) -> Self {
         let feed = cluster.map(|cluster| SignatureFeed::new(cluster, &self.store));
         Self { feed, ..self }
@@ -80,7 +81,7 @@ impl Signatures {
         self.signed.notify_one();
     }
 
-    /// Writes the file whenever there are new signatures, for as long as the node lives.
+    /// Writes the file whenever there are new signatures, until the node stops.
     pub(crate) async fn keep_in_file(self) {
         loop {
             self.signed.notified().await;

@@ -4,33 +4,35 @@ use gslb_data_path::compile::Steered;
 use gslb_model::DnsName;
 
 const DAY_S: u64 = 86_400;
-/// How often signatures are renewed.
+/// Interval at which signatures are renewed, in seconds.
 const PERIOD_S: u64 = 3 * DAY_S;
-/// How long they are valid, from the start of a period.
+/// How long signatures are valid from the start of a period, in seconds.
 const LIFE_S: u64 = 14 * DAY_S;
-/// How far the inception is backdated: clocks of resolvers differ.
+/// How far the inception is backdated to allow for clock skew at resolvers, in seconds.
 const EARLY_S: u64 = 3_600;
-/// The least remaining validity of a signature that a node serves.
+/// The minimum remaining validity of a signature that a node serves, in seconds.
 pub(crate) const GOOD_FOR_S: u64 = LIFE_S - PERIOD_S - DAY_S;
-/// The largest clock error that signatures cover: a wrong year. They can be replayed for as long as they are valid.
+/// The largest clock error that signatures cover, enough for a clock set to the wrong year. It is limited because
+/// signatures can be replayed while they are valid.
 const CLOCK_ERROR_MAX_S: u64 = 400 * DAY_S;
 
-/// The time to sign by, s since 1970. The two differ only while this node has not compared its clock with the others.
+/// The current and the last confirmed time for signing, in seconds since the Unix epoch. They differ only while this
+/// node has not compared its clock with the other voters.
 #[derive(Clone, Copy)]
 pub(crate) struct SigningTime {
     pub(crate) now_s: u64,
-    /// The last time that most voters' clocks confirmed.
+    /// The latest time that was confirmed by the clocks of a majority of voters.
     pub(crate) confirmed_s: u64,
 }
 
 impl SigningTime {
-    /// Inception and expiration. They cover both times: a node cannot tell a wrong clock from a long downtime, and
-    /// resolvers cache that an answer was bogus.
+    /// Returns the inception and expiration for `zone`. They cover both the current and the confirmed time, because a
+    /// node cannot distinguish a wrong clock from a long downtime, and resolvers cache validation failures.
     pub(crate) fn validity(self, zone: &DnsName) -> (u32, u32) {
         let Self { now_s, confirmed_s } = self;
         let is_covered = now_s.abs_diff(confirmed_s) <= CLOCK_ERROR_MAX_S;
         let other_s = if is_covered { confirmed_s } else { now_s };
-        // Not all zones in the same hour.
+        // Spread the renewals of different zones across the period.
         let jitter = Steered::key_of(zone.wire()) % PERIOD_S;
         let period = |at_s: u64| ((at_s + jitter) / PERIOD_S * PERIOD_S).saturating_sub(jitter);
         let seconds = |at_s: u64| u32::try_from(at_s).unwrap_or(u32::MAX);
@@ -41,7 +43,8 @@ impl SigningTime {
     }
 }
 
-/// The time that was confirmed when signatures with these inceptions were made, to a period; 0 if there are none.
+/// Estimates the confirmed time at which signatures with these inceptions were made, to within one period. Returns 0 if
+/// there are no signatures.
 pub(crate) fn confirmed_s(inceptions: impl Iterator<Item = u32>) -> u64 {
     inceptions.max().map_or(0, |latest| u64::from(latest) + EARLY_S)
 }

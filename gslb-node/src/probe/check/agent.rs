@@ -9,7 +9,7 @@ use super::balancer::out;
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
 
-/// Longest line of an agent.
+/// Maximum length of an agent's status line, in bytes.
 const LINE_MAX: usize = 4 << 10;
 
 pub(super) struct AgentProbe {
@@ -39,7 +39,7 @@ impl AgentProbe {
     }
 }
 
-/// The words of an agent (HAProxy's configuration manual, `agent-check`); what stands behind `#` is for people.
+/// Parses an agent's status line (see `agent-check` in HAProxy's configuration manual). Text after `#` is a comment.
 fn agent(line: &str) -> Result<Passed, Failure> {
     let words = line.split('#').next().unwrap_or_default();
     let mut level = None;

@@ -1,5 +1,5 @@
-//! What load balancers say of themselves: whether they take clients, which part of their servers is up, and how much they
-//! have to do.
+//! Load balancer checks. They read from a statistics page whether the balancer accepts clients, which share of its
+//! servers is up, and how high its load is.
 
 use gslb_api::BalancerLoad;
 use gslb_clock as clock;
@@ -20,10 +20,10 @@ pub(super) struct BalancerProbe {
     looks: EarlierLooks,
 }
 
-/// What a page tells.
+/// The values parsed from a load balancer's statistics page.
 #[derive(Default)]
 struct Page {
-    /// Servers that are up, of all; none: it knows nothing of them.
+    /// Number of servers that are up, and total number of servers. `None` if the page does not list servers.
     servers: Option<(usize, usize)>,
     load: BalancerLoad,
     counted: Counted,
@@ -52,7 +52,7 @@ impl BalancerProbe {
             Program::Nginx => nginx_status(&page),
             Program::Envoy if page.contains("envoy_") => envoy_stats(&page, backend),
             Program::Envoy => match page.trim() {
-                // It works, and says nothing of its load.
+                // Envoy is ready, but this page has no load data.
                 "LIVE" => {
                     let load = Some(BalancerLoad::default());
                     return Ok(Passed { load, ..Passed::because("LIVE") });
@@ -66,7 +66,8 @@ impl BalancerProbe {
     }
 }
 
-/// It gets no new clients, for it is down, or because somebody wants it so: who stops all balancers at once makes a mistake.
+/// Builds the failure for a balancer that must get no new clients. `is_down` is false if an operator took it out of
+/// service. That is weaker evidence, because stopping all balancers at once is probably a mistake.
 pub(super) fn out(why: impl Into<String>, is_down: bool) -> Failure {
     let evidence = if is_down { Evidence::Refusal } else { Evidence::Doubtful };
     Failure { reason: why.into(), evidence }
@@ -94,7 +95,7 @@ impl Page {
     }
 }
 
-/// The statistics of HAProxy as CSV (management guide, section 9.1).
+/// Parses HAProxy's CSV statistics (management guide, section 9.1).
 fn haproxy(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
     let text = page.trim_start().trim_start_matches("# ");
     let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(text.as_bytes());
@@ -104,7 +105,7 @@ fn haproxy(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
     let column = |name: &str| headers.iter().position(|of| of == name).ok_or_else(unreadable);
     let (proxy, server, status) = (column("pxname")?, column("svname")?, column("status")?);
     let sessions = column("scur")?;
-    // Older versions have fewer columns, and proxies of TCP leave them empty.
+    // These columns are optional: older versions lack them, and TCP proxies leave them empty.
     let optional = |name: &str| headers.iter().position(|of| of == name).unwrap_or(usize::MAX);
     let [queued, time, errors] = ["qcur", "rtime", "hrsp_5xx"].map(optional);
     let replies =
@@ -125,12 +126,14 @@ fn haproxy(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
                 let requests = replies.into_iter().map(number).sum::<u64>();
                 counted.requests += requests;
                 counted.errors += number(errors);
-                // An average over the last 1,024 requests of each backend.
+                // `rtime` is the backend's average over its last 1,024 requests. Weight it by the backend's request
+                // count.
                 times += number(time) * requests;
             }
             _ => {
                 all += 1;
-                // `UP 1/3` is about to fall, and still gets clients; `DRAIN` and `MAINT` get none.
+                // A server in `UP 1/3` is failing checks but still gets clients. Servers in `DRAIN` or `MAINT` get no
+                // clients.
                 up += usize::from(cell(status).starts_with("UP") || cell(status) == "no check");
                 stopped +=
                     usize::from(["DRAIN", "MAINT"].iter().any(|of| cell(status).starts_with(of)));
@@ -156,14 +159,14 @@ fn haproxy(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
     }
 }
 
-/// The page of `stub_status`, which knows nothing of servers.
+/// Parses the `stub_status` page of nginx, which has no information about upstream servers.
 fn nginx_status(page: &str) -> Result<Page, Failure> {
     let count = page.trim_start().strip_prefix("Active connections:");
     let count = count.and_then(|rest| rest.split_whitespace().next()?.parse::<u64>().ok());
     if count.is_none() {
         return Err("this is not the page of stub_status: is `path` right?".into());
     }
-    // The third number below the words: accepted, handled, requests.
+    // The request count is the third number in the line below "accepts handled requests".
     let mut numbers =
         page.lines().skip(1).filter_map(|line| line.split_whitespace().nth(2)?.parse().ok());
     let counted = Counted { requests: numbers.next().unwrap_or(0), ..Counted::default() };
@@ -171,7 +174,7 @@ fn nginx_status(page: &str) -> Result<Page, Failure> {
     Ok(Page { load, counted, ..Page::default() })
 }
 
-/// An upstream, or all of them, of the API of NGINX Plus.
+/// Parses one upstream, or all upstreams, from the NGINX Plus API.
 fn nginx_api(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
     let value: Value = serde_json::from_str(page).map_err(|error| error.to_string())?;
     let one = |of: &Value| of.get("peers").and_then(Value::as_array).cloned();
@@ -204,7 +207,7 @@ fn nginx_api(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
     })
 }
 
-/// The statistics of Envoy in the format of Prometheus.
+/// Parses Envoy's statistics in Prometheus format.
 fn envoy_stats(page: &str, cluster: Option<&str>) -> Result<Page, Failure> {
     let of = |cluster: &str| format!("envoy_cluster_name=\"{cluster}\"");
     let sum_of = |metric: &str, label: &str| -> u64 {

@@ -1,27 +1,27 @@
-//! Rates by the counters of a load balancer, which grow for as long as it runs.
+//! Derives rates from a load balancer's cumulative counters.
 
 use gslb_api::BalancerLoad;
 use gslb_sync::IgnorePoison;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// Rates are taken over this time to twice as long: a moment says little.
+/// Rates are averaged over a window of one to two times this duration, because a short sample is too noisy.
 const HALF: Duration = Duration::from_secs(20);
-/// Fewer requests say nothing of the errors among them.
+/// Minimum number of requests in the window for a meaningful error rate and response time.
 const ENOUGH: u64 = 20;
 
-/// What a load balancer has counted since it began.
+/// A load balancer's cumulative counters since it started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Counted {
     pub(super) requests: u64,
-    /// Those that ended with a server error.
+    /// Number of requests that ended with a server error.
     pub(super) errors: u64,
-    /// How long all together took, ms; 0: it tells an average itself, or nothing.
+    /// Total duration of all requests, in ms. 0 if the balancer reports an average instead, or no times at all.
     pub(super) time_ms: u64,
 }
 
 impl Counted {
-    /// What came since an earlier look; none: it was started anew since.
+    /// Returns the increase since an earlier sample, or `None` if a restart has reset the counters.
     fn since(self, earlier: Self) -> Option<Self> {
         Some(Self {
             requests: self.requests.checked_sub(earlier.requests)?,
@@ -31,12 +31,13 @@ impl Counted {
     }
 }
 
-/// The looks that rates begin at: the older one counts, the newer one takes its place.
+/// Two earlier samples of the counters. Rates are computed against the older sample, which the newer one periodically
+/// replaces.
 #[derive(Default)]
 pub(super) struct EarlierLooks(Mutex<Option<[(Instant, Counted); 2]>>);
 
 impl EarlierLooks {
-    /// Adds to a load what the counters say now.
+    /// Records a sample of the counters, and fills in the request rate, error rate and response time of `load`.
     pub(super) fn rates(&self, at: Instant, counted: Counted, load: &mut BalancerLoad) {
         let now = (at, counted);
         let mut looks = self.0.lock().ignore_poison();
@@ -55,7 +56,7 @@ impl EarlierLooks {
             load.errors_permille = u16::try_from(errors * 1_000 / requests).ok();
             load.response_ms = load.response_ms.or((time_ms > 0).then_some(time_ms / requests));
         } else {
-            // An average that it tells itself may be of long ago.
+            // With so few recent requests, the average that the balancer itself reports may be outdated.
             load.response_ms = None;
         }
     }

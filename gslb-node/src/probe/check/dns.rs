@@ -1,4 +1,4 @@
-//! DNS queries.
+//! Health checks that send a DNS query.
 
 use gslb_dns_client::transport;
 use gslb_identity::crypto::random;
@@ -37,7 +37,7 @@ impl DnsProbe {
         let bytes = query.to_vec().map_err(|error| error.to_string())?;
         if !self.check.over_tcp {
             let answer = self.over_udp(&bytes, &query).await?;
-            // What was cut is asked for again, as a resolver does (RFC 7766 5).
+            // If the answer is truncated, retry over TCP, as a resolver does (RFC 7766 5).
             if !answer.metadata.truncation {
                 return Ok(self.judge(&answer)?);
             }
@@ -67,7 +67,7 @@ impl DnsProbe {
     }
 
     async fn over_udp(&self, bytes: &[u8], query: &Message) -> std::io::Result<Message> {
-        // What fits no question of ours is somebody else's, or forged (RFC 5452 9.1).
+        // Ignore responses that do not match the query. They are stray or forged (RFC 5452 9.1).
         let accept =
             |answer: &[u8]| Message::from_vec(answer).ok().filter(|answer| fits(answer, query));
         transport::over_udp(self.address, bytes, 4 << 10, accept).await
@@ -91,7 +91,7 @@ pub async fn ask_soa(server: SocketAddr, zone: &DnsName, over_tcp: bool) -> Resu
     DnsProbe::new(&check, server)?.check().await.map(|_| ()).map_err(|failure| failure.reason)
 }
 
-/// The data of a record as it stands alone.
+/// Returns a record's RDATA in wire format, without name compression.
 fn data(record: &Record) -> Result<Vec<u8>, ProtoError> {
     let mut data = Vec::new();
     let mut encoder = BinEncoder::new(&mut data);

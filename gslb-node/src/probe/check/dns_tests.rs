@@ -1,4 +1,4 @@
-//! DNS probes against a server that answers what a test says.
+//! Tests of DNS probes against a mock server.
 
 use super::http_tests::prober;
 use crate::probe::observation::Observation;
@@ -10,7 +10,7 @@ use hickory_proto::rr::{RData, Record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, UdpSocket};
 
-/// The answer to a query: an RCODE, and an address if there is one.
+/// Builds the response to `query`, with the given RCODE and an optional A record.
 fn answer(query: &[u8], code: ResponseCode, address: Option<&str>) -> Vec<u8> {
     let mut message = Message::from_vec(query).unwrap();
     message.metadata.message_type = MessageType::Response;
@@ -41,7 +41,7 @@ async fn over_udp(check: Check, code: ResponseCode, address: Option<&str>) -> Ob
         let mut query = [0; 512];
         let (length, from) = socket.recv_from(&mut query).await.unwrap();
         let answer = answer(&query[..length], code, address);
-        // What somebody else could have sent comes first, and is passed over.
+        // Send a forged response and some garbage first. The probe must ignore both.
         let mut forged = answer.clone();
         forged[0] ^= 0xff;
         socket.send_to(&forged, from).await.unwrap();

@@ -1,4 +1,4 @@
-//! Calls of gRPC's health service, version 1 (grpc.health.v1.Health/Check).
+//! Health checks that call the gRPC health service (grpc.health.v1.Health/Check).
 
 use bytes::Bytes;
 use gslb_data_path::protobuf::{Field, put_varint, take_field};
@@ -17,13 +17,13 @@ use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
 use crate::probe::tls::TlsSettings;
 
-/// The answer that means success (HealthCheckResponse.ServingStatus).
+/// The value of HealthCheckResponse.ServingStatus that means healthy.
 const SERVING: u64 = 1;
 
 pub(super) struct GrpcProbe {
     line: Line,
     uri: String,
-    /// The request: its frame and the message in it.
+    /// The encoded request body: the gRPC frame header and the protobuf message.
     message: Bytes,
 }
 
@@ -65,7 +65,7 @@ impl GrpcProbe {
     }
 }
 
-/// The request for a service: five bytes of frame, then field 1, a string (protobuf wire format).
+/// Encodes the health request for `service`: a five-byte frame header, then the name as protobuf string field 1.
 fn frame(service: &str) -> Result<Bytes, String> {
     let mut message = Vec::new();
     if !service.is_empty() {
@@ -80,7 +80,7 @@ fn frame(service: &str) -> Result<Bytes, String> {
     Ok(frame.into())
 }
 
-/// The serving status in a response, or what stands in its place.
+/// Reads a response and returns its serving status. Fails on an HTTP error, a gRPC error or a malformed body.
 async fn read(response: Response<Incoming>) -> Result<u64, Failure> {
     let status = response.status();
     if !status.is_success() {
@@ -104,7 +104,7 @@ async fn read(response: Response<Incoming>) -> Result<u64, Failure> {
     serving(&body).ok_or_else(|| "the answer is not a HealthCheckResponse".into())
 }
 
-/// Fails if header fields or trailers say that the call did.
+/// Returns an error if the `grpc-status` in the headers or trailers reports a failed call.
 fn grpc_status(fields: &HeaderMap) -> Result<(), String> {
     let field = |name: &str| fields.get(name).and_then(|value| value.to_str().ok());
     match field("grpc-status") {
@@ -117,7 +117,7 @@ fn grpc_status(fields: &HeaderMap) -> Result<(), String> {
     }
 }
 
-/// Field 1, a number, of the message in a body; without it the status is 0, UNKNOWN.
+/// Decodes the serving status, which is protobuf field 1, from a response body. A missing field means 0 (UNKNOWN).
 fn serving(body: &[u8]) -> Option<u64> {
     let (&[compressed, a, b, c, d], message) = body.split_first_chunk::<5>()?;
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
@@ -144,7 +144,7 @@ mod tests {
         for (body, status) in [
             (&[0, 0, 0, 0, 2, 8, 1][..], Some(1)),
             (&[0, 0, 0, 0, 0], Some(0)),
-            // A field that is not known stands before it.
+            // An unknown field precedes the status field.
             (&[0, 0, 0, 0, 6, 0x12, 2, 9, 9, 8, 2], Some(2)),
             (&[1, 0, 0, 0, 2, 8, 1], None),
             (&[0, 0, 0, 0, 9, 8, 1], None),

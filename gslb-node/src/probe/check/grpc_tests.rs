@@ -1,4 +1,4 @@
-//! gRPC and HTTP/2 probes against an HTTP/2 server.
+//! Tests of gRPC and HTTP/2 probes against a mock HTTP/2 server.
 
 use super::http_tests::{get, prober};
 use crate::probe::observation::Observation;
@@ -15,7 +15,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::convert::Infallible;
 use tokio::net::TcpListener;
 
-/// Probes a server that answers every request with a body and trailers.
+/// Probes a server that responds to every request with the given body and trailers.
 async fn probe(check: Check, body: &'static [u8], trailers: &[(&str, &str)]) -> Observation {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let prober = prober(listener.local_addr().unwrap(), check);
@@ -30,7 +30,7 @@ async fn probe(check: Check, body: &'static [u8], trailers: &[(&str, &str)]) -> 
             let fields = fields.clone();
             async move {
                 let asked = request.into_body().collect().await.unwrap().to_bytes();
-                // What was asked for comes back where a test looks for it.
+                // If the test gives no body, echo the request body.
                 let body = if body.is_empty() { asked } else { Bytes::from_static(body) };
                 let body = Full::new(body).with_trailers(async move { Some(Ok(fields)) });
                 Ok::<_, Infallible>(Response::new(body))

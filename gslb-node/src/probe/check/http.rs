@@ -1,4 +1,4 @@
-//! HTTP and HTTPS requests.
+//! Health checks over HTTP and HTTPS.
 
 use bytes::Bytes;
 use futures::FutureExt;
@@ -28,24 +28,24 @@ const AGENT: HeaderValue =
     HeaderValue::from_static(concat!("gslb-node/", env!("CARGO_PKG_VERSION")));
 
 const HEADERS_MAX: usize = 1_000;
-/// Longest page of statistics: HAProxy writes about 500 octets for each server.
+/// Maximum size of a statistics page, in bytes. HAProxy writes about 500 bytes per server.
 const PAGE_MAX: usize = 8 << 20;
-/// What a path may hold as people type it, but not as it is sent (RFC 3986 2.1).
+/// Characters that users may type in a path but that must be percent-encoded in a request (RFC 3986 2.1).
 const TYPED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`').add(b'^');
 
 pub(super) struct HttpProbe {
     line: Line,
     check: HttpCheck,
-    /// The host header, which is the authority of URLs too.
+    /// The value of the Host header, which is also used as the authority in URLs.
     host: String,
     port: u16,
     headers: Vec<(HeaderName, HeaderValue)>,
     body: Option<Regex>,
-    /// Most octets of a body that are read.
+    /// Maximum number of body bytes that are read.
     read_max: usize,
 }
 
-/// What came back, as far as it was read.
+/// An HTTP response, with as much of its body as was read.
 struct Got {
     status: u16,
     location: Option<String>,
@@ -74,7 +74,7 @@ impl HttpProbe {
         let headers = check.headers.iter().map(header).collect::<Result<_, _>>()?;
         let body = check.body.as_ref().map(|body| body.regex()).transpose()?;
         let port = address.port();
-        // No client names the usual port.
+        // Omit the default port from the Host header, as other clients do.
         let usual = if check.tls.is_some() { ":443" } else { ":80" };
         let own = authority(address);
         let own = own.strip_suffix(usual).map_or(own.clone(), str::to_owned);
@@ -82,7 +82,7 @@ impl HttpProbe {
         Ok(Self { line, check: check.clone(), host, port, headers, body, read_max: READ_MAX })
     }
 
-    /// The same, which reads whole pages.
+    /// Returns this probe, changed to read whole response bodies up to the size limit of a statistics page.
     pub(super) fn reading_all(self) -> Self {
         Self { body: Regex::new("").ok(), read_max: PAGE_MAX, ..self }
     }
@@ -91,7 +91,7 @@ impl HttpProbe {
         Ok(self.judge(self.fetch().await?)?)
     }
 
-    /// The body behind a good status.
+    /// Fetches the page and returns its body. Fails unless the status is an accepted one.
     pub(super) async fn page(&self) -> Result<Vec<u8>, Failure> {
         Ok(self.fetch().await?.body)
     }
@@ -119,7 +119,7 @@ impl HttpProbe {
         }
     }
 
-    /// Whether what came back with a good status holds what it must.
+    /// Checks that a response with an accepted status has the required body content.
     fn judge(&self, got: Got) -> Result<Passed, String> {
         let reason = format!("HTTP {}", got.status);
         match &self.body {
@@ -130,12 +130,12 @@ impl HttpProbe {
         }
     }
 
-    /// The path that a redirect from `path` leads to, if it stays with the same host and scheme: the address
-    /// that is probed never comes from what a target says.
+    /// Resolves a redirect from `path`. Returns the new path, or `None` if the redirect leaves the host, scheme or
+    /// port. A target must never be able to choose the address that is probed.
     fn follow(&self, path: &str, location: &str) -> Option<String> {
         let from = Url::parse(&format!("{}://{}{path}", self.scheme(), self.host)).ok()?;
         let to = from.join(location).ok()?;
-        // Behind a proxy a server may know the usual port only, or the one that it listens on.
+        // A server behind a proxy may redirect to the default port or to the port that it listens on, so accept both.
         let usual = Url::parse(&format!("{}://x", self.scheme())).ok()?.port_or_known_default();
         let ports = [from.port_or_known_default(), usual, Some(self.port)];
         let is_same = to.scheme() == from.scheme()
@@ -145,8 +145,8 @@ impl HttpProbe {
         is_same.then(|| format!("{}{query}", to.path()))
     }
 
-    /// Whether a redirect from `path` asks for the same site over HTTPS, as most sites do that are well. Who wants certain
-    /// statuses or a text gets them or nothing.
+    /// Returns whether a redirect from `path` upgrades the same host to HTTPS, which most healthy sites do. This only
+    /// counts as a pass if the monitor has the default status range and no body match.
     fn leads_to_https(&self, path: &str, location: &str) -> bool {
         let is_usual = self.check.status == [StatusRange { first: 200, last: 299 }];
         let from = Url::parse(&format!("{}://{}{path}", self.scheme(), self.host)).ok();
@@ -177,7 +177,7 @@ impl HttpProbe {
             HttpMethod::Post => Method::POST,
         };
         let request = Request::builder().method(method).uri(uri).header(USER_AGENT, AGENT);
-        // Web application firewalls take a request without it for that of an attacker.
+        // Web application firewalls treat a request without an Accept header as an attack.
         let mut request = request.header(ACCEPT, "*/*");
         if !is_http2 {
             request = request.header(HOST, self.host.as_str());
@@ -191,7 +191,7 @@ impl HttpProbe {
         Ok(request)
     }
 
-    /// One request over a connection of its own.
+    /// Sends one request over a new connection.
     async fn ask(&self, path: &str) -> Result<Got, Failure> {
         let request = self.request(path)?;
         let Opened { stream, warning } = self.line.open().await?;
@@ -201,7 +201,7 @@ impl HttpProbe {
             HttpVersion::Http1 => {
                 let mut builder = http1::Builder::new();
                 builder.max_buf_size(READ_MAX).max_headers(HEADERS_MAX);
-                // The status decides: browsers read such answers, too.
+                // Tolerate malformed headers, as browsers do. The status code decides the result.
                 builder
                     .ignore_invalid_headers_in_responses(true)
                     .allow_spaces_after_header_name_in_responses(true)
@@ -217,8 +217,8 @@ impl HttpProbe {
         }
     }
 
-    /// Reads a response, and its body whole or up to the limit if it is looked into: else the status is enough, whatever
-    /// the server goes on to send.
+    /// Reads a response. The body is only read, up to the size limit, if it has to be matched. Otherwise the status is
+    /// enough, regardless of what the server sends next.
     async fn read(
         &self,
         response: impl Future<Output = hyper::Result<Response<Incoming>>>,
@@ -236,7 +236,7 @@ impl HttpProbe {
         {
             match frame {
                 Ok(frame) => body.extend_from_slice(frame.data_ref().map_or(&[], |data| data)),
-                // Many servers end a body by closing the connection without notice.
+                // Many servers end a body by closing the connection abruptly. Accept that if the body already matches.
                 Err(_) if holds(body, wanted) => break,
                 Err(error) => {
                     let Failure { reason, evidence } = Failure::of(&error);
@@ -250,12 +250,12 @@ impl HttpProbe {
     }
 }
 
-/// Whether a page holds a text: by its letters, whatever its encoding.
+/// Returns whether a body matches `wanted`, either as it is or decoded from Windows-1252.
 fn holds(page: &[u8], wanted: &Regex) -> bool {
     wanted.is_match(page) || wanted.is_match(&Encoding::Windows1252.letters(page))
 }
 
-/// Runs an exchange and the connection that carries it, until the exchange is done.
+/// Polls an HTTP exchange together with its connection, until the exchange completes.
 pub(super) async fn drive<T>(
     connection: impl Future<Output = hyper::Result<()>>,
     exchange: impl Future<Output = Result<T, Failure>>,
@@ -265,9 +265,9 @@ pub(super) async fn drive<T>(
         biased;
         done = &mut exchange => done,
         closed = &mut connection => match closed {
-            // What it carried is still to be read.
+            // The connection closed cleanly, but the response that it delivered must still be read.
             Ok(()) => exchange.await,
-            // What it brought before it broke may be all that is needed.
+            // The connection failed, but the data received before the error may be enough to complete the exchange.
             Err(error) => {
                 exchange.as_mut().now_or_never().unwrap_or_else(|| Err(Failure::of(&error)))
             }

@@ -1,4 +1,4 @@
-//! HTTP probes against servers that answer what a test says.
+//! Tests of HTTP probes against mock servers.
 
 use super::prober::Prober;
 use crate::probe::observation::Observation;
@@ -47,7 +47,7 @@ pub(super) fn get(host: Option<&str>) -> HttpCheck {
     }
 }
 
-/// Answers one connection after the other and gives the requests.
+/// Serves one connection for each of `answers`, in order. Returns the requests that were received.
 async fn serve(listener: &TcpListener, answers: &[Vec<u8>]) -> Vec<String> {
     let mut requests = Vec::new();
     for answer in answers {
@@ -58,7 +58,7 @@ async fn serve(listener: &TcpListener, answers: &[Vec<u8>]) -> Vec<String> {
             let length = stream.read(&mut part).await.unwrap();
             request.extend_from_slice(&part[..length]);
         }
-        // The prober may close before all of it is written.
+        // The prober may close the connection before the whole response is written.
         let _ = stream.write_all(answer).await;
         requests.push(String::from_utf8(request).unwrap());
     }
@@ -90,7 +90,7 @@ async fn a_request_goes_to_the_address_with_the_hosts_own_name() {
     for line in ["host: www.gslb.example\r\n", "x-probe: a b\r\n", "user-agent: own\r\n"] {
         assert!(request.contains(line), "{line:?} in {request}");
     }
-    // A header field goes before what is sent otherwise.
+    // A configured header replaces the default header of the same name.
     assert_eq!(request.matches("user-agent").count(), 1, "{request}");
     let (observation, request) = probe(get(Some("192.0.2.1:8080")), answer).await;
     assert!(observation.ok && request.contains(": 192.0.2.1:8080\r\n"), "{request}");
@@ -135,7 +135,7 @@ async fn redirects_are_followed_as_often_as_asked_and_never_elsewhere() {
     let (observation, requests) = probes(check(2), &answers).await;
     assert_eq!((observation.ok, observation.reason.as_str()), (true, "HTTP 200"));
     assert!(requests[1].starts_with("GET /b ") && requests[2].starts_with("GET /c?d=1 "));
-    // Relative ones, as RFC 9110 10.2.2 has it, and the usual port named.
+    // Relative redirects (RFC 9110 10.2.2), and a redirect that spells out the default port.
     let answers = [to("d/e"), to("../f?g"), to("?h"), to("http://www.gslb.example:80/i#j"), done];
     let (observation, requests) = probes(check(4), &answers).await;
     assert!(observation.ok, "{observation:?}");

@@ -1,4 +1,4 @@
-//! HTTPS probes against a real TLS server: whom they trust, and which name they ask for.
+//! Tests of HTTPS probes against a real TLS server: certificate verification and server names.
 
 use super::http_tests::{get, prober, target};
 use super::prober::Prober;
@@ -21,8 +21,8 @@ use tokio_rustls::TlsAcceptor;
 
 const NAME: &str = "www.gslb.example";
 
-/// An authority, as PEM, and a server's settings with a certificate of it for [`NAME`], which may end at a time, seconds
-/// since 1970.
+/// Creates a CA and a server certificate for [`NAME`] that it signs. Returns the CA as PEM, and the server's TLS
+/// configuration. `ends_s` is the certificate's optional expiry time, in seconds since the Unix epoch.
 fn authority(ends_s: Option<u64>) -> (String, Arc<ServerConfig>) {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -36,7 +36,7 @@ fn authority(ends_s: Option<u64>) -> (String, Arc<ServerConfig>) {
     (issuer.pem(), server(leaf.der().clone(), &key))
 }
 
-/// The settings of a server that shows a certificate.
+/// Builds the TLS configuration of a server that presents `certificate`.
 fn server(certificate: CertificateDer<'static>, key: &KeyPair) -> Arc<ServerConfig> {
     let private = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
     let server = ServerConfig::builder_with_provider(default_provider().into())
@@ -48,7 +48,7 @@ fn server(certificate: CertificateDer<'static>, key: &KeyPair) -> Arc<ServerConf
     Arc::new(server)
 }
 
-/// Probes a TLS server that answers 200 to whoever trusts it.
+/// Probes a TLS server that responds with HTTP 200 once the handshake succeeds.
 async fn probe(server: Arc<ServerConfig>, host: &str, tls: TlsOptions) -> Observation {
     let check = HttpCheck { tls: Some(tls), ..get(Some(host)) };
     probe_by(server, Check::Http(check)).await
@@ -66,7 +66,7 @@ async fn served(
     let prober = prober(listener.local_addr().unwrap());
     let serve = async {
         let (stream, _) = listener.accept().await.unwrap();
-        // A prober that does not trust the server ends the handshake.
+        // A prober that does not trust the server aborts the handshake.
         let Ok(mut stream) = TlsAcceptor::from(server).accept(stream).await else { return };
         let mut request = [0; 1024];
         let _ = stream.read(&mut request).await;
@@ -76,7 +76,7 @@ async fn served(
     tokio::join!(prober.probe(), serve).0
 }
 
-/// TLS with an authority of its own, or the system's.
+/// Returns TLS options that trust the given CA, or the system's CAs if `ca` is `None`.
 fn trusting(ca: Option<String>) -> TlsOptions {
     TlsOptions { ca, ..TlsOptions::default() }
 }
@@ -106,7 +106,7 @@ async fn a_server_that_asks_for_a_certificate_gets_that_of_the_node() {
     let server_key = KeyPair::generate().unwrap();
     let leaf = CertificateParams::new([NAME.to_owned()]).unwrap().self_signed(&server_key).unwrap();
     let private = PrivateKeyDer::try_from(server_key.serialize_der()).unwrap();
-    // A newer version would tell the client of a refusal only after the handshake.
+    // Use TLS 1.2, because with TLS 1.3 the client only learns after the handshake that its certificate was rejected.
     let server = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS12])
         .unwrap()
@@ -136,7 +136,7 @@ async fn another_name_another_authority_or_none_that_is_trusted_fails() {
 
 #[tokio::test]
 async fn a_server_is_trusted_by_its_own_certificate_until_that_ends() {
-    // As `openssl req -x509 -subj /CN=...` makes it: an authority, without an alternative name.
+    // Mimic `openssl req -x509 -subj /CN=...`, which creates a CA certificate without a subject alternative name.
     let own = |ends_s: u64| {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

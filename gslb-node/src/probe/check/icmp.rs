@@ -1,4 +1,4 @@
-//! ICMP echo, from a socket that needs no rights of its own (Linux: net.ipv4.ping_group_range).
+//! ICMP echo checks over an unprivileged ping socket (Linux: net.ipv4.ping_group_range).
 
 use gslb_identity::crypto::random;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -9,7 +9,7 @@ use tokio::net::UdpSocket;
 use crate::probe::failure::{Evidence, Failure};
 use crate::probe::observation::Passed;
 
-/// Types of the messages (RFC 792, RFC 4443 4).
+/// ICMP message types of the echo request and the echo reply (RFC 792, RFC 4443 4).
 const ECHO_V4: (u8, u8) = (8, 0);
 const ECHO_V6: (u8, u8) = (128, 129);
 
@@ -39,7 +39,7 @@ impl IcmpProbe {
         Ok(Passed::because("echo"))
     }
 
-    /// A socket that sends echo requests to the address and gets their replies only.
+    /// Opens a socket that sends echo requests to the target and only receives their replies.
     fn socket(&self) -> io::Result<UdpSocket> {
         let (domain, protocol) = match self.address {
             IpAddr::V4(_) => (Domain::IPV4, Protocol::ICMPV4),
@@ -51,7 +51,7 @@ impl IcmpProbe {
         UdpSocket::from_std(socket.into())
     }
 
-    /// Sends a request and waits for its reply; the kernel fills in identifier and checksum.
+    /// Sends an echo request and waits for its reply. The kernel fills in the identifier and the checksum.
     async fn echo(&self, socket: &UdpSocket, nonce: &[u8; 8]) -> io::Result<()> {
         let (request, reply) = if self.address.is_ipv4() { ECHO_V4 } else { ECHO_V6 };
         let mut message = vec![request, 0, 0, 0, 0, 0, 0, 1];

@@ -1,4 +1,4 @@
-//! A new connection to a target, in clear or with TLS.
+//! Opens connections to a target, with or without TLS.
 
 use gslb_model::monitor::{StartTls, TlsOptions};
 use rustls::{AlertDescription, CertificateError, ClientConfig, Error as TlsError, InvalidMessage};
@@ -15,15 +15,15 @@ use crate::probe::failure::{Evidence, Failure};
 use crate::probe::tls::{TlsSettings, system_bundle};
 use gslb_clock as clock;
 
-/// Longest line of a server that is asked for TLS.
+/// Maximum length of a server's line during STARTTLS negotiation, in bytes.
 const LINE_MAX: u64 = 4 << 10;
 
 const DAY_MS: u64 = 86_400_000;
 
-/// What is spoken over TLS, and offered in the handshake (ALPN).
+/// The application protocol that is offered in the TLS handshake (ALPN).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(in crate::probe) enum Speaks {
-    /// Nothing is offered.
+    /// No application protocol is offered.
     Anything,
     Http1,
     Http2,
@@ -48,12 +48,12 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
 pub(super) struct Opened {
     pub(super) stream: Box<dyn Duplex>,
-    /// What is to be said of the certificate, though it passed.
+    /// A warning about a certificate that is valid but expires soon.
     pub(super) warning: Option<String>,
 }
 
 impl Line {
-    /// The way to `address`; with TLS, the host of the check is the server name unless one is given.
+    /// Creates a connector for `address`. With TLS, the server name defaults to the check's host.
     pub(super) fn new(
         address: SocketAddr,
         tls: Option<(&TlsOptions, Option<&str>)>,
@@ -75,14 +75,14 @@ impl Line {
         Ok(Self { address, tls, starttls: None })
     }
 
-    /// The same, where TLS is asked for first.
+    /// Returns this connector, changed to negotiate STARTTLS before the handshake if `starttls` is set.
     pub(super) fn after(self, starttls: Option<StartTls>) -> Self {
         Self { starttls, ..self }
     }
 
     pub(super) async fn open(&self) -> Result<Opened, Failure> {
         let mut stream = TcpStream::connect(self.address).await?;
-        // A probe is one small message; waiting for more to send would only make it late.
+        // Disable Nagle's algorithm. A probe is one small message, so waiting for more data would only delay it.
         let _ = stream.set_nodelay(true);
         let Some(tls) = &self.tls else {
             return Ok(Opened { stream: Box::new(stream), warning: None });
@@ -100,9 +100,9 @@ impl Line {
     }
 }
 
-/// Asks for TLS in the words of a protocol (RFC 3207, RFC 2595, RFC 4217).
+/// Negotiates STARTTLS for SMTP, IMAP, POP3 or FTP (RFC 3207, RFC 2595, RFC 4217).
 async fn ask_for_tls(stream: &mut TcpStream, protocol: StartTls) -> Result<(), Failure> {
-    // What a server must say, and what it is told then.
+    // Each step is the expected prefix of the server's reply, and the command to send next.
     let steps: &[(&str, &str)] = match protocol {
         StartTls::Smtp => &[("220 ", "EHLO gslb\r\n"), ("250 ", "STARTTLS\r\n"), ("220 ", "")],
         StartTls::Imap => &[("* OK", "a STARTTLS\r\n"), ("a OK", "")],
@@ -112,12 +112,12 @@ async fn ask_for_tls(stream: &mut TcpStream, protocol: StartTls) -> Result<(), F
     let mut reader = BufReader::new(stream);
     for ((wanted, told), number) in steps.iter().zip(0..) {
         let mut line = String::new();
-        // Answers have several lines, of which the last begins so.
+        // A reply can have several lines. Its last line starts with the expected prefix.
         while !line.starts_with(wanted) {
             line.clear();
             let length = (&mut reader).take(LINE_MAX).read_line(&mut line).await?;
             let is_refused = line.starts_with(['4', '5']) || line.starts_with("-ERR");
-            // Who greets otherwise speaks another protocol.
+            // A greeting that starts differently comes from another protocol.
             let is_other = number == 0 && line.get(..1) != wanted.get(..1);
             if length == 0 || is_refused || is_other {
                 return Err(format!("no TLS: {}", line.trim_end()).into());
@@ -128,7 +128,7 @@ async fn ask_for_tls(stream: &mut TcpStream, protocol: StartTls) -> Result<(), F
     Ok(())
 }
 
-/// What is to be said of a certificate that ends within so many days.
+/// Returns a warning if the certificate expires within `days` days.
 fn expiry(leaf: &CertificateDer<'_>, now_ms: u64, days: u64) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(leaf).ok()?;
     let ends_ms = u64::try_from(certificate.validity().not_after.timestamp()).ok()? * 1_000;
@@ -139,7 +139,7 @@ fn expiry(leaf: &CertificateDer<'_>, now_ms: u64, days: u64) -> Option<String> {
     })
 }
 
-/// The name in `name`, `name:port`, `[v6]` or `[v6]:port`.
+/// Extracts the host from `name`, `name:port`, `[v6]` or `[v6]:port`.
 pub(super) fn host_name(host: &str) -> &str {
     if let Some((inner, _)) = host.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
         return inner;
@@ -150,7 +150,7 @@ pub(super) fn host_name(host: &str) -> &str {
     }
 }
 
-/// An address as it stands in a URL or a host header.
+/// Formats a socket address for a URL or a Host header.
 pub(super) fn authority(address: SocketAddr) -> String {
     match address.ip() {
         IpAddr::V4(ip) => format!("{ip}:{}", address.port()),
@@ -165,7 +165,7 @@ fn handshake_failure(error: &io::Error) -> Failure {
         .get_ref()
         .and_then(|cause| cause.downcast_ref::<TlsError>())
     {
-        // Servers such as IIS 8 and Java 7 have only ciphers that are no longer safe.
+        // Servers such as IIS 8 and Java 7 only support ciphers that are no longer secure.
         Some(TlsError::AlertReceived(AlertDescription::HandshakeFailure)) => (
             "no TLS cipher in common (TLS 1.3, or 1.2 with ECDHE and GCM); kind = \"tcp\" checks the port",
             Evidence::Unable,
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(told(13 * DAY_MS).unwrap(), "its certificate expires in 13 days");
         assert_eq!(told(DAY_MS / 2).unwrap(), "its certificate expires within a day");
         assert_eq!(expiry(leaf.der(), ends_ms - 1, 0), None);
-        // One that has ended is no warning: the handshake refuses it.
+        // An expired certificate causes no warning, because the handshake rejects it.
         assert_eq!(expiry(leaf.der(), ends_ms + 1, 14), None);
     }
 }

@@ -1,4 +1,4 @@
-//! One probe of one target, by the kind of its check.
+//! The health checks. Each probe runs one check of its monitor's kind against one target.
 //!
 //! ```text
 //! Prober --- Line (TCP, TLS) --- http   grpc   tcp   a handshake alone
@@ -8,8 +8,8 @@
 //!        \-- agent: one line
 //! ```
 //!
-//! No connection is kept from one probe to the next: each takes the way that a new client takes. What a
-//! target sends is bounded in bytes and in time, and goes nowhere but into a short reason.
+//! Connections are not reused, so that each probe takes the same path as a new client. The data that a target sends is
+//! limited in size and time, and only ends up in a short reason text.
 
 mod agent;
 mod balancer;

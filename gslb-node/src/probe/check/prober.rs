@@ -1,4 +1,4 @@
-//! One probe, never longer than its timeout.
+//! Runs a single probe within its timeout.
 
 use futures::future::BoxFuture;
 use gslb_model::Check;
@@ -22,14 +22,14 @@ use crate::probe::target::Target;
 use crate::probe::tls::TlsSettings;
 use gslb_clock as clock;
 
-/// How much of what a target sends is read before the connection is closed on it.
+/// Maximum number of bytes that are read from a target before the connection is closed.
 pub(super) const READ_MAX: usize = 64 << 10;
 
-/// What a simulation has instead of the network: what a check of a target sees, or why it fails.
+/// A replacement for the network in simulations. Returns the result of checking a target.
 pub type Checker =
     Arc<dyn Fn(&Target) -> BoxFuture<'static, Result<Passed, Failure>> + Send + Sync>;
 
-/// Probes one target; it keeps no connection from one probe to the next.
+/// Probes one target. No connection is reused between probes.
 pub struct Prober {
     kind: Kind,
     limit: Duration,
@@ -46,17 +46,17 @@ enum Kind {
     Balancer(Box<BalancerProbe>),
     Agent(AgentProbe),
     Simulated(Checker, Box<Target>),
-    /// The check cannot be made: each probe fails with the reason.
+    /// A check that cannot be run. Every probe fails with this reason.
     Broken(String),
 }
 
 impl Prober {
     pub fn new(target: &Target, tls: &TlsSettings) -> Self {
-        // The model refuses it too; this holds whatever came to be the configuration.
+        // Validation of the configuration also rejects forbidden addresses. Check again in case one got past it.
         Self::permitted(target, tls, target.monitor.may_probe(target.address.ip()))
     }
 
-    /// The same, with the word on whether probes may go there.
+    /// Like `new`, but the caller passes in whether probes may use the target's address.
     pub(super) fn permitted(
         target: &Target,
         tls: &TlsSettings,
@@ -72,12 +72,12 @@ impl Prober {
         Self { kind, limit: target.timeout(), invert: target.monitor.invert }
     }
 
-    /// One that cannot reach its target, for this reason.
+    /// Creates a prober that always fails with the given reason.
     pub(in crate::probe) fn broken(target: &Target, why: String) -> Self {
         Self { kind: Kind::Broken(why), limit: target.timeout(), invert: false }
     }
 
-    /// The same with checks that reach no network.
+    /// Creates a prober that calls `checker` instead of using the network.
     pub fn simulated(target: &Target, checker: &Checker) -> Self {
         let kind = Kind::Simulated(Arc::clone(checker), Box::new(target.clone()));
         Self { kind, limit: target.timeout(), invert: target.monitor.invert }

@@ -1,4 +1,4 @@
-//! A TCP connection, and perhaps a few words on it.
+//! TCP checks: open a connection, and optionally send text and expect a reply.
 
 use gslb_model::monitor::{BodyMatch, TcpCheck, TcpStep};
 use regex::bytes::Regex;
@@ -14,15 +14,15 @@ use crate::probe::observation::Passed;
 
 const PART: usize = 4 << 10;
 
-/// First words of clients to which the server speaks first: SMTP, LMTP, FTP, POP3.
+/// First client commands of protocols in which the server sends a greeting first: SMTP, LMTP, FTP and POP3.
 const GREETED: [&str; 5] = ["EHLO", "HELO", "LHLO", "USER", "CAPA"];
 
-/// How servers greet that never answer so: SMTP, FTP, IMAP.
+/// Prefixes that only occur in server greetings, not in replies to commands: SMTP, FTP and IMAP.
 const GREETINGS: [&str; 2] = ["220", "* OK"];
 
 pub(super) struct TcpProbe {
     address: SocketAddr,
-    /// How long all of it may take.
+    /// The timeout for the whole check.
     limit: Duration,
     send: Option<String>,
     /// Whether the server probably sends a greeting, and rejects clients that do not wait for it.
@@ -54,7 +54,7 @@ impl TcpProbe {
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
-        // Before the probe ends without a word of what came.
+        // Stop shortly before the probe's timeout, so that the failure reason can include the unexpected reply.
         let until = Instant::now() + self.limit.saturating_sub(self.limit / 16);
         let mut stream = TcpStream::connect(self.address).await?;
         let mut read = Vec::new();
@@ -69,7 +69,7 @@ impl TcpProbe {
         wait_for(self.expect.as_ref(), &mut stream, &mut read, until).await?;
         for (send, expect) in &self.steps {
             if let Some(text) = send {
-                // What came before is no answer to this.
+                // Discard earlier data, which cannot be the reply to this step.
                 read.clear();
                 stream.write_all(text.as_bytes()).await?;
             }
@@ -129,7 +129,8 @@ mod tests {
 
     const LIMIT: Duration = Duration::from_secs(5);
 
-    /// Greets one connection, takes a line and answers it. Hangs up on a client that does not wait for its greeting.
+    /// Acts as an SMTP server for one connection: greets, reads a line and replies. Closes the connection if the client
+    /// sends before the greeting.
     async fn smtp(listener: TcpListener) -> String {
         let (mut stream, _) = listener.accept().await.unwrap();
         let early = timeout(Duration::from_millis(50), stream.read(&mut [0; 64])).await;
@@ -139,7 +140,7 @@ mod tests {
         stream.write_all(b"220 mx.example\r\n").await.unwrap();
         let mut line = [0; 64];
         let length = stream.read(&mut line).await.unwrap();
-        // In two parts: what is expected may come in pieces.
+        // Write the reply in two parts, because the expected text may arrive in pieces.
         let _ = stream.write_all(b"25").await;
         let _ = stream.write_all(b"0 at your service\r\n").await;
         String::from_utf8(line[..length].to_vec()).unwrap()
@@ -216,10 +217,10 @@ mod tests {
         assert_eq!(said, "EHLO probe\r\n");
         let (done, _) = probe(Some("EHLO probe\r\n"), Some("354")).await;
         assert!(done.unwrap_err().reason.contains("connection was closed before"));
-        // What is expected may be the greeting alone.
+        // The expected text may be just the greeting.
         let (done, said) = probe(Some("QUIT\r\n"), Some("220 ")).await;
         assert_eq!((done.is_ok(), said.as_str()), (true, "QUIT\r\n"));
-        // Other servers wait for their client.
+        // For other protocols, the probe sends at once without waiting for a greeting.
         let (done, said) = probe(Some("PING\r\n"), None).await;
         assert_eq!(done.unwrap().reason, "connected");
         assert_eq!(said, "554 synchronization error");

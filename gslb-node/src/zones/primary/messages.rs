@@ -1,4 +1,5 @@
-//! Packs the records of a transfer into messages (RFC 5936 2.2), each signed if the request was (RFC 8945 5.3.1).
+//! Packs the records of a zone transfer into messages (RFC 5936 2.2). Each message is signed if the request was signed
+//! (RFC 8945 5.3.1).
 
 use crate::context::Context;
 use crate::tsig::keys::now_s;
@@ -11,19 +12,19 @@ use gslb_data_path::wire::records;
 use gslb_model::RecordRef;
 use tokio::sync::mpsc::Sender;
 
-/// Where a message ends, bytes, unless one record alone is longer.
+/// Target size of a message, in bytes. A message is only larger if a single record is.
 const FULL: usize = 16 << 10;
-/// To the name in the question, which each message repeats: the apex.
+/// A compression pointer to the zone apex, which is the name in the question that each message repeats.
 const APEX: [u8; 2] = [0xc0, LENGTH as u8];
 
 pub(crate) struct Messages<'a> {
     context: &'a Context,
     signed: Option<&'a Authenticated>,
     sender: &'a Sender<Vec<u8>>,
-    /// Header and question.
+    /// The header and question that start every message.
     head: Vec<u8>,
     has_edns: bool,
-    /// The signature of the message before.
+    /// The MAC of the previous message.
     last: Option<Vec<u8>>,
 }
 
@@ -42,7 +43,7 @@ impl<'a> Messages<'a> {
         self.send_one(self.head.clone(), code, 0).await;
     }
 
-    /// The first record is the SOA record. False: the client has gone.
+    /// Sends the records, of which the first must be the SOA record. Returns false if the client has disconnected.
     pub(crate) async fn send<'r>(&mut self, all: impl Iterator<Item = RecordRef<'r>>) -> bool {
         let (mut message, mut count, mut apex) = (self.head.clone(), 0, None);
         for record in all {

@@ -1,4 +1,4 @@
-//! This cluster as the primary of other DNS servers.
+//! The cluster's role as the primary for other DNS servers.
 //!
 //! ```text
 //! state -> prepared: steered answers, keys -> transfer -> messages -> sent: the base of the next IXFR

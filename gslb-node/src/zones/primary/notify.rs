@@ -1,7 +1,7 @@
-//! Tells secondary servers of new serials (RFC 1996).
+//! Notifies secondary servers of new serials (RFC 1996).
 //!
-//! Every member does, once it serves the serial itself: a secondary takes a NOTIFY only from the nodes that it knows, and
-//! asks at once.
+//! Every member sends a NOTIFY once it serves the serial itself, because a secondary accepts a NOTIFY only from its
+//! configured primaries and then queries them immediately.
 
 use crate::tsig::keys::{Signer, now_s};
 use crate::zones::Zones;
@@ -25,16 +25,17 @@ use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 const ANSWER: Duration = Duration::from_secs(1);
-/// With pauses that double from one second: about eight minutes in all.
+/// Maximum number of attempts per NOTIFY. The pauses double from one second, for about eight minutes in total.
 const TRIES: u32 = 10;
-/// After so many without any answer `status` says that the secondary does not answer.
+/// Number of rounds without any response after which `status` warns that the secondary does not answer.
 const ROUNDS_UNTIL_WARNING: u32 = 3;
-/// Zones that one secondary is told of at a time.
+/// Maximum number of concurrent NOTIFY messages to one secondary.
 const AT_ONCE: usize = 16;
-/// After each round: what changes meanwhile is told together.
+/// Pause after each round, so that closely spaced changes are notified together.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// `own` are the addresses at which this node alone answers DNS.
+/// Notifies all secondaries of new serials until the node stops. `own` lists the unicast addresses at which this node
+/// answers DNS.
 pub(crate) async fn notify_secondaries(zones: Arc<Zones>, own: Vec<IpAddr>) {
     let mut states = zones.context.cluster.watch();
     loop {
@@ -60,7 +61,8 @@ pub(crate) async fn notify_secondaries(zones: Arc<Zones>, own: Vec<IpAddr>) {
     }
 }
 
-/// The secondary knows the node by the address at which it answers.
+/// Returns the source address for a NOTIFY to `target`. A secondary recognizes this node by the address at which it
+/// answers DNS.
 fn source_for(target: IpAddr, own: &[IpAddr]) -> IpAddr {
     let reaches = |own: &&IpAddr| {
         own.is_ipv4() == target.is_ipv4() && (target.is_loopback() || !own.is_loopback())
@@ -82,7 +84,7 @@ struct Target<'a> {
 #[derive(Default)]
 struct Open {
     schedule: Schedule,
-    /// How often the NOTIFY of a zone was sent in vain.
+    /// Number of unanswered attempts for each zone.
     tries: BTreeMap<DnsName, u32>,
 }
 
@@ -157,7 +159,8 @@ impl Target<'_> {
         sleep(PAUSE).await;
     }
 
-    /// Any answer ends it (RFC 1996 3.6): a secondary refuses those of the nodes that it does not transfer from.
+    /// Sends one NOTIFY. Any response counts as success (RFC 1996 3.6), because a secondary refuses NOTIFY messages
+    /// from nodes that it does not transfer from.
     async fn send(&self, apex: &DnsName, signer: Option<&Signer>) -> io::Result<()> {
         let mut exchange = Exchange::new(
             request(0, NOTIFY | AA, apex, rtype::SOA),

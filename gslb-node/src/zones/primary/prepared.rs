@@ -1,4 +1,4 @@
-//! The steered answers, keys and zones that secondary servers get.
+//! Prepares the steered answers, keys and zones that are transferred to secondary servers.
 
 use crate::zones::{Zones, lock};
 use gslb_data_path::compile::explain::client_in;
@@ -14,23 +14,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// In no place data.
+/// An address that no GeoIP database contains.
 const UNKNOWN: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
-/// How long the data is reused for later revisions. GeoIP data and signing periods change without a new revision.
+/// How long the prepared data is reused for later revisions. It must expire because GeoIP data and signing periods
+/// change without a new revision.
 const REUSE_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) struct Prepared {
     made: Instant,
     state: Arc<State>,
-    /// As it is served.
+    /// The configuration as it is served.
     config: Arc<Config>,
     keys: Arc<ZoneKeys>,
     steered: BTreeMap<Client, SteeredRecords>,
 }
 
 impl Zones {
-    /// Returns the data for transfers at `state`, and reuses it for all zones while it stays valid. It blocks.
+    /// Returns the data for transfers at `state`, and reuses it for all zones while it stays valid. Blocks while it
+    /// compiles.
     pub(crate) fn prepared(&self, state: &Arc<State>) -> Result<Arc<Prepared>, String> {
         let mut last = lock(&self.prepared);
         if let Some(known) = last.as_ref().filter(|known| known.is_valid_for(state)) {
@@ -41,7 +43,7 @@ impl Zones {
 }
 
 impl Prepared {
-    /// It blocks.
+    /// Compiles the steered answers for all secondaries, as if all endpoints were healthy. Blocks while it compiles.
     pub(crate) fn new(zones: &Zones, state: &Arc<State>) -> Result<Self, String> {
         let (published, keys) = zones.serving.compile_aside(&state.if_all_healthy())?;
         let (config, places) = (state.served_config(), zones.geoip.table());
@@ -69,7 +71,8 @@ impl Prepared {
         self.state.revision() == state.revision() || is_reusable()
     }
 
-    /// Returns the zone as `secondary` gets it at `state`, for which this must be valid. It blocks.
+    /// Returns the zone as `secondary` receives it at `state`. The prepared data must be valid for `state`. Blocks
+    /// while it copies and signs.
     pub(crate) fn copy(
         &self,
         state: &State,
@@ -86,7 +89,8 @@ impl Prepared {
         ZoneCopy::new(zone, serial, steered, key.transpose()?).map_err(|fault| fault.to_string())
     }
 
-    /// Of what its copies hold beside the records of a zone, since these raise its serial themselves; none: nothing.
+    /// Returns a digest of the steered answers and keys in the transfers of a zone, or `None` if there are none.
+    /// Ordinary records are omitted, because changing them raises the serial anyway.
     pub(crate) fn digest(&self, apex: &DnsName) -> Option<[u8; 32]> {
         let mut bytes = Vec::new();
         for (name, secondary) in self.state.secondaries.iter().filter(|(_, of)| of.has(apex)) {
@@ -119,8 +123,8 @@ pub(crate) fn has_other_transfers(old: &State, new: &State) -> bool {
         && !has_other_secondary_zones(old, new))
 }
 
-/// Returns whether a secondary zone came or went, or has other records below its steered names or signatures. The digests
-/// of all other zones do not depend on their records.
+/// Returns whether a secondary zone was added or removed, or whether the records of a secondary zone with steered names
+/// or signatures changed. The digests of all other zones do not depend on their records.
 fn has_other_secondary_zones(old: &State, new: &State) -> bool {
     old.secondary_zones.differing(&new.secondary_zones).any(|changed| {
         let (Some(was), Some(is)) = (changed.old, changed.new) else { return true };

@@ -1,7 +1,7 @@
-//! The copies of zones that this node sent last: an IXFR is the difference to one of these.
+//! Keeps the zone copies that this node sent last. An IXFR is computed as the difference from such a copy.
 //!
-//! They are kept for each server apart. Nodes make other ECDSA signatures of the same records, so the serial alone does
-//! not say what a server has.
+//! The copies are kept separately for each server. Nodes create different ECDSA signatures for the same records, so the
+//! serial alone does not identify the data that a server has.
 
 use crate::zones::{Zones, lock};
 use gslb_api::TransferLine;
@@ -13,12 +13,12 @@ use std::sync::Arc;
 
 pub(crate) const PEER_PATH: &str = "/v1/transfers";
 
-/// What all copies may take, bytes; the oldest go first.
+/// Memory limit for all copies, in bytes. The oldest copies are evicted first.
 const BYTES_MAX: usize = 256 << 20;
-/// What each counts for beside its records, bytes: so their number is limited, too.
+/// Size that each entry counts for in addition to its records, in bytes. This also limits the number of entries.
 const OVERHEAD: usize = 1 << 10;
 
-/// A server that takes a zone.
+/// The recipient of a transfer: a secondary server at one address, for one zone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Taker {
     pub(crate) secondary: String,
@@ -29,14 +29,14 @@ pub(crate) struct Taker {
 #[derive(Default)]
 pub(crate) struct Sent {
     all: BTreeMap<Taker, Last>,
-    /// The same servers and zones by the time of their last transfer.
+    /// The keys of `all`, ordered by the time of their last transfer.
     by_age: BTreeSet<(u64, Taker)>,
     bytes: usize,
 }
 
 struct Last {
     copy: Arc<ZoneCopy>,
-    /// The server still has this one if the last transfer broke off near its end.
+    /// The base of the last IXFR. The server still has this copy if that transfer was interrupted near its end.
     before: Option<Arc<ZoneCopy>>,
     at_ms: u64,
 }
@@ -66,7 +66,7 @@ impl Zones {
         sent.all.get(taker)?.copies().find(|copy| copy.serial == serial).cloned()
     }
 
-    /// `before` is what the server had.
+    /// Records that `copy` was sent to a server. `before` is the copy that the server had previously.
     pub(crate) fn note_sent(
         &self,
         taker: Taker,

@@ -1,4 +1,4 @@
-//! Raises the serial of a zone when secondary servers would get other steered answers or signatures than before.
+//! Raises the serial of a zone when the steered answers or signatures that secondary servers receive have changed.
 
 use crate::zones::{Prepared, Zones, has_other_transfers};
 use gslb_state::secondaries::RaiseSerials;
@@ -9,9 +9,10 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Signatures are made anew, and place data is loaded, without a change of the state.
+/// Interval between checks while the state does not change. Signatures are renewed, and GeoIP data is loaded, without a
+/// state change.
 const LOOK_ANYWAY: Duration = Duration::from_secs(60);
-/// Between two looks: each compiles the steered names.
+/// Minimum pause between checks, because each check compiles the steered names.
 const PAUSE: Duration = Duration::from_millis(200);
 
 pub(crate) async fn follow(zones: &Arc<Zones>) {
@@ -29,7 +30,7 @@ pub(crate) async fn follow(zones: &Arc<Zones>) {
     }
 }
 
-/// False: it is to be tried again.
+/// Raises the serials of the zones whose transfer digest has changed. Returns false if this must be retried.
 async fn raise(zones: &Arc<Zones>, state: &Arc<State>) -> bool {
     let (own, state) = (zones.clone(), Arc::clone(state));
     let changed = move || {
@@ -41,7 +42,7 @@ async fn raise(zones: &Arc<Zones>, state: &Arc<State>) -> bool {
             digests.filter(|(apex, digest)| state.transfer_digests.get(apex) != digest.as_ref());
         Ok::<BTreeMap<_, _>, String>(changed.collect())
     };
-    // What cannot be compiled is told where it is to be served.
+    // Ignore compile errors here. They are reported when the state is compiled for serving.
     let Ok(Ok(digests)) = spawn_blocking(changed).await else { return true };
     digests.is_empty()
         || zones.context.propose_as_leader(Command::RaiseSerials(RaiseSerials { digests })).await

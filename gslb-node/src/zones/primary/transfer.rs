@@ -19,27 +19,27 @@ use tokio::sync::mpsc::Sender;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// How long a transfer waits for others to end.
+/// How long a transfer waits for a free slot while other transfers run.
 const QUEUE: Duration = Duration::from_secs(20);
-/// How long it waits for the leader to raise the serial after steered answers have changed.
+/// How long a transfer waits for the leader to raise the serial after steered answers have changed.
 const NEW_SERIAL: Duration = Duration::from_secs(3);
 
-/// A request as it came.
+/// An unparsed transfer request.
 pub(crate) struct Request {
     pub(crate) message: Vec<u8>,
     pub(crate) source: IpAddr,
     pub(crate) protocol: Protocol,
 }
 
-/// What it asks for.
+/// The parsed contents of a transfer request.
 struct Wanted {
     apex: DnsName,
-    /// The serial that the client has, if it asks for differences.
+    /// The serial that the client has, for an IXFR. `None` for an AXFR.
     since: Option<u32>,
     has_edns: bool,
 }
 
-/// The code of the answer, and why, for the log.
+/// The RCODE of the response, and the reason for the log.
 type Refusal = (u16, String);
 
 pub(crate) async fn answer(
@@ -61,7 +61,7 @@ pub(crate) async fn answer(
     let transfer =
         Transfer { zones, state: zones.context.cluster.state(), request: &request, wanted };
     if let Err((code, why)) = transfer.send(signed.as_ref(), running, &mut messages).await {
-        // Whoever has no key may send any number of these.
+        // Log unsigned requests only at debug level, because anyone can send any number of them.
         let (zone, source) = (&transfer.wanted.apex, request.source);
         match signed.is_some() || code == rcode::SERVFAIL {
             true => tracing::info!(%zone, %source, why, "zone transfer refused"),
@@ -78,7 +78,7 @@ impl Wanted {
         let question = reader.question().filter(|of| of.class == class::IN)?;
         let since = match (question.rtype, authorities) {
             (rtype::AXFR, 0) => None,
-            // RFC 1995 3.
+            // An IXFR request has the client's SOA record in its authority section (RFC 1995 3).
             (rtype::IXFR, 1) => {
                 let rdata = reader.record().filter(|of| of.rtype == rtype::SOA)?.data().ok()?;
                 Some(
@@ -112,7 +112,8 @@ impl Transfer<'_> {
         let failed = |why: &str| (rcode::SERVFAIL, why.to_owned());
         let zone = self.state.zone(apex).ok_or_else(|| failed("the zone has no records"))?;
         let serial = self.state.serials.get(apex).copied().unwrap_or_default();
-        // RFC 1995 2: the SOA record alone tells who is up to date so, and has others come over TCP.
+        // A lone SOA record shows a current client that it is up to date, and makes a UDP client retry over TCP (RFC
+        // 1995 2).
         let is_current = self.wanted.since.is_some_and(|since| !is_newer(serial, since));
         if is_current || self.request.protocol == Protocol::Udp {
             let soa = zone.soa_record().zip(zone.soa_rdata_with_serial(serial));
@@ -145,7 +146,8 @@ impl Transfer<'_> {
         Ok(())
     }
 
-    /// The secondary that asks; none: it is a program whose key may read the zone.
+    /// Authorizes the request, and returns the secondary that sent it. Returns `None` for any other client whose key
+    /// may read the zone.
     fn taker(&self, signed: Option<&Authenticated>) -> Result<Option<Taker>, Refusal> {
         let (apex, Request { source, protocol, .. }) = (&self.wanted.apex, self.request);
         if !self.state.has_zone(apex) || self.state.is_catalog(apex) {
@@ -155,7 +157,7 @@ impl Transfer<'_> {
         let all =
             self.state.secondaries.iter().filter(|(_, of)| of.has(apex) && of.sent(key, *source));
         let may_read = signed.is_some_and(|of| of.key.may.reads && of.key.may.zones.contains(apex));
-        // A key says more than an address.
+        // A match by key takes precedence over a match by address alone.
         match all.min_by_key(|(_, of)| of.key.is_none()) {
             Some((_, of)) if of.key.is_none() && may_read => Ok(None),
             Some((name, of)) if of.needs_tls && *protocol != Protocol::Tls => Err((
@@ -185,16 +187,18 @@ impl Transfer<'_> {
             if let Some(secondary) = secondary {
                 return zones.prepared(&state)?.copy(&state, &apex, &secondary);
             }
-            // What a program can change: no steered names, and no signatures.
+            // A client that is not a secondary gets only the records that it can update, without steered names or
+            // signatures.
             let serial = state.serials.get(&apex).copied().unwrap_or_default();
             let zone = Zone { name: apex, records: state.records_of_zone(zone) };
             ZoneCopy::new(&zone, serial, &Records::default(), None).map_err(|of| of.to_string())
         };
-        // A large zone takes a while: off the threads that Raft needs.
+        // Copying a large zone is slow, so keep it off the threads that Raft needs.
         spawn_blocking(copy).await.map_err(|error| error.to_string())?
     }
 
-    /// New steered answers under the old serial would stay on the secondary, should the change be undone at once.
+    /// Waits briefly for a state whose serial covers the current steered answers. New answers sent under the old serial
+    /// would stay on the secondary if the change were undone immediately.
     async fn state_with_its_serial(&self) -> Arc<State> {
         let (mut states, end) = (self.zones.context.cluster.watch(), Instant::now() + NEW_SERIAL);
         loop {

@@ -1,4 +1,4 @@
-//! A connection to a primary server: TCP, or TLS over it (RFC 9103).
+//! A connection to a primary server over TCP or TLS (RFC 9103).
 
 use crate::probe::TlsSettings;
 use gslb_model::monitor::TlsOptions;
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 const CONNECT: Duration = Duration::from_secs(5);
-/// How long the server may say nothing.
+/// Timeout for sending or receiving one message.
 const IDLE: Duration = Duration::from_secs(30);
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}

@@ -1,4 +1,5 @@
-//! Keeps secondary zones up to date: on NOTIFY, and by the refresh, retry and expire of their SOA records.
+//! Keeps secondary zones up to date, triggered by NOTIFY and by the refresh, retry and expire timers of their SOA
+//! records.
 
 use super::refresh::refresh;
 use crate::probe::TlsSettings;
@@ -22,20 +23,20 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 
 const AT_ONCE: usize = 16;
-/// Between two refreshes of a zone, however many NOTIFY come.
+/// Minimum interval between two refreshes of a zone, however many NOTIFY messages arrive.
 const PAUSE: Duration = Duration::from_millis(100);
-/// What a SOA record may ask for, seconds: a second to four weeks.
+/// Allowed range of the SOA refresh and retry timers, in seconds: one second to four weeks.
 const TIMER_S: (u32, u32) = (1, 28 * 86_400);
-/// Without a SOA record, the pauses double up to this, seconds.
+/// Maximum retry interval for a zone that has no SOA record yet, in seconds. The interval doubles up to this value.
 const RETRY_MAX_S: u32 = 300;
-/// The leader compiles the zone before it is logged.
+/// Timeout for proposing a transfer. It is long because the leader compiles the zone before logging it.
 const PUT: Duration = Duration::from_secs(120);
 
 struct Timer {
     due: Instant,
-    /// There is news of the zone: it goes before those that are only due.
+    /// Whether a NOTIFY or a state change requested the refresh. Such zones go before zones that are merely due.
     is_hurried: bool,
-    /// When the refresh that runs began.
+    /// Start time of the running refresh. `None` if no refresh is running.
     running: Option<Instant>,
     confirmed_ms: u64,
     failures: u32,
@@ -72,7 +73,8 @@ pub(crate) async fn follow(zones: &Zones) {
                 timers.update(&apex, Timer::hurry);
             },
             Some((apex, confirmed_ms)) = running.next() => {
-                // The zone may have been removed meanwhile. Its timer goes with the next state.
+                // The zone may have been removed during the refresh. Its timer is then removed when the next state is
+                // processed.
                 let zone = zones.context.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
                 timers.update(&apex, |timer| timer.set(&zone, confirmed_ms, zones.context.cluster.voters_ms()));
             }
@@ -81,8 +83,8 @@ pub(crate) async fn follow(zones: &Zones) {
 }
 
 impl Timers {
-    /// Adds, hurries and removes the timers of the zones that changed. A new leader starts from an empty state and so
-    /// refreshes every zone at once: a NOTIFY may have been lost with the previous leader.
+    /// Adds, expedites and removes the timers of the zones that changed. A new leader starts from an empty state and
+    /// therefore refreshes every zone immediately, because a NOTIFY may have been lost with the previous leader.
     fn follow_state(&mut self, old: &State, new: &State) {
         for Differing { key, old, new } in old.secondary_zones.differing(&new.secondary_zones) {
             match (old, new) {
@@ -102,7 +104,7 @@ impl Timers {
                 (Some(_), Some(_)) => {}
             }
         }
-        // A key that was missing may be there now.
+        // Retry the failing zones when keys change, because a missing TSIG or DNSSEC key may now exist.
         if !(Arc::ptr_eq(&old.tsig_keys, &new.tsig_keys) && Arc::ptr_eq(&old.dnssec, &new.dnssec)) {
             let failing = new.secondary_zones.iter().filter(|(_, zone)| zone.failure.is_some());
             failing.for_each(|(apex, _)| self.update(apex, Timer::hurry));
@@ -140,7 +142,7 @@ impl Timer {
         Self { due, is_hurried: false, running: None, confirmed_ms: 0, failures: 0 }
     }
 
-    /// Has it refreshed now, or once more after the refresh that runs.
+    /// Schedules a refresh immediately, or right after the running refresh.
     fn hurry(&mut self) {
         self.is_hurried = true;
         self.due = match self.running {
@@ -149,7 +151,7 @@ impl Timer {
         };
     }
 
-    /// After a refresh; `confirmed_ms` is none if it failed.
+    /// Schedules the next refresh after a refresh has finished. `confirmed_ms` is `None` if the refresh failed.
     fn set(&mut self, zone: &SecondaryZone, confirmed_ms: Option<u64>, now_ms: u64) {
         self.failures = if confirmed_ms.is_some() { 0 } else { self.failures + 1 };
         self.confirmed_ms = confirmed_ms.unwrap_or(self.confirmed_ms);
@@ -173,7 +175,8 @@ fn pause_s(soa: Option<Soa>, failures: u32) -> u32 {
     }
 }
 
-/// Refreshes a zone that was last confirmed then, and logs what is news; gives the time if it is confirmed now.
+/// Refreshes a zone that was last confirmed at `last_ms`, and commits any change of its data or status. Returns the
+/// time of the confirmation, or `None` on failure.
 async fn keep_up(
     zones: &Zones,
     apex: DnsName,
@@ -183,7 +186,8 @@ async fn keep_up(
 ) -> (DnsName, Option<u64>) {
     let state = zones.context.cluster.state();
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
-    // Without news from the primary or an operator, a zone that was too large would only be refused again.
+    // Without a NOTIFY or an operator's request, do not fetch a zone that was too large. It would only be refused
+    // again.
     let is_held =
         !is_hurried && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
     let refreshed = match known.failure.clone().filter(|_| is_held) {
@@ -221,7 +225,7 @@ async fn put(zones: &Zones, known: SecondaryZone, zone: Zone) -> Result<(), Stri
     let (apex, serial, records) =
         (zone.name.clone(), zone.soa().map(|soa| soa.serial), zone.records.len());
     let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
-    // What would be refused is not staged, with every retry.
+    // Validate the zone first, or each retry would stage the chunks of an invalid zone again.
     let cut = move || {
         if let Err(Reply::Refused { message, .. }) = state.check_transfer(&zone) {
             return Err(message);

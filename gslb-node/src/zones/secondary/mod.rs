@@ -1,4 +1,4 @@
-//! This cluster as a secondary of other DNS servers.
+//! The cluster's role as a secondary for other DNS servers.
 //!
 //! ```text
 //! notify, at any member --+

@@ -14,7 +14,8 @@ use std::net::IpAddr;
 use std::sync::Mutex;
 use tokio::sync::Notify;
 
-/// None: the leader cannot be told. Without an answer the primary sends it again (RFC 1996 3.6).
+/// Returns the response to a NOTIFY. Returns `None` if the leader is unreachable, so that the primary gets no response
+/// and retries (RFC 1996 3.6).
 pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Option<Vec<u8>> {
     let signed =
         match Tsig::of(message).map(|_| Authenticated::new(&zones.context, message)).transpose() {
@@ -35,7 +36,7 @@ pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Opt
     Some(answer)
 }
 
-/// The zone that is to be refreshed, or the code of the refusal. The serial that the message may have is no more than a
+/// Returns the zone to refresh, or the RCODE of the refusal. A serial in the message is ignored, because it is only a
 /// hint (RFC 1996 3.7).
 fn zone_of(
     context: &Context,
@@ -67,7 +68,7 @@ pub(crate) struct Notified {
 }
 
 impl Notified {
-    /// Waits until there are some.
+    /// Waits until a NOTIFY has arrived, then takes the set of notified zones.
     pub(crate) async fn take(&self) -> BTreeSet<DnsName> {
         self.wake.notified().await;
         std::mem::take(&mut lock(&self.zones))
@@ -75,7 +76,7 @@ impl Notified {
 }
 
 impl Zones {
-    /// False: the leader cannot be reached.
+    /// Forwards a NOTIFY to the leader. Returns false if the leader is unreachable.
     pub(crate) async fn tell_leader_of_notify(&self, apex: &DnsName) -> bool {
         let cluster = &self.context.cluster;
         match cluster.status().leader {

@@ -1,4 +1,4 @@
-//! Puts a zone together from the messages of a transfer (RFC 5936 2.2, RFC 1995 4).
+//! Assembles a zone from the messages of a transfer (RFC 5936 2.2, RFC 1995 4).
 
 use gslb_data_path::wire::code::{class, rtype};
 use gslb_data_path::wire::records::{Reader, is_no_data};
@@ -8,7 +8,8 @@ use gslb_model::{DnsName, Record, RecordRef, Zone};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The primary's own signing: it does not hold once steered names are laid over the zone.
+/// The record types of the primary's own DNSSEC signing. They are dropped, because they become invalid once steered
+/// names are overlaid on the zone.
 const OF_SIGNATURES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype::NSEC3PARAM];
 
 /// ```text
@@ -21,20 +22,20 @@ enum Stage {
     Second,
     Whole,
     Removing,
-    /// What leads to this serial.
+    /// Reading the records that an IXFR adds to reach this serial.
     Adding(u32),
     Done,
 }
 
 pub(crate) struct Received {
     apex: DnsName,
-    /// What differences were asked to; none: the whole zone was.
+    /// The version of the zone that an IXFR is based on. `None` for an AXFR.
     base: Option<Arc<Zone>>,
     stage: Stage,
     serial: u32,
-    /// The new SOA record, and all others if the zone comes whole.
+    /// The new SOA record and, in a full transfer, all other records.
     records: RecordsBuilder,
-    /// Records by name, type and data, with their TTL; none: they go.
+    /// The changed records by name, type and data. The value is the new TTL, or `None` if the record is removed.
     changes: BTreeMap<(DnsName, u16, Vec<u8>), Option<u32>>,
     count: usize,
     bytes: usize,
@@ -106,7 +107,7 @@ impl Received {
 
     fn add_data(&mut self, record: Record, stage: Stage) -> Result<(), String> {
         self.has_signatures |= record.rtype == rtype::RRSIG && stage != Stage::Removing;
-        // RFC 5936 3.3 leaves open what becomes of records of other zones.
+        // Ignore DNSSEC records and out-of-zone records. RFC 5936 3.3 does not specify how to handle the latter.
         if OF_SIGNATURES.contains(&record.rtype) || !record.owner.is_in(&self.apex) {
             return Ok(());
         }
@@ -129,7 +130,7 @@ impl Received {
         self.base.as_ref()?.rrset(owner, *rtype).find(|record| record.rdata == rdata)
     }
 
-    /// It takes a while for a large zone.
+    /// Builds the new zone. This is slow for a large zone.
     pub(crate) fn finish(mut self) -> Result<Zone, String> {
         let mut gone = RecordsBuilder::default();
         let old_soa = self.base.as_ref().and_then(|zone| zone.soa_record());
@@ -148,7 +149,7 @@ impl Received {
     }
 }
 
-/// The answer section of a message.
+/// Parses the answer section of a message.
 pub(crate) fn answers(message: &[u8]) -> Result<Vec<Record>, String> {
     const MALFORMED: &str = "it sent a malformed message";
     let mut reader = Reader::new(message).ok_or(MALFORMED)?;
@@ -164,7 +165,7 @@ pub(crate) fn answers(message: &[u8]) -> Result<Vec<Record>, String> {
         let (owner, rtype) = (record.name, record.rtype);
         let rdata = rdata
             .ok_or_else(|| format!("its {} record of {owner} is malformed", type_word(rtype)))?;
-        // RFC 2181 8.
+        // A TTL with the highest bit set counts as zero (RFC 2181 8).
         let ttl = if record.ttl > RECORD_TTL_MAX { 0 } else { record.ttl };
         Ok(Record { owner, rtype, ttl, rdata })
     };
@@ -200,7 +201,8 @@ mod tests {
         "a.example.".parse().unwrap()
     }
 
-    /// A number stands for the SOA record with that serial, any other word for a text at that name.
+    /// Builds a transfer message. A number in `words` becomes an SOA record with that serial, and any other word
+    /// becomes a TXT record with that name.
     fn message(words: &str) -> Vec<u8> {
         let mut message = request(1, 0, &apex(), rtype::IXFR);
         for word in words.split_whitespace() {
@@ -218,7 +220,7 @@ mod tests {
         message
     }
 
-    /// `|` stands between two messages.
+    /// Assembles a zone from messages in the notation of `message`, separated by `|`.
     fn receive(base: Option<&Zone>, words: &str) -> Result<Zone, String> {
         let mut received = Received::new(apex(), base.cloned().map(Arc::new));
         words.split('|').try_for_each(|words| received.add(&message(words)))?;

@@ -1,4 +1,5 @@
-//! Asks the primaries of a zone for their serials, and takes the zone from one that has a later one (RFC 1034 4.3.5).
+//! Queries the primaries of a zone for their serials, and transfers the zone from a primary with a newer serial (RFC
+//! 1034 4.3.5).
 
 use super::connection::Connection;
 use super::received::{Received, answers};
@@ -20,9 +21,10 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// How long one transfer may take, however much it sends.
+/// Maximum duration of one transfer, regardless of its size.
 const TRANSFER: Duration = Duration::from_secs(1_800);
-/// How long other primaries may take once one has confirmed the zone: one that is down is not to hold up every zone.
+/// How long to wait for the other primaries once one has confirmed the serial. A primary that is down must not delay
+/// every zone.
 const OTHERS: Duration = Duration::from_secs(1);
 
 struct Refresh<'a> {
@@ -31,15 +33,16 @@ struct Refresh<'a> {
     primaries: Primaries,
     signer: Option<Signer>,
     tls: &'a TlsSettings,
-    /// Whether the zone may come with signatures: the nodes make their own, or nobody asks for them.
+    /// Whether the primary may send a signed zone. That is allowed if the cluster signs the zone itself, or if the zone
+    /// is a catalog.
     may_be_signed: bool,
 }
 
-/// The zone as a primary has it now; none: it is the one of the state. With `expects_news`, as after a NOTIFY, every
-/// primary is waited for.
+/// Returns the new zone from a primary, or `None` if the zone in `state` is current. With `expects_change`, as after a
+/// NOTIFY, waits for every primary.
 ///
 /// # Errors
-/// Why no primary confirmed it, or why a later one could not be had.
+/// Returns the reasons if no primary confirmed the serial, or if a newer zone could not be transferred.
 pub(crate) async fn refresh(
     context: &Context,
     state: &State,
@@ -80,7 +83,8 @@ pub(crate) async fn refresh(
                 Ok(zone) => return Ok(Some(zone)),
                 Err(why) => {
                     is_behind = true;
-                    // The questions to the others have run out of time meanwhile.
+                    // Query the remaining primaries again, because their earlier queries may have timed out during the
+                    // transfer.
                     asked = open.iter().map(ask).collect();
                     why
                 }
@@ -116,7 +120,7 @@ impl Refresh<'_> {
         Ok(soa.ok_or("it is not authoritative for the zone")?.serial)
     }
 
-    /// By its differences to `base` if that works, else whole (RFC 1995 2).
+    /// Fetches the zone by IXFR from `base`, and falls back to AXFR (RFC 1995 2).
     async fn take(&self, at: SocketAddr, base: Option<&Arc<Zone>>) -> Result<Zone, String> {
         let mut received = self.transfer(at, base).await;
         if let (Err(why), Some(_)) = (&received, base) {
@@ -149,7 +153,7 @@ impl Refresh<'_> {
                 let message = connection.receive().await?;
                 exchange.check(&message, now_s(self.context))?;
                 received.add(&message)?;
-                // The API has the same threads.
+                // Yield after each message, because the API runs on the same threads.
                 tokio::task::yield_now().await;
             }
             exchange.check_end().map(|()| received)

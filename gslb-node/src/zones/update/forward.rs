@@ -1,4 +1,5 @@
-//! An observer has no keys: it passes an update on as it came, and the signed answer back (RFC 2136 6).
+//! Forwards updates from an observer, which has no TSIG keys, to a member. The update and the signed response are
+//! passed on unchanged (RFC 2136 6).
 
 use super::{Answered, agree};
 use crate::context::{ApiError, Context, Result};
@@ -19,7 +20,7 @@ struct Forwarded {
     source: IpAddr,
 }
 
-/// Sends an update to the node that is followed, which may be an observer in turn.
+/// Sends an update to the upstream node, which may itself be an observer.
 pub(crate) async fn to_member(context: &Context, message: &[u8], source: IpAddr) -> Answered {
     let body = serde_json::to_vec(&Forwarded { message: message.to_vec(), source });
     let told = context.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
@@ -30,7 +31,8 @@ pub(crate) async fn to_member(context: &Context, message: &[u8], source: IpAddr)
     })
 }
 
-/// What an observer passes on. It gains nothing by that: the update has to be signed as any other.
+/// Handles an update that an observer has forwarded. Forwarding grants no privileges: the update must be signed like
+/// any other.
 pub(crate) async fn from_observer(
     context: Arc<Context>,
     Extension(peer): Extension<Peer>,

@@ -27,20 +27,21 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long an answer waits until this node serves the update; it counts all the same.
+/// How long a response waits for this node to serve the update. The update is committed even if the wait times out.
 const SERVED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Most bytes of a reason in an answer, so that this fits into 512 with names of usual length.
+/// Maximum length of the reason in a response, in bytes, so that the response fits into 512 bytes with names of typical
+/// length.
 const REASON_MAX: usize = 200;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Answered {
     pub(crate) answer: Vec<u8>,
-    /// Where the update applied; none: it was refused.
+    /// The revision at which the update was applied. `None` if it was refused.
     pub(crate) revision: Option<Revision>,
 }
 
-/// The code of the answer, and the reason for people.
+/// The RCODE of the response, and a human-readable reason.
 #[derive(Debug)]
 pub(crate) struct Refusal {
     pub(crate) code: u16,
@@ -49,7 +50,8 @@ pub(crate) struct Refusal {
 
 pub(crate) async fn answer(context: &Context, message: &[u8], source: SocketAddr) -> Vec<u8> {
     let Answered { answer, revision } = agree(context, message, source.ip()).await;
-    // Programs such as Terraform ask for their records at once, and forget those that are not there.
+    // Wait until the update is served. Clients such as Terraform query their records immediately, and treat missing
+    // records as deleted.
     if let Some(revision) = revision {
         let mut served = context.served.clone();
         let _ = timeout(SERVED_WITHIN, served.wait_for(|served| *served >= revision)).await;
@@ -86,7 +88,7 @@ pub(crate) async fn agree(context: &Context, message: &[u8], source: IpAddr) -> 
     Answered { answer, revision: done.ok() }
 }
 
-/// Has the cluster agree on what a message asks for.
+/// Checks the permissions of the key, and commits the update in `message`.
 async fn carry_out(
     context: &Context,
     asked: &Authenticated,
@@ -95,7 +97,7 @@ async fn carry_out(
 ) -> Result<Revision, Refusal> {
     let (name, may) = (&asked.name, &asked.key.may);
     let mut update = read(message, &context.cluster.state().config)?;
-    // Prerequisites alone would tell what another zone has.
+    // The key must cover the zone even without edits, because prerequisites alone would reveal the zone's contents.
     let forbidden = if may.zones.contains(&update.zone) {
         let is_allowed = |edit: &&Edit| may.has(&update.zone, edit.name(), edit.rtype());
         update.edits.iter().find(|edit| !is_allowed(edit)).map(Edit::name)
@@ -107,7 +109,7 @@ async fn carry_out(
         return Err(Refusal::new(rcode::REFUSED, why));
     }
     update.reason = format!("DNS update with key {name}");
-    // A message that comes twice, for its answer was lost, counts once, wherever it comes.
+    // Derive the client ID from the message, so that a retransmission is applied only once, whichever node receives it.
     let digest = sha256(&asked.signed);
     let client = digest.first_chunk().map_or(0, |half| u128::from_be_bytes(*half));
     let caller = Caller { from: source.to_string(), ..Caller::default() };
@@ -125,7 +127,7 @@ impl Refusal {
     }
 }
 
-/// The code that a refusal begins with, if it is one of RFC 2136 2.2.
+/// Returns the RFC 2136 2.2 RCODE that a refusal message starts with, or REFUSED if it starts with none.
 fn code_of(message: &str) -> u16 {
     match UpdateRcode::from_refusal(message) {
         Some(UpdateRcode::NxDomain) => rcode::NXDOMAIN,
@@ -137,7 +139,8 @@ fn code_of(message: &str) -> u16 {
     }
 }
 
-/// A long one may be a datagram that did not fit into the buffer here: it is whole over TCP.
+/// Builds the FORMERR response to a malformed message. Sets TC for a long message, which may have been truncated by the
+/// receive buffer, so that the client retries over TCP.
 fn unreadable(message: &[u8]) -> Vec<u8> {
     let mut answer = reply(message, rcode::FORMERR);
     if let Some(flags) = answer.get_mut(2).filter(|_| message.len() > PAYLOAD.into()) {
@@ -146,7 +149,8 @@ fn unreadable(message: &[u8]) -> Vec<u8> {
     answer
 }
 
-/// The answer without its signature. Who sent an OPT record gets one, with the reason as an extended error (RFC 8914).
+/// Builds the unsigned response. If the request had an OPT record, the response includes the reason as an Extended DNS
+/// Error (RFC 8914).
 fn reply_with(message: &[u8], edns: Option<Edns>, code: u16, why: &str) -> Vec<u8> {
     const OTHER: u16 = 0;
     const PROHIBITED: u16 = 18;

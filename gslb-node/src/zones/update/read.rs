@@ -1,4 +1,4 @@
-//! Reads an update message (RFC 2136 2 and 3.1 to 3.4.1).
+//! Parses an update message (RFC 2136 2 and 3.1 to 3.4.1).
 
 use super::Refusal;
 use gslb_data_path::wire::code::{class, rcode, rtype};
@@ -8,14 +8,15 @@ use gslb_model::{Config, DnsName};
 use gslb_state::records::{Condition, Edit, UpdateRecords};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The class of what is not to be there, or to go.
+/// The class NONE, which marks records that must not exist or are to be deleted.
 const NONE: u16 = 254;
 
-/// The message does not have the records that its header counts, or not one OPT record at most (RFC 6891 6.1.1).
+/// The error for a message whose records do not match the counts in its header, or that has an invalid or duplicate OPT
+/// record (RFC 6891 6.1.1).
 #[derive(Debug)]
 pub(crate) struct Malformed;
 
-/// The OPT record of a message, if it has one.
+/// Returns the OPT record of a message, if it has one.
 pub(crate) fn edns_of(message: &[u8]) -> Result<Option<Edns>, Malformed> {
     let (mut reader, mut edns) = (Reader::new(message).ok_or(Malformed)?, None);
     let [zones, conditions, edits, others] = reader.counts.map(usize::from);
@@ -31,7 +32,7 @@ pub(crate) fn edns_of(message: &[u8]) -> Result<Option<Edns>, Malformed> {
     if reader.position() == message.len() { Ok(edns) } else { Err(Malformed) }
 }
 
-/// What a message asks for.
+/// Parses an update message into the command that applies it.
 pub(crate) fn read(message: &[u8], config: &Config) -> Result<UpdateRecords, Refusal> {
     let no_zone = || Refusal::new(rcode::FORMERR, "expected one zone, with the type SOA");
     let mut reader = Reader::new(message).ok_or_else(no_zone)?;
@@ -50,14 +51,14 @@ pub(crate) fn read(message: &[u8], config: &Config) -> Result<UpdateRecords, Ref
     Ok(UpdateRecords { zone, conditions, edits, is_dynamic: true, reason: String::new() })
 }
 
-/// The prerequisites (RFC 2136 2.4).
+/// Parses the prerequisite section (RFC 2136 2.4).
 fn read_conditions(
     reader: &mut Reader<'_>,
     zone: &DnsName,
     count: u16,
 ) -> Result<Vec<Condition>, Refusal> {
     let mut conditions = Vec::new();
-    // Those on the very data of a set come record by record.
+    // Value-dependent prerequisites arrive one record at a time, so collect them into RRsets.
     let mut sets: BTreeMap<(DnsName, u16), BTreeSet<Vec<u8>>> = BTreeMap::new();
     for _ in 0..count {
         let record = record_in(reader, zone)?;
@@ -84,7 +85,7 @@ fn read_conditions(
     Ok(conditions)
 }
 
-/// One record of the update section (RFC 2136 2.5).
+/// Parses one record of the update section (RFC 2136 2.5).
 fn read_edit(reader: &mut Reader<'_>, zone: &DnsName) -> Result<Edit, Refusal> {
     let record = record_in(reader, zone)?;
     let (Record { rtype, class, ttl, .. }, name) = (&record, record.name.clone());
@@ -159,7 +160,7 @@ mod tests {
         sent(name, RData::A(A::new(192, 0, 2, 1)))
     }
 
-    /// With a name in its data that can be a pointer.
+    /// Returns an MX record, whose data contains a name that can be compressed.
     fn exchange() -> RecordSet {
         sent("x.a.example.", RData::MX(MX::new(10, "x.a.example.".parse().unwrap())))
     }
@@ -172,7 +173,8 @@ mod tests {
     fn updates_of_all_forms_are_read() {
         let bytes = |message: hickory_proto::op::Message| message.to_bytes().unwrap();
         let name = |text: &str| text.parse::<DnsName>().unwrap();
-        // RFC 2136 2.5.1 with a prerequisite of 2.4.3, and pointers in the data.
+        // An addition (RFC 2136 2.5.1) with an "RRset does not exist" prerequisite (2.4.3), and compression pointers in
+        // the data.
         let read = |message: &[u8]| super::read(message, &config());
         let update = read(&bytes(update_message::create(exchange(), apex(), false))).unwrap();
         let mx = Edit::Add {
@@ -200,7 +202,8 @@ mod tests {
         assert_eq!(read(&[0; 12]).unwrap_err().code, rcode::FORMERR);
     }
 
-    /// Records with pointers to the zone where these may stand: type, data as sent, and as text.
+    /// Sample records as type, wire data and presentation text. The wire data has compression pointers to the zone name
+    /// where the type allows them.
     const SAMPLES: [(u16, &[u8], &str); 8] = [
         (1, b"\xc0\0\x02\x01", "192.0.2.1"),
         (5, b"\x01X\xc0\x0c", "x.a.example."),
@@ -212,7 +215,7 @@ mod tests {
         (65_280, b"", "\\# 0"),
     ];
 
-    /// An update with an OPT record, and the edits that it means.
+    /// Generates an update message with an OPT record, and the edits that it encodes.
     fn updates() -> impl Strategy<Value = (Vec<u8>, Vec<Edit>)> {
         let record = ("[a-zA-Z_*]{1,9}", select(&SAMPLES[..]), 0_u32..9_999, 0..4);
         prop::collection::vec(record, 0..6).prop_map(|records| {

@@ -1,4 +1,5 @@
-//! Configurations of gdnsd, Knot and PowerDNS are imported, and run beside the daemons themselves: both must answer alike.
+//! Imports configurations of gdnsd, Knot and PowerDNS, runs a node next to the original daemon, and checks that both
+//! give the same answers.
 
 mod gdnsd;
 mod knot;
@@ -13,20 +14,22 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
 
-/// Where the endpoints are probed.
+/// The port on which the endpoints are probed.
 const PORT: u16 = 5380;
 
-/// Numbers of the lab's places: cities of six continents, a country, no place at all, and a continent.
+/// Indexes of the cities on six continents in the test GeoIP database. `VAGUE_LOCATIONS` has a country, an unknown
+/// location and a continent.
 const CITIES: std::ops::RangeInclusive<u8> = 1..=36;
 const VAGUE: [u8; 3] = [40, 42, 44];
 const FRANKFURT: u8 = 1;
 
-/// A daemon and one node with its configuration.
+/// A third-party daemon, and a node that serves the imported configuration.
 struct Pair {
     cluster: Cluster,
     daemon: Option<Process>,
     address: SocketAddr,
-    /// By what stands for them in files, as `<fra>`; the server is gone while one is down.
+    /// The address and server of each endpoint, by placeholder name (`fra` for `<fra>`). The server is `None` while the
+    /// endpoint is down.
     endpoints: BTreeMap<&'static str, (IpAddr, Option<Endpoint>)>,
 }
 
@@ -35,7 +38,7 @@ impl Pair {
         let places = ["city", "asn"].map(|kind| tree::data(&format!("place/lab/lab-{kind}.mmdb")));
         let mut cluster =
             Cluster::init(&["n1"], &Setup { places: places.into(), ..Setup::default() });
-        // Names of other zones are looked up nowhere else.
+        // Make the node its own resolver, so that it looks up names of other zones nowhere else.
         let resolvers = format!("[dns]\nresolvers = [\"{}\"]\n", cluster.nodes[0].dns());
         cluster.nodes[0].edit_config(|text| text.replace("[dns]\n", &resolvers));
         cluster.start();
@@ -49,7 +52,7 @@ impl Pair {
         self.endpoints.insert(name, (address, Some(Endpoint::start_at((address, PORT).into()))));
     }
 
-    /// These are down from now on, and all others up.
+    /// Stops the endpoints in `down`, and starts all others.
     fn set_down(&mut self, down: &[&str]) {
         for (name, (address, server)) in &mut self.endpoints {
             if down.contains(name) {
@@ -73,7 +76,8 @@ impl Pair {
         all.fold(text.to_owned(), |text, (name, value)| text.replace(&format!("<{name}>"), &value))
     }
 
-    /// Writes the files of the daemon, starts it, and imports and applies the folder. Returns the traffic file.
+    /// Writes the daemon's files, starts it, then imports its directory and applies the result. Returns the traffic
+    /// file.
     fn start(&mut self, format: &str, files: &[(&str, &str)], command: &str) -> String {
         let [old, new] = ["old", "new"].map(|name| self.cluster.folder().join(name));
         for (path, text) in files {
@@ -82,7 +86,7 @@ impl Pair {
         }
         let mut words = command.split(' ');
         let mut daemon = Command::new(programs::find(words.next().unwrap()).unwrap());
-        // With a proxy in its environment, PowerDNS would probe through that.
+        // Clear the environment, because PowerDNS would send its probes through a proxy that is configured there.
         daemon.env_clear().args(words.map(|word| self.filled(word)));
         self.daemon =
             Some(Process::start(format, &mut daemon, &self.cluster.folder().join("daemon.log")));
@@ -98,7 +102,8 @@ impl Pair {
         [self.address, self.cluster.nodes[0].dns()]
     }
 
-    /// Waits until both give a client of that place these data: what is compared next is of the state that is meant.
+    /// Waits until both servers return `data` to a client at `location`, so that later comparisons see the intended
+    /// health state.
     #[track_caller]
     fn expect(&self, name: &str, place: u8, data: &[&str]) {
         let mut data: Vec<String> = data.iter().map(|one| self.filled(one)).collect();
@@ -107,7 +112,7 @@ impl Pair {
         self.servers().iter().for_each(|server| drop(query.until(*server, |of| of.data() == data)));
     }
 
-    /// Both give the same records, with the same TTL, to the clients of every place.
+    /// Asserts that both servers return the same records and TTLs to clients at every location.
     #[track_caller]
     fn same_everywhere(&self, names: &[&str], types: &[&str]) {
         let places = || CITIES.chain(VAGUE);
@@ -133,7 +138,8 @@ impl Pair {
         }
     }
 
-    /// Both draw from `count` answers, and give each to about as many of 512 networks.
+    /// Asserts that both servers choose among `count` answers, and return each answer to a similar number of 512 client
+    /// networks.
     #[track_caller]
     fn same_shares(&self, name: &str, rtype: &str, count: usize) {
         let shares = |server| {

@@ -90,7 +90,7 @@ fn an_imported_powerdns_answers_as_powerdns_does() {
     let Some(()) = programs::need(&["pdns_server", programs::POWERDNS_GEOIP]) else { return };
     let mut pair = Pair::new(&["fra", "fra2", "iad"]);
     for (name, place) in [("paris", 3), ("chicago", 13), ("tokyo", 30)] {
-        // The lab's data places these.
+        // The test GeoIP database locates these addresses by their second octet.
         let IpAddr::V4(own) = loopback::fresh() else { unreachable!("it is of 127.0.0.0/8") };
         pair.add_endpoint(name, [127, place, own.octets()[2], own.octets()[3]].into());
     }
@@ -102,7 +102,8 @@ fn an_imported_powerdns_answers_as_powerdns_does() {
     ];
     pair.start("powerdns", &files, "pdns_server --config-dir=<folder>");
     let cities: Vec<String> = CITIES.map(|n| format!("198.18.{n}.0/24")).collect();
-    // PowerDNS measures on a flat map. On the globe these cities are nearer to another endpoint, at least while one is down.
+    // Skip the cities for which PowerDNS, which measures on a flat map, picks another endpoint than the great-circle
+    // distance does, at least while one endpoint is down.
     let agreed = CITIES.filter(|n| ![9, 30, 32, 33, 34, 36].contains(n));
     let agreed: Vec<String> = agreed.map(|n| format!("198.18.{n}.0/24")).collect();
     let same = |pair: &Pair| {

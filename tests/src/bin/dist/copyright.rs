@@ -1,4 +1,4 @@
-//! The licences of the program, of the data in it, and of every library in it.
+//! Builds the copyright file, with the licences of the binary, its embedded data and every linked library.
 
 use crate::run;
 use gslb_tests::{programs, tree};
@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// How the files begin that hold licences and notices.
+/// Name prefixes of the files that contain licences and notices.
 const NAMES: [&str; 6] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE", "UNLICENSE"];
 
-/// Stands in the full text of the Apache licence, which is told once, by its name.
+/// A phrase that identifies the full text of the Apache licence. The copyright file refers to that licence by name
+/// instead of repeating it.
 const APACHE: &str = "TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION";
 
-/// Bytes of a file that holds the Apache licence alone, at most; others hold more licences.
+/// Maximum size of a file that contains only the Apache licence, in bytes. Larger files contain other licences too.
 const APACHE_MAX: usize = 12_500;
 
 const HEAD: &str = "gslb may be used under the MIT licence, which follows, or the Apache licence 2.0, as you like. The text of \
@@ -30,7 +31,7 @@ pub(crate) fn text() -> Result<String, String> {
     let rule = "-".repeat(80);
     let (own, notice) = (read("LICENSE-MIT")?, read("NOTICE")?);
     let mut text = format!("{HEAD}\n{own}\n{rule}\n{notice}\n{rule}\n{LIBRARIES}\n");
-    // Libraries by the licences that they bring: many bring the same.
+    // Group the libraries by licence text, because many have the same text.
     let mut texts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let folders = folders()?;
     for (library, licence) in libraries()? {
@@ -46,25 +47,25 @@ pub(crate) fn text() -> Result<String, String> {
     Ok(text)
 }
 
-/// What the program is linked from, as `NAME vVERSION`, with its licence.
+/// Returns the libraries that are linked into the binary, as `NAME vVERSION`, each with its licence.
 ///
-/// By `cargo tree`, since the graph of the metadata also holds what only a disabled feature would pull in.
+/// Uses `cargo tree`, because the graph from `cargo metadata` also contains the dependencies of disabled features.
 fn libraries() -> Result<BTreeMap<String, String>, String> {
     let mut cargo = programs::cargo();
     cargo.args(["tree", "--locked", "--package", "gslb-node", "--edges", "normal"]);
     let told = run(cargo.args(["--prefix", "none", "--format", "{p}|{l}"]))?;
-    // A library that was shown already has a star.
+    // `cargo tree` marks a repeated library with `(*)`.
     let lines = told.lines().filter_map(|line| line.trim_end_matches(" (*)").split_once('|'));
-    // Our own have their folder behind the version.
+    // Skip the workspace's own crates, which have their path after the version.
     let others = lines.filter(|(library, _)| !library.contains("(/"));
     let words = |library: &str| library.split(' ').take(2).collect::<Vec<_>>().join(" ");
     Ok(others.map(|(library, licence)| (words(library), licence.to_owned())).collect())
 }
 
-/// Where the source of each library lies.
+/// Returns the source directory of each library.
 fn folders() -> Result<BTreeMap<String, String>, String> {
     let mut cargo = programs::cargo();
-    // What other systems need was perhaps never fetched.
+    // Filter by platform, because the dependencies of other platforms may not have been downloaded.
     cargo.args(["metadata", "--locked", "--filter-platform", &programs::platform()]);
     let told = run(cargo.args(["--format-version", "1"]))?;
     let told: Value = serde_json::from_str(&told).map_err(|error| error.to_string())?;
@@ -77,7 +78,7 @@ fn folders() -> Result<BTreeMap<String, String>, String> {
     Ok(packages.filter_map(folder).collect())
 }
 
-/// The texts in a folder, but that of the Apache licence.
+/// Returns the licence texts in a directory, except for the Apache licence.
 fn licences(folder: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let named = entries.filter(|entry| {

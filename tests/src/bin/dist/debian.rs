@@ -1,4 +1,4 @@
-//! The Debian package, by debhelper.
+//! Builds the Debian package with debhelper.
 
 use crate::layout::write;
 use crate::{fault, remove, run};
@@ -6,7 +6,7 @@ use gslb_tests::tree;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Makes the packages of a folder that is laid out, and puts them beside it.
+/// Builds the Debian packages from a prepared directory. Writes them to its parent directory, and returns their paths.
 pub(crate) fn make(
     folder: &Path,
     version: &str,
@@ -15,7 +15,7 @@ pub(crate) fn make(
 ) -> Result<Vec<PathBuf>, String> {
     let debian = folder.join("debian");
     run(Command::new("cp").arg("-r").arg(tree::root().join("deploy/debian")).arg(&debian))?;
-    // A version that is only announced sorts before the released one.
+    // Use `~`, so that a pre-release version sorts before the release.
     let version = format!("{}-{revision}", version.replace('-', "~"));
     let changelog = format!(
         "gslb ({version}) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n \
@@ -28,7 +28,7 @@ pub(crate) fn make(
     let out = folder.parent().unwrap_or(folder);
     let entries = std::fs::read_dir(out).map_err(|error| fault(out, &error))?;
     let mut made: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
-    // Debug information is a .ddeb on Ubuntu.
+    // On Ubuntu, the package with debug symbols has the extension `.ddeb`.
     let ours = |name: &str| name.contains(&format!("_{version}_")) && name.ends_with("deb");
     made.retain(|path| path.file_name().is_some_and(|name| ours(&name.to_string_lossy())));
     made.sort();

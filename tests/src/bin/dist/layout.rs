@@ -1,4 +1,4 @@
-//! What lies where in the packages.
+//! The file layout of the packages.
 //!
 //! ```text
 //! bin/ lib/ share/   as in /usr/local; deploy/debian/rules moves them to /usr
@@ -10,7 +10,7 @@ use gslb_tests::tree;
 use std::path::Path;
 use std::process::Command;
 
-/// Files of the tree, and where they go.
+/// Files from the source tree, and their paths in the package.
 const FILES: [(&str, &str); 10] = [
     ("deploy/tarball.md", "README.md"),
     ("LICENSE-APACHE", "LICENSE-APACHE"),
@@ -24,7 +24,7 @@ const FILES: [(&str, &str); 10] = [
     ("CHANGELOG.md", "share/doc/gslb/CHANGELOG.md"),
 ];
 
-/// Folders of the manual and its samples, and where they go below `share/doc/gslb`.
+/// Directories with the manual and its examples, and their paths below `share/doc/gslb`.
 const FOLDERS: [(&str, &str); 4] = [
     ("docs", "docs"),
     ("deploy/examples", "examples"),
@@ -32,14 +32,14 @@ const FOLDERS: [(&str, &str); 4] = [
     ("deploy/anycast", "examples/anycast"),
 ];
 
-/// Where each shell looks for the completions of a program.
+/// The path at which each shell looks for a command's completions.
 const COMPLETIONS: [(&str, &str); 3] = [
     ("bash", "share/bash-completion/completions/{}"),
     ("zsh", "share/zsh/site-functions/_{}"),
     ("fish", "share/fish/vendor_completions.d/{}.fish"),
 ];
 
-/// Lays out a new folder around `program`, which is `gslbctl` too.
+/// Creates the package's directory tree. `binary` is installed as `gslb-node`, with `gslbctl` as a symlink to it.
 pub(crate) fn lay_out(folder: &Path, program: &Path) -> Result<(), String> {
     remove(folder)?;
     for (from, to) in FILES {
@@ -47,7 +47,7 @@ pub(crate) fn lay_out(folder: &Path, program: &Path) -> Result<(), String> {
     }
     for (from, to) in FOLDERS {
         for file in tree::files(from, "") {
-            // With its subfolder, so that the pages of the manual find each other.
+            // Keep the subdirectory, so that links between the manual's pages still work.
             let inside = file.strip_prefix(tree::root().join(from)).unwrap_or(&file);
             copy(&file, &folder.join("share/doc/gslb").join(to).join(inside))?;
         }
@@ -70,7 +70,7 @@ pub(crate) fn lay_out(folder: &Path, program: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// Copies a file with its mode; pages of the manual then name the samples where they are.
+/// Copies a file with its mode. In Markdown files, rewrites the paths of the examples to their installed locations.
 fn copy(from: &Path, to: &Path) -> Result<(), String> {
     if from.extension().is_some_and(|extension| extension == "md") {
         let text = std::fs::read_to_string(from).map_err(|error| fault(from, &error))?;

@@ -1,4 +1,4 @@
-//! `cargo dist`: builds the programs and packs them, as a Debian package and as a tarball for `/usr/local`.
+//! `cargo dist`: builds the binaries, and packages them as a Debian package and as a tarball for `/usr/local`.
 //!
 //! ```text
 //! layout     the folder of the tarball: programs, man pages, completions, unit, manual
@@ -17,20 +17,20 @@ use gslb_tests::{programs, tree};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// Builds gslb-node and gslbctl, and packs them: a Debian package, and a tarball for other systems.
+/// Builds gslb-node and gslbctl, and packages them as a Debian package and as a tarball for other systems.
 #[derive(Parser)]
 #[command(bin_name = "cargo dist")]
 struct Arguments {
-    /// Pack this gslb-node instead of building one.
+    /// Package this gslb-node binary instead of building one.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
-    /// The folder for the packages [default: dist in the target folder].
+    /// Output directory for the packages [default: dist in the target directory].
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// The Debian revision: raise it to pack the same version again.
+    /// The Debian revision. Increase it to package the same version again.
     #[arg(long, value_name = "NUMBER", default_value_t = 1)]
     revision: u32,
-    /// Make no Debian package: it needs debhelper, which only Debian and its relatives have.
+    /// Do not build the Debian package. It needs debhelper, which only Debian and its derivatives provide.
     #[arg(long)]
     no_deb: bool,
 }
@@ -88,20 +88,20 @@ fn pack(arguments: &Arguments) -> Result<(), String> {
     Ok(())
 }
 
-/// The target folder in which cargo built this program.
+/// Returns the target directory in which cargo built this binary.
 fn target() -> Result<PathBuf, String> {
     let this = std::env::current_exe().map_err(|e| format!("no path of this program: {e}"))?;
-    // TARGET/PROFILE/dist
+    // This binary is at `TARGET/PROFILE/dist`.
     let target = this.ancestors().nth(2).ok_or("this program lies in no target folder")?;
     Ok(target.to_owned())
 }
 
-/// Builds the daemon, which is the command line too.
+/// Builds the `gslb-node` binary, which also serves as `gslbctl`, and returns its path.
 fn build(target: &Path) -> Result<PathBuf, String> {
     println!("building gslb-node for release");
     let mut cargo = programs::cargo();
     cargo.args(["build", "--locked", "--release", "--package", "gslb-node", "--bin", "gslb-node"]);
-    // For the package with debug information; what is installed is stripped.
+    // Include line tables for the debug symbol package. The installed binary is stripped.
     cargo.env("CARGO_PROFILE_RELEASE_DEBUG", "line-tables-only");
     let status = cargo.arg("--target-dir").arg(target).status();
     let status = status.map_err(|error| format!("cargo cannot be started: {error}"))?;
@@ -111,25 +111,26 @@ fn build(target: &Path) -> Result<PathBuf, String> {
     Ok(target.join("release/gslb-node"))
 }
 
-/// The version of a program, as it tells it.
+/// Returns the version that a `gslb-node` binary reports.
 fn version(program: &Path) -> Result<String, String> {
     let told = run(Command::new(program).arg("--version"))?;
     let version = told.trim().strip_prefix("gslb-node ");
     Ok(version.ok_or_else(|| format!("{} is no gslb-node", program.display()))?.to_owned())
 }
 
-/// When the tree was last changed, for changelog and files: packing again gives the same bytes.
+/// Returns the date of the last commit. It is used for the changelog and for file times, so that packages are
+/// reproducible.
 fn date() -> Result<String, String> {
     let mut git = Command::new("git");
     git.current_dir(tree::root()).args(["log", "-1", "--format=%cD"]);
     match run(&mut git) {
         Ok(date) if !date.trim().is_empty() => Ok(date.trim().to_owned()),
-        // From an archive of the source.
+        // A source archive has no Git history, so use the current date.
         _ => Ok(run(Command::new("date").arg("-R"))?.trim().to_owned()),
     }
 }
 
-/// Runs a command that must end well; gives what it printed.
+/// Runs a command and returns its stdout, or an error with all its output if it fails.
 fn run(command: &mut Command) -> Result<String, String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let out = command.output().map_err(|error| format!("{name} cannot be started: {error}"))?;
@@ -144,7 +145,7 @@ fn absolute(path: &Path) -> Result<PathBuf, String> {
     std::path::absolute(path).map_err(|error| fault(path, &error))
 }
 
-/// Removes a folder, if it is there.
+/// Removes a directory if it exists.
 fn remove(folder: &Path) -> Result<(), String> {
     match std::fs::remove_dir_all(folder) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(fault(folder, &error)),

@@ -1,13 +1,13 @@
-//! The text of a file, however its editor saved it.
+//! Decodes a text file regardless of the encoding and line endings that its editor used.
 
 use crate::encoding::decode;
 
-/// Bytes that are not UTF-8 stand in a text as characters of their own, this and the byte: whoever reads the text
-/// ignores them in a comment, and names them elsewhere. They are the last that Unicode leaves to private use.
+/// Base code point for bytes that are not valid UTF-8: byte `b` is decoded as this value plus `b`. Parsers can then
+/// ignore such bytes in comments and report them elsewhere. The range is the end of Unicode's private use area.
 const STRAY: u32 = 0x0010_FF00;
 
-/// The text of a file: UTF-8 or UTF-16, with or without a byte order mark, with any line ends, and without the
-/// code fence that it may have had in a chat.
+/// Decodes a file in UTF-8 or UTF-16, with or without a byte order mark, and normalizes its line endings. Removes the
+/// Markdown code fence around text copied from a chat.
 pub fn text_of(bytes: Vec<u8>) -> String {
     let (text, _) = decode(&bytes);
     let text = utf8(text.into_owned());
@@ -26,7 +26,7 @@ fn utf8(bytes: Vec<u8>) -> String {
     })
 }
 
-/// Empties the first and the last line if they are those of a code block in Markdown; the lines keep their numbers.
+/// Blanks the first and last line if they are a Markdown code fence. Line numbers are preserved.
 fn without_fence(text: String) -> String {
     const FENCE: &str = "```";
     let start = text.len() - text.trim_start().len();
@@ -40,9 +40,9 @@ fn without_fence(text: String) -> String {
     format!("{before}\n{inside}")
 }
 
-/// The first byte of a text that is not UTF-8: where it stands, and which it is.
+/// Returns the offset and value of the first byte that was not valid UTF-8 in the original file.
 pub(super) fn first_stray(text: &str) -> Option<(usize, u8)> {
-    // All of them begin with this byte, and hardly anything else does.
+    // Fast path: every placeholder for an invalid byte starts with 0xF4, which is rare otherwise.
     if !text.as_bytes().contains(&0xf4) {
         return None;
     }

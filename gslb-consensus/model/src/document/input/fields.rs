@@ -1,4 +1,4 @@
-//! Reads tables field by field and collects every fault with its line and path.
+//! Reads a table field by field, and collects every error with its line and path.
 
 use super::reading::Reading;
 use super::suggest::closest;
@@ -23,7 +23,7 @@ pub struct Fields<'a, 't> {
 }
 
 impl<'a, 't> Fields<'a, 't> {
-    /// Starts to read a table that begins at a byte, unless it is the root.
+    /// Creates a reader for a table that starts at byte offset `at`, which is `None` for the root table.
     pub(super) fn new(
         reading: &'a Reading<'t>,
         table: &'a DeTable<'t>,
@@ -48,25 +48,26 @@ impl<'a, 't> Fields<'a, 't> {
         }
     }
 
-    /// Records a fault at `key` (or at the table itself, if it has no such field).
+    /// Records an error at `key`, or at the table itself if the field is missing.
     pub fn fault(&self, key: &str, message: impl Into<String>) {
         self.broken.set(true);
         let at = self.table.get(key).map(|v| v.span().start).or(self.at);
         self.reading.fault(at, &self.path(key), message);
     }
 
-    /// What was read at `key`; none after a fault.
+    /// Returns the parsed value, or records the error at `key` and returns `None`.
     fn ok<T>(&self, key: &str, read: Result<T, impl Into<String>>) -> Option<T> {
         read.map_err(|fault| self.fault(key, fault)).ok()
     }
 
-    /// Records what no new document may say at `key`, though one that was agreed before may.
+    /// Records an error at `key` that applies only to new traffic files. A committed configuration may still contain
+    /// the value.
     pub fn doubt(&self, key: &str, message: String) {
         let at = self.table.get(key).map(|v| v.span().start).or(self.at);
         self.reading.doubt(at, &self.path(key), message);
     }
 
-    /// Records a fault of a text that `key` holds or names.
+    /// Records an error from a nested text, such as a zone file, that already has its own position.
     pub fn foreign(&self, fault: Fault) {
         self.broken.set(true);
         self.reading.foreign(fault);
@@ -76,17 +77,17 @@ impl<'a, 't> Fields<'a, 't> {
         self.table.get(key).map(|v| self.reading.line(v.span().start))
     }
 
-    /// The line of the document on which a line of the text stands that is the value of `key`.
+    /// Converts a line number within the string value of `key` to a line number in the document.
     pub fn line_within(&self, key: &str, line: u32) -> Option<u32> {
         let start = self.table.get(key)?.span().start;
         let first = self.reading.line(start);
         let rest = self.reading.rest(start);
         let Some(text) = ["\"\"\"", "'''"].iter().find_map(|quotes| rest.strip_prefix(quotes))
         else {
-            // All of it stands on one line.
+            // Only triple-quoted strings span several lines.
             return Some(first);
         };
-        // A line end right behind the quotes is none of the text's.
+        // In TOML, a newline directly after the opening quotes is not part of the string.
         let begins_below = text.starts_with('\n') || text.starts_with("\r\n");
         Some(first + line - u32::from(!begins_below))
     }
@@ -95,7 +96,7 @@ impl<'a, 't> Fields<'a, 't> {
         self.reading.file()
     }
 
-    /// Whether a fault was recorded through this table.
+    /// Returns whether an error was recorded for this table.
     pub fn is_broken(&self) -> bool {
         self.broken.get()
     }
@@ -104,26 +105,26 @@ impl<'a, 't> Fields<'a, 't> {
         self.get(key).is_some()
     }
 
-    /// Tells that fields are known here, though they are not read.
+    /// Marks fields as known, so that they are not reported as unknown even though they are not read.
     pub fn also(&self, keys: &[&'static str]) {
         self.seen.borrow_mut().extend(keys);
     }
 
-    /// A text as it stands, if the field is there; a number counts as what was written.
+    /// Returns a string field unchanged, or `None` if it is missing. A number is returned as it was written.
     pub fn text(&self, key: &'static str) -> Option<&'a str> {
         let value = self.get(key)?.get_ref();
         let found = || format!("expected a string, found {}", article(value.type_str()));
         self.ok(key, as_text(value).ok_or_else(found))
     }
 
-    /// One of several words, if the field is there; it is given as it is known.
+    /// Reads a field that must be one of the `known` keywords, and returns the keyword's canonical spelling.
     pub fn word(&self, key: &'static str, known: &[&'static str]) -> Option<&'static str> {
         let known: Vec<(&str, Option<&'static str>)> =
             known.iter().map(|word| (*word, Some(*word))).collect();
         self.choice(key, &known, None)
     }
 
-    /// The `kind` of a table, which it must have.
+    /// Reads the required `kind` field of a table.
     pub fn kind(&self, known: &[&'static str]) -> Option<&'static str> {
         if !self.has("kind") {
             let known: Vec<(&str, ())> = known.iter().map(|word| (*word, ())).collect();
@@ -133,19 +134,19 @@ impl<'a, 't> Fields<'a, 't> {
         self.word("kind", known)
     }
 
-    /// What one of several words stands for, or the default.
+    /// Reads a keyword field and returns the value that `known` maps it to, or `default`.
     pub fn choice<T: Clone>(&self, key: &'static str, known: &[(&str, T)], default: T) -> T {
         let Some(text) = self.text(key) else { return default };
         self.ok(key, choice(text, known)).unwrap_or(default)
     }
 
-    /// A value read from a text, if the field is there.
+    /// Parses a string field. Returns `None` if the field is missing or invalid.
     pub fn parsed<T: FromStr<Err: Display>>(&self, key: &'static str) -> Option<T> {
         let text = self.text(key)?.trim();
         self.ok(key, text.parse().map_err(|error| format!("{text:?}: {error}")))
     }
 
-    /// A value read from a text; its absence is a fault.
+    /// Parses a required string field. Records an error if the field is missing.
     pub fn required<T: FromStr<Err: Display>>(&self, key: &'static str) -> Option<T> {
         if !self.has(key) {
             self.fault(key, "this field is required");
@@ -154,13 +155,13 @@ impl<'a, 't> Fields<'a, 't> {
         self.parsed(key)
     }
 
-    /// A whole number within bounds, or the default.
+    /// Reads an integer from `min` to `max`. Returns `default` if the field is missing or invalid.
     pub fn number(&self, key: &'static str, min: i64, max: i64, default: i64) -> i64 {
         let Some(value) = self.get(key) else { return default };
         self.ok(key, number_within(value.get_ref(), min, max)).unwrap_or(default)
     }
 
-    /// A table of such numbers, as `{ fra = 3, iad = 1 }`; empty if the field is not there.
+    /// Reads a table of bounded integers, such as `{ fra = 3, iad = 1 }`. Returns an empty map if the field is missing.
     pub fn numbers<T>(&self, key: &'static str, min: i64, max: i64) -> BTreeMap<T, i64>
     where
         T: FromStr<Err: Display> + Ord,
@@ -182,7 +183,8 @@ impl<'a, 't> Fields<'a, 't> {
         found
     }
 
-    /// A count from 1, or a share of a whole as `"50%"` or `0.5`; none if the field is not there.
+    /// Reads either a count from 1 to `max` (returned as `Ok`) or a share such as `"50%"` or `0.5` (returned as `Err`).
+    /// Returns `None` if the field is missing.
     pub fn count_or_share(&self, key: &'static str, most: i64) -> Option<Result<i64, Share>> {
         let value = self.get(key)?.get_ref();
         let text = as_text(value).unwrap_or_default().trim();
@@ -193,10 +195,10 @@ impl<'a, 't> Fields<'a, 't> {
         Some(Ok(self.number(key, 1, most, 1)))
     }
 
-    /// A number of degrees, if the field is there.
+    /// Reads an angle in degrees. Returns `None` if the field is missing or invalid.
     pub fn degrees(&self, key: &'static str) -> Option<f64> {
         let text = as_text(self.get(key)?.get_ref()).unwrap_or_default();
-        // No thousands are meant by the comma: there are 360 of them.
+        // A comma must be a decimal separator, because an angle never reaches a thousand degrees.
         let number = text.trim().replace(',', ".").parse();
         self.ok(key, number.map_err(|_| "expected degrees, such as 50.11"))
     }
@@ -208,7 +210,8 @@ impl<'a, 't> Fields<'a, 't> {
         self.ok(key, flag.ok_or("expected true or false")).unwrap_or(default)
     }
 
-    /// A number of seconds within bounds, also with a unit as `5m`, or the default.
+    /// Reads a bounded number of seconds, optionally written with a unit such as `5m`. Returns `default` if the field
+    /// is missing.
     pub fn seconds(&self, key: &'static str, min: i64, max: i64, default: i64) -> i64 {
         let text = self.get(key).and_then(|value| value.get_ref().as_str());
         if !text.is_some_and(|text| text.trim_end().ends_with(|c: char| c.is_ascii_alphabetic())) {
@@ -222,7 +225,7 @@ impl<'a, 't> Fields<'a, 't> {
         i64::try_from(found / 1_000).unwrap_or(default)
     }
 
-    /// A duration within bounds, ms, or the default.
+    /// Reads a bounded duration and returns it in ms. Returns `default` if the field is missing or invalid.
     pub fn duration_ms(&self, key: &'static str, min: u64, max: u64, default: u64) -> u64 {
         let Some(text) = self.text(key) else { return default };
         let within = |ms| match (min..=max).contains(&ms) {
@@ -234,7 +237,8 @@ impl<'a, 't> Fields<'a, 't> {
         self.ok(key, parse_ms(text).and_then(within)).unwrap_or(default)
     }
 
-    /// The tables of an array of tables; none if the field is not there. `label` names one in paths by its `id`.
+    /// Reads an array of tables, which is empty if the field is missing. `label` is the field, such as `id`, whose
+    /// value names each table in error paths.
     pub fn tables(&self, key: &'static str, label: &str) -> Vec<Self> {
         let Some(value) = self.get(key) else { return Vec::new() };
         let Some(array) = value.get_ref().as_array() else {
@@ -263,7 +267,7 @@ impl<'a, 't> Fields<'a, 't> {
         Some(Self::new(self.reading, table, Some(value.span().start), self.path(key)))
     }
 
-    /// The values of a table whose keys are up to whoever writes it.
+    /// Returns the entries of a table whose keys are chosen by the user.
     pub fn entries(&self) -> impl Iterator<Item = (&'a str, &'a DeValue<'t>)> {
         self.table.iter().map(|(key, value)| (&**key.get_ref(), value.get_ref()))
     }
@@ -292,7 +296,7 @@ impl<'a, 't> Fields<'a, 't> {
         }
     }
 
-    /// The texts of an array, each read, or a single text; none if the field is not there.
+    /// Parses an array of strings, or a single string. Returns an empty list if the field is missing.
     pub fn list<T: FromStr<Err: Display>>(&self, key: &'static str) -> Vec<T> {
         let Some(value) = self.get(key) else { return Vec::new() };
         let items = match value.get_ref() {
@@ -310,7 +314,7 @@ impl<'a, 't> Fields<'a, 't> {
         found
     }
 
-    /// Ends the reading of this table: a field that nobody asked for is a fault.
+    /// Finishes reading this table, and reports each field that was never read as unknown.
     pub fn done(&self) {
         let seen = self.seen.borrow();
         for (key, _) in self.table {
@@ -327,7 +331,7 @@ impl<'a, 't> Fields<'a, 't> {
     }
 }
 
-/// A whole number that was written with a point, as programs do: `100.0`.
+/// Parses an integer from `min` to `max`. Also accepts the form `100.0`, which some programs generate.
 fn number_within(value: &DeValue<'_>, min: i64, max: i64) -> Result<i64, String> {
     let number = match value {
         DeValue::Integer(number) => {
@@ -349,7 +353,7 @@ fn whole_float(text: &str) -> Option<i64> {
     (number.fract() == 0.0 && number.abs() < 1e15).then_some(number as i64)
 }
 
-/// A text, or a number as it was written.
+/// Returns the text of a string value, or of a number as it was written.
 fn as_text<'a>(value: &'a DeValue<'_>) -> Option<&'a str> {
     match value {
         DeValue::String(text) => Some(text),

@@ -1,19 +1,19 @@
-//! JSON as the same tables, with the same positions, that TOML gives.
+//! Parses JSON into the same tables, with source positions, that the TOML parser produces.
 
 use serde::de::IgnoredAny;
 use std::borrow::Cow;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
-/// Deepest nesting that is read; a document has less than half of it.
+/// Maximum nesting depth. A valid traffic file needs less than half of this depth.
 const DEPTH_MAX: usize = 16;
 
-/// What is wrong with a text, and at which byte.
+/// A JSON error: the byte offset and the message.
 pub(super) type Wrong = (usize, String);
 
-/// The root table of a JSON text; `null` counts as a field that is not there.
+/// Parses a JSON text and returns its root table. A `null` value is treated as a missing field.
 pub(super) fn table(text: &str) -> Result<Spanned<DeTable<'_>>, Wrong> {
-    // Syntax is checked by the library; what follows only has to find its way.
+    // `serde_json` validates the syntax first, so the code below can assume valid JSON.
     serde_json::from_str::<IgnoredAny>(text).map_err(|error| {
         let line: usize = text.split_inclusive('\n').take(error.line() - 1).map(str::len).sum();
         let what = error.to_string();
@@ -28,7 +28,7 @@ pub(super) fn table(text: &str) -> Result<Spanned<DeTable<'_>>, Wrong> {
     }
 }
 
-/// A place in a text that is known to be valid JSON.
+/// A position in a text that is known to be valid JSON.
 struct Walk<'t> {
     text: &'t str,
     at: usize,
@@ -39,14 +39,14 @@ impl<'t> Walk<'t> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    /// Goes to the next character that is no space, and tells where that is.
+    /// Skips whitespace and returns the new byte offset.
     fn skip_space(&mut self) -> usize {
         let rest = self.rest();
         self.at += rest.len() - rest.trim_ascii_start().len();
         self.at
     }
 
-    /// Goes behind a character, if it comes next.
+    /// Consumes `expected` if it is the next character after whitespace. Returns whether it was consumed.
     fn take(&mut self, expected: char) -> bool {
         self.skip_space();
         let is_next = self.rest().starts_with(expected);

@@ -1,4 +1,4 @@
-//! The lines of a text.
+//! Maps byte offsets in a text to line numbers.
 
 #[derive(Debug)]
 pub struct Lines(Vec<usize>);
@@ -9,7 +9,7 @@ impl Lines {
         Self(std::iter::once(0).chain(after.map(|(at, _)| at + 1)).collect())
     }
 
-    /// The number of the line that a byte stands in, from 1.
+    /// Returns the 1-based number of the line that contains byte offset `at`.
     pub fn number(&self, at: usize) -> u32 {
         u32::try_from(self.0.partition_point(|start| *start <= at)).unwrap_or(u32::MAX)
     }

@@ -4,8 +4,8 @@
 //!  bytes --encoding--> text --reading: TOML, or JSON--> tables with positions --fields--> values
 //! ```
 //!
-//! Spellings that can mean one thing only are taken as that: another letter case of a word, spaces around an
-//! address, a number in quotes. What could mean two things is a fault that names both.
+//! Unambiguous variations are accepted: a keyword in another letter case, spaces around an address, a number in quotes.
+//! Ambiguous input is an error whose message names both meanings.
 
 mod encoding;
 mod fields;

@@ -1,8 +1,9 @@
-//! Estimates the memory that parsing a document takes. The parser cannot be interrupted, so this is checked first.
+//! Estimates the memory needed to parse a document. The parser cannot be interrupted, so the estimate is checked before
+//! parsing.
 
-/// The parser reserves a vector of tokens by the length of the text, and copies strings that have escapes.
+/// Memory per input byte. The parser sizes its token vector by the length of the text, and copies strings with escapes.
 const PER_BYTE: u64 = 8;
-/// A table has at least one node of a B-tree.
+/// Memory per table, in bytes. Each table allocates at least one B-tree node.
 const PER_TABLE: u64 = 1_200;
 const PER_VALUE: u64 = 250;
 const PER_SPACE: u64 = 70;

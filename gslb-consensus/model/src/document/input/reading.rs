@@ -1,4 +1,4 @@
-//! A text that is being parsed, and the errors found in it.
+//! The state of parsing one text, including the errors found so far.
 
 use super::encoding::first_stray;
 use super::fields::Fields;
@@ -10,7 +10,7 @@ use std::cell::{OnceCell, RefCell};
 use toml::Spanned;
 use toml::de::DeTable;
 
-/// Characters that come with text from a web page or a word processor, and look like others.
+/// Characters that resemble ASCII or are invisible, often pasted from a web page or a word processor.
 const LOOK_ALIKES: [(char, &str); 9] = [
     ('\u{a0}', "a no-break space"),
     ('\u{202f}', "a narrow no-break space"),
@@ -32,14 +32,15 @@ pub struct Reading<'t> {
 }
 
 impl<'t> Reading<'t> {
-    /// Starts to read `text`, which came from `file` if that is known.
+    /// Creates a parser for `text`. `file` is the file name for error messages, if known.
     pub fn new(text: &'t str, file: Option<&str>) -> Self {
         let file = file.map(str::to_owned);
         let (faults, doubts, lines) = Default::default();
         Self { text, file, faults, doubts, lines }
     }
 
-    /// The root table, of TOML or JSON; syntax faults are recorded, and the rest is still read.
+    /// Parses the text as TOML or JSON and returns the root table. Syntax errors are recorded, and parsing continues
+    /// where possible.
     pub fn parse(&self) -> Spanned<DeTable<'t>> {
         geo::checkpoint::reserve(super::parse_memory::estimate(self.text));
         let nothing = || Spanned::new(0..0, DeTable::new());
@@ -74,12 +75,12 @@ impl<'t> Reading<'t> {
         nothing()
     }
 
-    /// Records a fault of the syntax, unless what is meant is clear.
+    /// Records a TOML syntax error, unless the intended value is unambiguous.
     fn syntax(&self, error: &toml::de::Error) {
         let at = error.span().map(|span| span.start);
         let (before, after) = self.text.split_at_checked(at.unwrap_or(0)).unwrap_or_default();
         let word = after.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default();
-        // `True` is read as a boolean all the same.
+        // The parser recovers from `True` or `FALSE` and still produces a boolean.
         if ["true", "false"].iter().any(|known| word.eq_ignore_ascii_case(known)) {
             return;
         }
@@ -98,14 +99,14 @@ impl<'t> Reading<'t> {
         Fields::new(self, table.get_ref(), None, String::new())
     }
 
-    /// Records a fault at a byte of the text.
+    /// Records an error at byte offset `at`.
     pub fn fault(&self, at: Option<usize>, path: &str, message: impl Into<String>) {
         if self.faults.borrow().len() < FAULTS_MAX {
             self.faults.borrow_mut().push(self.at(at, path, message.into()));
         }
     }
 
-    /// Records what no new text may say, though one that was agreed before may.
+    /// Records an error that applies only to new traffic files. A committed configuration may still contain the value.
     pub(super) fn doubt(&self, at: Option<usize>, path: &str, message: String) {
         self.doubts.borrow_mut().push(self.at(at, path, message));
     }
@@ -115,19 +116,20 @@ impl<'t> Reading<'t> {
         Fault { file, line, path: path.to_owned(), message }
     }
 
-    /// Records a fault that already knows its place in another text.
+    /// Records an error that already has its position in another text, such as a zone file.
     pub fn foreign(&self, fault: Fault) {
         if self.faults.borrow().len() < FAULTS_MAX {
             self.faults.borrow_mut().push(fault);
         }
     }
 
-    /// All faults, by line.
+    /// Returns all errors, sorted by line.
     pub fn finish(self) -> Faults {
         self.finish_both().0
     }
 
-    /// All faults, and what is wrong in a new text only, by line.
+    /// Returns the errors, and separately the errors that apply only to new traffic files. Both lists are sorted by
+    /// line.
     pub(in crate::document) fn finish_both(&self) -> (Faults, Vec<Fault>) {
         let sorted = |faults: &RefCell<Vec<Fault>>| {
             let mut faults = faults.take();
@@ -146,13 +148,13 @@ impl<'t> Reading<'t> {
         self.text.get(at..).unwrap_or_default()
     }
 
-    /// The line of a byte, from 1.
+    /// Returns the 1-based line number of byte offset `at`.
     pub(super) fn line(&self, at: usize) -> u32 {
         self.lines.get_or_init(|| Lines::of(self.text)).number(at)
     }
 }
 
-/// What a text is that is neither TOML nor JSON, if its first line tells that, and where.
+/// Detects YAML, a zone file or CSV from the first line with content. Returns the line's offset and an error message.
 fn other_format(text: &str) -> Option<(usize, &'static str)> {
     let mut lines = text.split_inclusive('\n').scan(0, |next, line| {
         let at = *next;
@@ -187,7 +189,7 @@ fn other_format(text: &str) -> Option<(usize, &'static str)> {
     }
 }
 
-/// Where values and keys hold bytes that are not UTF-8; in comments they do no harm.
+/// Returns the offsets of invalid UTF-8 bytes in keys and values. Invalid bytes in comments are harmless.
 fn strays(text: &str, table: &DeTable<'_>) -> Vec<usize> {
     if first_stray(text).is_none() {
         return Vec::new();
@@ -199,7 +201,7 @@ fn strays(text: &str, table: &DeTable<'_>) -> Vec<usize> {
     };
     for (key, value) in table {
         look(key.span());
-        // A table that is written with a header spans no more than that.
+        // The span of a table with a header covers only the header, so visit the table's entries.
         let mut open = vec![value];
         while let Some(value) = open.pop() {
             match value.get_ref() {

@@ -1,6 +1,6 @@
-//! "Did you mean ...?"
+//! "Did you mean ...?" suggestions for misspelled words.
 
-/// The one of the known words that a word most likely is a misspelling, or the beginning, of.
+/// Returns the known word of which `typed` is most likely a misspelling or a prefix.
 pub fn closest<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let typed = typed.to_lowercase();
     let length = typed.chars().count();

@@ -1,9 +1,9 @@
-//! The values of fields that are words, numbers or addresses: one function for each kind.
+//! Parsers for field values: keywords, booleans, numbers and addresses.
 
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
-/// One of several words, in any letter case, with `-`, `_` or a space between its parts.
+/// Looks up a keyword in `known`. Matching ignores case and treats `-`, `_` and a space as equal.
 pub fn choice<T: Clone>(text: &str, known: &[(&str, T)]) -> Result<T, String> {
     let plain = |text: &str| text.trim().to_ascii_lowercase().replace(['-', ' '], "_");
     let typed = plain(text);
@@ -11,7 +11,7 @@ pub fn choice<T: Clone>(text: &str, known: &[(&str, T)]) -> Result<T, String> {
     found.map(|(_, value)| value.clone()).ok_or_else(|| format!("expected {}", listed(known)))
 }
 
-/// `"a", "b" or "c"`.
+/// Formats the known keywords as `"a", "b" or "c"`.
 fn listed<T>(known: &[(&str, T)]) -> String {
     let words: Vec<String> = known.iter().map(|(word, _)| format!("{word:?}")).collect();
     match &words[..] {
@@ -27,10 +27,11 @@ pub fn flag(text: &str) -> Option<bool> {
     choice(text, &[yes, no].concat()).ok()
 }
 
-/// A whole number as text: `100`, ` 100 `, `50 000`, `1_000` or `100.0`.
+/// Parses an integer written as `100`, ` 100 `, `50 000`, `1_000` or `100.0`.
 ///
 /// # Errors
-/// Why it is none; empty if nothing more can be said than that.
+///
+/// Returns a message if the text is ambiguous, and an empty string if it is simply not an integer.
 pub fn whole(text: &str) -> Result<i64, String> {
     let text = text.trim();
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
@@ -44,7 +45,7 @@ pub fn whole(text: &str) -> Result<i64, String> {
         && digits(before)
         && digits(after)
     {
-        // In half of the world that is a thousand times the other.
+        // Depending on the locale, a point or comma before three digits is a decimal or a thousands separator.
         if after.len() == 3 && before != "0" {
             return Err(format!(
                 "{text:?} could mean {before} or {before}{after}: write one of these"

@@ -1,5 +1,5 @@
-//! `latency`: prefers the regions with the shortest round trip: by the operator's table, by what load balancers measured,
-//! and by distance where neither has anything.
+//! The `latency` filter: prefers the regions with the lowest RTT. The RTT comes from the operator's table, else from
+//! measurements by load balancers, else from the distance.
 //!
 //! ```text
 //! table: CSV --[read]--> rows by clients and region --+
@@ -22,22 +22,22 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// How many groups of regions keep a rank of their own; the rest share the tail. Each more multiplies the ways in which
-/// networks differ, and so the classes of clients.
+/// Number of RTT groups that get a distinct rank. The remaining regions share the last rank. Each additional rank
+/// multiplies the number of client classes.
 const RANKS: u8 = 2;
 
-/// A second choice that is slower than the best by more is not worth a measurement, tenths of a ms.
+/// Maximum RTT above the best region at which a second choice is still worth measuring, in tenths of a ms.
 const EXPLORED_TENTHS: u32 = 500;
 
 const EXPLORE_DEFAULT: u8 = 1;
 
-/// Regions by their round trip.
+/// Settings of the `latency` filter, which ranks regions by RTT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Latency {
-    /// What the operator knows, tenths of a ms.
+    /// RTTs provided by the operator, in tenths of a ms.
     table: ByClients<u16>,
-    /// What goes to a second choice to have it measured, percent.
+    /// Share of answers that go to a second choice in order to measure its RTT, in percent.
     pub explore: u8,
 }
 
@@ -47,14 +47,14 @@ impl Default for Latency {
     }
 }
 
-/// What a client needs to a region, tenths of a ms.
+/// The RTT from a client to a region, in tenths of a ms, and the source of that value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RoundTrip {
-    /// By the narrowest row that the client is in.
+    /// An RTT from the most specific row of the operator's table that matches the client.
     Table(u32, Clients),
-    /// With the usual time for the distance.
+    /// An RTT based on measurements, and the typical RTT for the distance, if known.
     Measured(Estimate, Option<u32>),
-    /// By a distance in km.
+    /// An RTT estimated from the distance, and that distance in km.
     Distance(u32, u32),
     Unknown,
 }
@@ -109,7 +109,7 @@ fn read_table(fields: &Fields<'_, '_>, sources: Sources<'_>) -> ByClients<u16> {
 }
 
 impl Latency {
-    /// The client networks that its table tells apart.
+    /// Returns the client prefixes that appear in the RTT table.
     pub(crate) fn prefixes(&self) -> impl Iterator<Item = geo::Prefix> {
         self.table.prefixes()
     }
@@ -141,15 +141,16 @@ impl Latency {
         self.explore > 0 && client.measured.is_some_and(|of| !of.reporting.is_empty())
     }
 
-    /// The regions that some answers are to go to so that they are measured: 1 for each that is slower than the best, but not
-    /// by much, and has load balancers that report.
+    /// Returns 1 for each region that should get some answers in order to be measured, and 0 for the others. A region
+    /// qualifies if its RTT is close to the best RTT and its load balancers report measurements.
     pub(super) fn explored(
         &self,
         regions: &[&Region],
         client: &Client<'_>,
     ) -> Option<PerRegion<u8>> {
         let measured = client.measured.filter(|_| self.explores(client))?;
-        // Congestion ends without anybody there to notice: what is near is worth a look again and again.
+        // Congestion can end unnoticed while no clients are sent there, so keep measuring a region whose distance
+        // suggests a low RTT.
         let hoped = |of: &RoundTrip| match of {
             RoundTrip::Measured(of, usual) => of.tenths.min(usual.unwrap_or(u32::MAX)),
             known => known.tenths(),

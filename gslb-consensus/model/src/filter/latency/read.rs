@@ -1,4 +1,4 @@
-//! Reads the table of a latency filter: CSV as people, programs and spreadsheets save it.
+//! Parses the RTT table of a latency filter, in the CSV variants that people, programs and spreadsheets produce.
 //!
 //! ```text
 //! clients,region,ms            or one column for each region:   clients;fra;iad
@@ -13,22 +13,22 @@ use crate::limits::{FAULTS_MAX, LATENCY_ROWS_MAX};
 use csv::{ReaderBuilder, StringRecord, Trim};
 use std::collections::BTreeSet;
 
-/// Longest round trip, tenths of a ms.
+/// Maximum RTT, in tenths of a ms.
 const TENTHS_MAX: f64 = 60_000.0;
 
-/// Words for the columns, in lower case without signs.
+/// Accepted column headings, in lower case and without punctuation.
 const REGION: [&str; 4] = ["region", "datacenter", "datacentre", "site"];
 const MS: [&str; 7] = ["ms", "latency", "latencyms", "rtt", "rttms", "milliseconds", "roundtrip"];
 
-/// Where the values of a row stand.
+/// The column layout of an RTT table.
 enum Columns {
-    /// The columns of the region and of its round trip.
+    /// One region per row: the indexes of the region column and the RTT column.
     Long(usize, usize),
-    /// A column for each of these regions.
+    /// One column per region: the index of each column with its region.
     Wide(Vec<(usize, RegionId)>),
 }
 
-/// A row as it is read, with the line that it stands on.
+/// A parsed row: clients, region, RTT in tenths of a ms, and line number.
 type Read = (Clients, RegionId, u16, u32);
 
 pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
@@ -68,7 +68,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
                 found
             }
         };
-        // Where tables were put together, each begins with one.
+        // Concatenated tables repeat the header row, which is not an error.
         let is_heading = || matches!(heading(&record), Ok((Columns::Long(..), true)));
         if let Err(what) = row(&record, columns, line as u32, &mut rows)
             && !is_heading()
@@ -93,18 +93,18 @@ fn fault(faults: &mut Faults, line: u64, message: String) {
     faults.0.push(Fault { line: u32::try_from(line).ok(), ..Fault::new("", message) });
 }
 
-/// What separates the cells: whatever the first line with a sign has most of.
+/// Detects the delimiter from the first line that contains a tab, semicolon or comma.
 fn delimiter(text: &str) -> u8 {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let first =
         lines.map(str::as_bytes).find(|line| line.iter().any(|byte| b",;\t".contains(byte)));
     let count =
         |sign: &u8| first.map_or(0, |line| line.iter().filter(|byte| *byte == sign).count());
-    // A comma may stand within numbers that a semicolon or tab separates.
+    // Prefer tab and semicolon, because a comma can be a decimal separator in such files.
     [b'\t', b';'].into_iter().find(|sign| count(sign) > 0).unwrap_or(b',')
 }
 
-/// The columns by the first row, and whether it is a heading.
+/// Determines the column layout from the first row. Also returns whether that row is a header.
 fn heading(record: &StringRecord) -> Result<(Columns, bool), String> {
     let word = |cell: &str| {
         let letters = cell.chars().filter(|c| c.is_alphanumeric());
@@ -141,7 +141,7 @@ fn row(
             rows.push((clients, region, ms_of(cell(*ms))?, line));
         }
         Columns::Wide(regions) => {
-            // An empty cell says nothing of that region.
+            // An empty cell means that the RTT to that region is unknown.
             for (at, region) in regions.iter().filter(|(at, _)| !cell(*at).is_empty()) {
                 rows.push((clients, region.clone(), ms_of(cell(*at))?, line));
             }
@@ -150,7 +150,7 @@ fn row(
     Ok(())
 }
 
-/// A time in tenths of a ms, as `12.5`, `12,5` or `12.5 ms`.
+/// Parses an RTT such as `12.5`, `12,5` or `12.5 ms`, and returns it in tenths of a ms.
 fn ms_of(text: &str) -> Result<u16, String> {
     let lower = text.to_ascii_lowercase();
     let number = lower.strip_suffix("ms").unwrap_or(&lower).trim_end();
@@ -162,7 +162,7 @@ fn ms_of(text: &str) -> Result<u16, String> {
     }
 }
 
-/// The table of rows that were read.
+/// Builds the table from the parsed rows, and reports conflicting rows.
 fn table(mut rows: Vec<Read>, faults: &mut Faults) -> ByClients<u16> {
     let names: BTreeSet<&RegionId> = rows.iter().map(|(_, region, ..)| region).collect();
     let regions: Vec<RegionId> = names.into_iter().cloned().collect();

@@ -15,7 +15,7 @@ fn read(table: &[u8]) -> Result<Config, String> {
     read.map(|document| document.config).map_err(|faults| faults.to_string())
 }
 
-/// The ranks of fra, iad and sin, and what is said of fra.
+/// Returns the ranks of fra, iad and sin, and the explanation of fra's rank.
 fn ranks(config: &Config, client: Client<'_>) -> (Vec<u8>, String) {
     let filter = &config.policies["p"].filters[0];
     let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
@@ -39,7 +39,7 @@ fn the_narrowest_row_counts_then_the_distance_and_what_is_about_as_fast_is_equal
     let network = "203.0.113.0/24".parse().ok();
     let client = Client { place: &telekom, network, measured: None };
     assert_eq!(ranks(&config, client), (vec![1, 0, 2], "80 ms (table: 203.0.113.0/24)".to_owned()));
-    // Paris: nothing but the row for sin.
+    // For Paris, only the `*` row for sin matches, so the other RTTs are estimated from the distance.
     let paris = Place { location: Point::from_degrees(48.86, 2.35), ..country("FR") };
     let (order, why) = ranks(&config, (&paris).into());
     assert_eq!((order, why), (vec![0, 1, 2], "about 19 ms (estimated from 478 km)".to_owned()));

@@ -1,4 +1,4 @@
-//! Addresses of IP, of hosts and of hardware.
+//! RDATA fields for IP addresses, hardware addresses and ILNP locators.
 
 use super::kind::{Flaw, Input, Kind, NoText, take_array, wrong};
 use std::fmt::Write as _;
@@ -32,7 +32,7 @@ pub(super) const IPV6: Kind = Kind {
     },
 };
 
-/// 48 bits as `00-00-5e-00-53-2a` (RFC 7043 3.2).
+/// An EUI-48 address, such as `00-00-5e-00-53-2a` (RFC 7043 3.2).
 pub(super) const EUI48: Kind = Kind {
     read: |input, out| {
         let else_wrong = "is not an EUI-48 address such as 00-00-5e-00-53-2a";
@@ -41,7 +41,7 @@ pub(super) const EUI48: Kind = Kind {
     write: |rdata, text| write_groups(&take_array::<6>(rdata)?, '-', 1, text),
 };
 
-/// 64 bits as `00-00-5e-ef-10-00-00-2a` (RFC 7043 4.2).
+/// An EUI-64 address, such as `00-00-5e-ef-10-00-00-2a` (RFC 7043 4.2).
 pub(super) const EUI64: Kind = Kind {
     read: |input, out| {
         let else_wrong = "is not an EUI-64 address such as 00-00-5e-ef-10-00-00-2a";
@@ -50,7 +50,7 @@ pub(super) const EUI64: Kind = Kind {
     write: |rdata, text| write_groups(&take_array::<8>(rdata)?, '-', 1, text),
 };
 
-/// 64 bits as `2001:db8:1140:1000` (RFC 6742 2.1).
+/// A 64-bit ILNP node ID or locator, such as `2001:db8:1140:1000` (RFC 6742 2.1).
 pub(super) const LOCATOR: Kind = Kind {
     read: |input, out| {
         read_groups::<8>(input, b':', 4, "is not a value such as 2001:db8:1140:1000", out)
@@ -70,7 +70,7 @@ fn read_groups<const N: usize>(
     Ok(())
 }
 
-/// Octets of groups with so many hexadecimal digits at most, all of which are there.
+/// Parses exactly `N` octets from groups of at most `digits` hexadecimal digits.
 fn grouped<const N: usize>(raw: &[u8], mark: u8, digits: usize) -> Option<[u8; N]> {
     let mut octets = Vec::with_capacity(N);
     for group in raw.split(|byte| *byte == mark) {

@@ -1,9 +1,9 @@
-//! Octets in hexadecimal digits and in base 64, which may stand in several words.
+//! RDATA fields in hexadecimal or base64, which may be split over several words.
 
 use super::kind::{Flaw, Input, Kind, NoText, wrong};
 use data_encoding::{BASE64, Encoding, HEXUPPER, HEXUPPER_PERMISSIVE};
 
-/// Hexadecimal digits up to the end of the record.
+/// A field of hexadecimal digits that extends to the end of the record.
 pub(super) const HEX: Kind = Kind {
     read: |input, out| {
         decode(input, &HEXUPPER_PERMISSIVE, "is not an even number of hexadecimal digits", out)
@@ -11,13 +11,13 @@ pub(super) const HEX: Kind = Kind {
     write: |rdata, text| encode(rdata, &HEXUPPER, text),
 };
 
-/// Base 64 up to the end of the record.
+/// A base64 field that extends to the end of the record.
 pub(super) const BASE_64: Kind = Kind {
     read: |input, out| decode(input, &BASE64, "is not valid base64", out),
     write: |rdata, text| encode(rdata, &BASE64, text),
 };
 
-/// Hexadecimal digits behind `0x`, with dots between them or not (RFC 1706 5).
+/// An NSAP address: `0x` followed by hexadecimal digits, optionally separated by dots (RFC 1706 5).
 pub(super) const NSAP: Kind = Kind {
     read: |input, out| {
         let word = input.word()?;
@@ -34,7 +34,7 @@ pub(super) const NSAP: Kind = Kind {
     },
 };
 
-/// Appends what all the words that are left mean together.
+/// Concatenates the remaining words, decodes them, and appends the result to `out`.
 pub(super) fn decode(
     input: &mut Input<'_, '_>,
     encoding: &Encoding,

@@ -1,4 +1,4 @@
-//! IPSECKEY (RFC 4025) and AMTRELAY (RFC 8777): an address or a name, as a number before it says.
+//! RDATA of IPSECKEY (RFC 4025) and AMTRELAY (RFC 8777), where a type field selects between an address and a name.
 
 use super::addresses::{IPV4, IPV6};
 use super::encoded::BASE_64;
@@ -7,7 +7,7 @@ use super::names::NAME;
 use super::numbers::number;
 use std::fmt::Write as _;
 
-/// `10 1 2 192.0.2.38 AQNRU3mG7TVTO2BkR47usntb102uFJtugbo6BSGvgqt4AQ==`
+/// The RDATA of an IPSECKEY record, such as `10 1 2 192.0.2.38 AQNRU3mG7TVTO2BkR47usntb102uFJtugbo6BSGvgqt4AQ==`.
 pub(super) const IPSEC_KEY: Kind = Kind {
     read: |input, out| {
         let precedence = number(input, u8::MAX.into())?;
@@ -29,7 +29,7 @@ pub(super) const IPSEC_KEY: Kind = Kind {
     },
 };
 
-/// `10 0 1 203.0.113.15`
+/// The RDATA of an AMTRELAY record, such as `10 0 1 203.0.113.15`.
 pub(super) const AMT_RELAY: Kind = Kind {
     read: |input, out| {
         let precedence = number(input, u8::MAX.into())?;

@@ -1,4 +1,4 @@
-//! HIP: the key of a host and where it can be met (RFC 8005 5 and 6).
+//! RDATA of HIP records: a host's public key and its rendezvous servers (RFC 8005 5 and 6).
 
 use super::kind::{Flaw, Input, Kind, NoText, take, take_array, wrong};
 use super::names;
@@ -6,7 +6,7 @@ use super::numbers::number;
 use data_encoding::{BASE64, HEXUPPER, HEXUPPER_PERMISSIVE};
 use std::fmt::Write as _;
 
-/// `2 200100107B1A74DF365639CC39F1D578 AwEAAbdxyhNuSutc rvs.example.com.`
+/// The RDATA of a HIP record, such as `2 200100107B1A74DF365639CC39F1D578 AwEAAbdxyhNuSutc rvs.example.com.`
 pub(super) const HOST_IDENTITY: Kind = Kind { read, write };
 
 fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {

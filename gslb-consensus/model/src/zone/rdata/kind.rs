@@ -1,22 +1,22 @@
-//! What a field of a record is: how it is read from words and written as text.
+//! The kinds of RDATA fields, each with a parser and a formatter.
 
 use crate::dns::name::NameError;
 use crate::dns::wire_name;
 use crate::encoding::Encoding;
 use crate::zone::read::Word;
 
-/// A kind of field. Most types of records are a few of these in a row.
+/// A kind of RDATA field. Most record types are a short sequence of such fields.
 pub(in crate::zone) struct Kind {
-    /// Appends the bytes that the next words mean.
+    /// Parses the field from the next words and appends its wire format.
     pub(super) read: fn(&mut Input<'_, '_>, &mut Vec<u8>) -> Result<(), Flaw>,
-    /// Takes the field off the RDATA and appends its text, which read again gives the same bytes.
+    /// Consumes the field from the RDATA and appends its text, which parses back to the same bytes.
     pub(super) write: fn(&mut &[u8], &mut String) -> Result<(), NoText>,
 }
 
-/// The words of a record behind its type.
+/// The input for parsing RDATA: the words that follow the record type.
 pub(in crate::zone) struct Input<'a, 't> {
     pub(in crate::zone) words: &'a [Word<'t>],
-    /// What relative names lie below: wire form.
+    /// The origin for relative names, in wire format.
     pub(in crate::zone) origin: &'a [u8],
     pub(in crate::zone) encoding: Encoding,
 }
@@ -27,12 +27,12 @@ pub(in crate::zone) enum Flaw {
     Wrong(String),
 }
 
-/// Why RDATA has no text of its type's own.
+/// The reason why RDATA cannot be written in its type's presentation format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::zone) enum NoText {
-    /// The bytes are not what the type holds.
+    /// The bytes are not valid for the record type.
     Malformed,
-    /// They are, but the text would be read as other bytes.
+    /// The bytes are valid, but no text in the type's format would parse back to them.
     Unusual,
 }
 
@@ -47,7 +47,7 @@ impl<'a, 't> Input<'a, 't> {
         std::mem::take(&mut self.words)
     }
 
-    /// Appends the name that the next word means.
+    /// Parses the next word as a domain name and appends its wire format.
     pub(super) fn name(&mut self, out: &mut Vec<u8>) -> Result<(), Flaw> {
         let word = self.word()?;
         name(word, self.origin, self.encoding, out)
@@ -55,7 +55,8 @@ impl<'a, 't> Input<'a, 't> {
     }
 }
 
-/// Appends the name that a word means, in lower case, so that equal zones are equal bytes; `@` is the origin.
+/// Parses a word as a domain name and appends it in lower case, so that equal zones have equal bytes. `@` means the
+/// origin.
 pub(in crate::zone) fn name(
     word: &Word<'_>,
     origin: &[u8],

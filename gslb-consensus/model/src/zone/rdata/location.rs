@@ -1,17 +1,18 @@
-//! LOC: a geographic position (RFC 1876).
+//! RDATA of LOC records, which hold a geographic position (RFC 1876).
 
 use super::kind::{Flaw, Input, Kind, NoText, take_array, wrong};
 use crate::zone::read::Word;
 use std::fmt::Write as _;
 
-/// `52 22 23.000 N 4 53 32.000 E -2.00m 0.00m 10000.00m 10.00m`; all but degrees, direction and altitude may be left out.
+/// The RDATA of a LOC record, such as `52 22 23.000 N 4 53 32.000 E -2.00m 0.00m 10000.00m 10.00m`. Only degrees,
+/// directions and altitude are required.
 pub(super) const LOCATION: Kind = Kind { read, write };
 
-/// The equator and the prime meridian, in thousandths of an arc second.
+/// The encoded value of the equator and the prime meridian. Angles are in thousandths of an arc second.
 const CENTRE: u32 = 1 << 31;
-/// What altitudes are stored above, cm.
+/// The offset that is added to an altitude for encoding, in cm.
 const BASE_CM: i64 = 10_000_000;
-/// Size and precisions that are taken if nothing is said: 1 m, 10 km, 10 m.
+/// The default size and precisions: 1 m, 10 km and 10 m.
 const USUAL: [u8; 3] = [0x12, 0x16, 0x13];
 
 fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
@@ -34,7 +35,7 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
     Ok(())
 }
 
-/// Degrees, minutes, seconds and a direction.
+/// Parses an angle given as degrees, optional minutes and seconds, and a direction.
 fn angle(input: &mut Input<'_, '_>, most: u64, [up, down]: [u8; 2]) -> Result<u32, Flaw> {
     let first = input.word()?;
     let is_wrong = |word: &Word<'_>| {
@@ -64,19 +65,19 @@ fn angle(input: &mut Input<'_, '_>, most: u64, [up, down]: [u8; 2]) -> Result<u3
     }
 }
 
-/// A number with at most three decimals, times 1,000.
+/// Parses a number with at most three decimals, and returns it multiplied by 1,000.
 fn thousandths(raw: &[u8]) -> Option<u64> {
     decimals(raw, 3)
 }
 
-/// Metres with at most two decimals as centimetres.
+/// Parses metres with at most two decimals, and returns centimetres.
 fn centimetres(raw: &[u8]) -> Option<i64> {
     let raw = raw.strip_suffix(b"m").or_else(|| raw.strip_suffix(b"M")).unwrap_or(raw);
     let (sign, digits) = raw.strip_prefix(b"-").map_or((1, raw), |digits| (-1, digits));
     Some(sign * i64::try_from(decimals(digits, 2)?).ok()?)
 }
 
-/// A decimal number without its point, filled up to `places` decimals.
+/// Parses a decimal number as a fixed-point integer with `places` decimals.
 fn decimals(raw: &[u8], places: usize) -> Option<u64> {
     let point = raw.iter().position(|byte| *byte == b'.').unwrap_or(raw.len());
     let (whole, part) = raw.split_at_checked(point)?;
@@ -90,7 +91,7 @@ fn decimals(raw: &[u8], places: usize) -> Option<u64> {
     digits.into_iter().try_fold(0, |value, byte| Some(value * 10 + digit(byte)?))
 }
 
-/// Centimetres as one digit and a power of ten, rounded down (RFC 1876 2).
+/// Encodes centimetres as one digit and a power of ten, rounding down (RFC 1876 2).
 fn short(mut cm: u64) -> Option<u8> {
     let mut power = 0;
     while cm > 9 {

@@ -1,12 +1,12 @@
-//! The data of records, by type.
+//! Parsing and formatting of RDATA for each record type.
 //!
 //! ```text
 //! words -> record_data::read -> types (the registry) -> the fields of the type, one by one -> RDATA
 //! RDATA -> record_data::write -> the same fields -> text; without one: TYPE731 \# 2 0A0B (RFC 3597)
 //! ```
 //!
-//! A type is one line of [`types`]: a row of fields, each of a [`kind`] that is read and written in
-//! one place. A type with a form of its own has a file with that kind.
+//! Each record type is one line in [`types`] that lists its fields. Each field has a [`kind`], which defines both
+//! parsing and formatting. A record type with a special syntax has its own file for that kind.
 
 mod addresses;
 mod encoded;

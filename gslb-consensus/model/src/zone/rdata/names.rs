@@ -1,4 +1,4 @@
-//! Names in records: relative to the origin, and of any octets (RFC 2181 11).
+//! Domain names in RDATA. They may be relative to the origin and may contain any octet (RFC 2181 11).
 
 use super::kind::{Kind, NoText, take};
 use crate::dns::name::{LABEL_MAX, NAME_WIRE_MAX};
@@ -6,13 +6,13 @@ use crate::dns::wire_name;
 
 pub(super) const NAME: Kind = Kind { read: |input, out| input.name(out), write };
 
-/// Takes a name off the front and appends its text.
+/// Consumes a name from the start of the RDATA and appends its text.
 pub(super) fn write(rdata: &mut &[u8], text: &mut String) -> Result<(), NoText> {
     let name = take_name(rdata)?;
     wire_name::write(name, text).map_err(|_| NoText::Malformed)
 }
 
-/// Takes an uncompressed name off the front.
+/// Consumes an uncompressed name from the start of the RDATA.
 pub(super) fn take_name<'r>(rdata: &mut &'r [u8]) -> Result<&'r [u8], NoText> {
     let mut length = 0;
     loop {

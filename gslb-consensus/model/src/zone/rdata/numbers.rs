@@ -1,4 +1,4 @@
-//! Numbers, and times that are stored as such.
+//! Numeric RDATA fields, including durations.
 
 use super::kind::{Flaw, Input, Kind, NoText, take_array, wrong};
 use crate::zone::read::seconds;
@@ -28,7 +28,7 @@ pub(super) const U32: Kind = Kind {
     write: |rdata, text| decimal(u32::from_be_bytes(take_array(rdata)?), text),
 };
 
-/// Seconds in four octets, also with units as `1h30m`.
+/// A 32-bit duration in seconds. The text may use units, such as `1h30m`.
 pub(super) const SECONDS: Kind = Kind {
     read: |input, out| {
         let word = input.word()?;
@@ -44,7 +44,7 @@ fn decimal(value: u32, text: &mut String) -> Result<(), NoText> {
     Ok(())
 }
 
-/// The next word as a number in decimal.
+/// Parses the next word as a decimal number up to `max`.
 pub(super) fn number(input: &mut Input<'_, '_>, max: u32) -> Result<u32, Flaw> {
     let word = input.word()?;
     let digit = |byte: &u8| byte.is_ascii_digit().then(|| u64::from(*byte - b'0'));
@@ -55,7 +55,7 @@ pub(super) fn number(input: &mut Input<'_, '_>, max: u32) -> Result<u32, Flaw> {
         .ok_or_else(|| wrong(word, &format!("is not a number from 0 to {max}")))
 }
 
-/// Numbers that go by names in text, such as the algorithms of DNSSEC.
+/// Parses the next word as a number or as its mnemonic, such as the name of a DNSSEC algorithm.
 pub(super) fn named(
     input: &mut Input<'_, '_>,
     names: &[(&str, u16)],
@@ -71,7 +71,7 @@ pub(super) fn named(
     }
 }
 
-/// The algorithms of DNSSEC (RFC 4034 A.1 and the registry of IANA).
+/// Mnemonics of the DNSSEC algorithms (RFC 4034 A.1 and the IANA registry).
 const ALGORITHMS: [(&str, u16); 19] = [
     ("RSAMD5", 1),
     ("DH", 2),
@@ -102,7 +102,7 @@ pub(super) const ALGORITHM: Kind = Kind {
     write: U8.write,
 };
 
-/// The types of certificates (RFC 4398 2.1).
+/// Mnemonics of the certificate types in CERT records (RFC 4398 2.1).
 const CERTIFICATES: [(&str, u16); 10] = [
     ("PKIX", 1),
     ("SPKI", 2),

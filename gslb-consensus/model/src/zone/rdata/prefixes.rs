@@ -1,10 +1,10 @@
-//! APL: lists of address prefixes (RFC 3123).
+//! RDATA of APL records, which list address prefixes (RFC 3123).
 
 use super::kind::{Kind, NoText, take, take_array, wrong};
 use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// `1:192.0.2.0/24 !2:2001:db8::/32`, as many as there are.
+/// Any number of APL items, such as `1:192.0.2.0/24 !2:2001:db8::/32`.
 pub(super) const PREFIXES: Kind = Kind {
     read: |input, out| {
         for word in input.rest() {
@@ -23,7 +23,8 @@ pub(super) const PREFIXES: Kind = Kind {
     },
 };
 
-/// One item: family, prefix length, whether it is excluded, and the address without zeroes at its end.
+/// Encodes one APL item: the family, the prefix length, the negation flag, and the address without trailing zero
+/// octets.
 fn item(text: &str) -> Option<Vec<u8>> {
     let (excluded, text) = text.strip_prefix('!').map_or((0, text), |text| (0x80, text));
     let (family, text) = text.split_once(':')?;

@@ -1,4 +1,4 @@
-//! RDATA of any type: from words, and as text.
+//! Converts the RDATA of any record type between text and wire format.
 
 use super::kind::{Flaw, Input, NoText};
 use super::types::{Type, by_number, word_of};
@@ -7,7 +7,7 @@ use crate::zone::read::{Lexer, Word};
 use data_encoding::{HEXLOWER, HEXUPPER_PERMISSIVE};
 use std::fmt::Write as _;
 
-/// Appends the RDATA that the words behind the type mean.
+/// Parses the words that follow the record type, and appends the RDATA in wire format.
 pub(in crate::zone) fn read(
     rtype: u16,
     mut input: Input<'_, '_>,
@@ -38,13 +38,13 @@ pub(in crate::zone) fn read(
     }
 }
 
-/// What a record of the type looks like.
+/// Returns a record type's syntax for error messages: its mnemonic followed by its field names.
 fn shape(of: &Type) -> String {
     let names: Vec<&str> = of.fields.iter().map(|(name, _)| *name).collect();
     format!("{} {}", of.word, names.join(" "))
 }
 
-/// Appends the RDATA of `\# LENGTH HEX...` (RFC 3597 5).
+/// Parses the generic form `\# LENGTH HEX...` (RFC 3597 5), and appends the RDATA.
 fn read_generic(rtype: u16, input: &Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), String> {
     let length = input.words.get(1).and_then(|w| std::str::from_utf8(w.raw).ok()?.parse().ok());
     let length: usize = length.ok_or("expected a length after \\#")?;
@@ -57,7 +57,7 @@ fn read_generic(rtype: u16, input: &Input<'_, '_>, out: &mut Vec<u8>) -> Result<
     }
     let mut text = String::new();
     match write_fields(rtype, &octets, &mut text) {
-        // What has a text is read from it, so that both spellings give the same bytes.
+        // Reparse RDATA that has a presentation format, so that both spellings produce the same bytes.
         Ok(()) => read_text(rtype, &text, out),
         Err(NoText::Unusual) => {
             out.extend(octets);
@@ -69,7 +69,7 @@ fn read_generic(rtype: u16, input: &Input<'_, '_>, out: &mut Vec<u8>) -> Result<
     }
 }
 
-/// The RDATA that a text means as it stands in a zone file, with full names.
+/// Parses RDATA in zone file format, with fully qualified names, into wire format.
 pub fn data_of(rtype: u16, text: &str) -> Result<Vec<u8>, String> {
     let (mut lexer, mut words, mut data) = (Lexer::new(text.as_bytes()), Vec::new(), Vec::new());
     match lexer.next(&mut words) {
@@ -84,15 +84,15 @@ pub fn data_of(rtype: u16, text: &str) -> Result<Vec<u8>, String> {
     }
 }
 
-/// Appends the RDATA that a text means which was written here.
+/// Parses RDATA text that this module formatted, and appends the wire format.
 fn read_text(rtype: u16, text: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let mut words: Vec<Word<'_>> = Vec::new();
-    // It stands on one line, behind nothing.
+    // The text is a single line without an owner, so lexing cannot fail.
     let _ = Lexer::new(text.as_bytes()).next(&mut words);
     read(rtype, Input { words: &words, origin: &[0], encoding: Encoding::Utf8 }, out)
 }
 
-/// Appends the fields of a type as text.
+/// Appends the RDATA fields in their type's presentation format.
 fn write_fields(rtype: u16, rdata: &[u8], text: &mut String) -> Result<(), NoText> {
     let known = by_number(rtype).ok_or(NoText::Unusual)?;
     let (mut rest, start) = (rdata, text.len());
@@ -106,7 +106,8 @@ fn write_fields(rtype: u16, rdata: &[u8], text: &mut String) -> Result<(), NoTex
     if rest.is_empty() { Ok(()) } else { Err(NoText::Malformed) }
 }
 
-/// Appends type and RDATA as text: `MX 10 mail.example.com.`, or `TYPE731 \# 2 0A0B` where there is no other.
+/// Appends the type and RDATA as text, such as `MX 10 mail.example.com.`. Falls back to the generic form, such as
+/// `TYPE731 \# 2 0A0B`.
 pub(in crate::zone) fn write(rtype: u16, rdata: &[u8], text: &mut String) {
     let start = text.len();
     text.push_str(&word_of(rtype));
@@ -117,7 +118,7 @@ pub(in crate::zone) fn write(rtype: u16, rdata: &[u8], text: &mut String) {
     }
 }
 
-/// The same in the form that serves every type (RFC 3597 5).
+/// Appends the type and RDATA in the generic form, which works for every type (RFC 3597 5).
 pub(in crate::zone) fn write_generic(rtype: u16, rdata: &[u8], text: &mut String) {
     let _ = write!(text, "TYPE{rtype} \\# {}", rdata.len());
     if !rdata.is_empty() {

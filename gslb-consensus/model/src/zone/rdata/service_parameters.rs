@@ -1,4 +1,4 @@
-//! The parameters of SVCB and HTTPS records (RFC 9460 2.1, 7 and 8), in any order.
+//! The service parameters of SVCB and HTTPS records (RFC 9460 2.1, 7 and 8). They may be written in any order.
 
 use super::kind::{Flaw, Input, Kind, NoText, take, take_array, wrong};
 use super::strings::{unescape, write_octets, write_quoted};
@@ -8,32 +8,32 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-/// `alpn="h2,h3" port=8443 ipv4hint=192.0.2.1`
+/// A list of service parameters, such as `alpn="h2,h3" port=8443 ipv4hint=192.0.2.1`.
 pub(super) const PARAMETERS: Kind = Kind { read, write };
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
-    /// Keys, separated by commas.
+    /// A comma-separated list of parameter keys.
     Keys,
-    /// Texts with their lengths, separated by commas.
+    /// A comma-separated list of strings, each length-prefixed in wire format.
     Names,
     Nothing,
     Port,
-    /// Addresses, separated by commas.
+    /// A comma-separated list of IP addresses.
     V4,
     V6,
     Base64,
-    /// Numbers of two octets, separated by commas.
+    /// A comma-separated list of 16-bit numbers.
     Groups,
     Octets,
 }
 
 const MANDATORY: u16 = 0;
-/// The last key of RFC 9460 itself. Clients and secondary servers refuse a record in which one of those is malformed (2.2);
-/// later keys can have any value in the generic form.
+/// The last key defined by RFC 9460 itself. Clients and secondary servers reject a record with a malformed value for a
+/// key up to this one (section 2.2). Later keys can have any value in the generic form.
 const IPV6HINT: u16 = 6;
 
-/// The parameters that have a name, by key (RFC 9460 14.3.2, RFC 9461, RFC 9540).
+/// The name and value format of each named parameter, indexed by key (RFC 9460 14.3.2, RFC 9461, RFC 9540).
 const NAMED: [(&str, Form); 10] = [
     ("mandatory", Form::Keys),
     ("alpn", Form::Names),
@@ -81,7 +81,7 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
         let mut octets = Vec::new();
         if let Some(value) = value.get(1..) {
             unescape(&Word { raw: value, ..*word }, &mut octets)?;
-            // `key="..."` comes as two words with nothing between them.
+            // The lexer splits `key="..."` into two adjacent words.
             while let Some((quoted, rest)) = input.words.split_first().filter(|(w, _)| w.is_joined)
             {
                 unescape(quoted, &mut octets)?;
@@ -90,7 +90,7 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
         }
         let is_generic = name.get(..3).is_some_and(|start| start.eq_ignore_ascii_case(b"key"));
         let as_text = encode(key, equals.is_some(), &octets);
-        // The names of keys could be numbers, too.
+        // A list of key names could also pass as wire format, so prefer the text reading for `mandatory`.
         let is_names = key == MANDATORY && as_text.is_ok();
         let is_octets = is_generic && !is_names && (key > IPV6HINT || is_wire(key, &octets));
         let value = if is_octets { Ok(octets) } else { as_text };
@@ -117,8 +117,8 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
     Ok(())
 }
 
-/// Whether octets are the value of a parameter as on the wire, which is how one is written that has a number for a name:
-/// `key1=\002h2` (RFC 9460 2.1). People write `key3=443` as well.
+/// Returns whether `octets` are a valid wire-format value for the parameter. A numbered key takes its value in that
+/// format, as in `key1=\002h2` (RFC 9460 2.1), although people also write `key3=443`.
 fn is_wire(key: u16, octets: &[u8]) -> bool {
     write_value(form(key), octets, &mut String::new()).is_ok()
 }
@@ -133,7 +133,7 @@ fn encode(key: u16, has_value: bool, octets: &[u8]) -> Result<Vec<u8>, &'static 
     }
     let items = if form == Form::Names { split(octets) } else { Vec::new() };
     let text = std::str::from_utf8(octets).unwrap_or_default();
-    /// Every item of the list, read and put together.
+    /// Parses each item of a comma-separated list and concatenates the results.
     fn all<const N: usize>(text: &str, one: impl Fn(&str) -> Option<[u8; N]>) -> Option<Vec<u8>> {
         let items: Option<Vec<[u8; N]>> = text.split(',').map(one).collect();
         Some(items?.concat())
@@ -172,7 +172,7 @@ fn encode(key: u16, has_value: bool, octets: &[u8]) -> Result<Vec<u8>, &'static 
     }
 }
 
-/// The items between commas; a backslash keeps a comma, or another backslash, in an item (RFC 9460 A.1).
+/// Splits a value at commas. A backslash escapes a comma or another backslash (RFC 9460 A.1).
 fn split(octets: &[u8]) -> Vec<Vec<u8>> {
     let mut items = vec![Vec::new()];
     let mut octets = octets.iter().peekable();
@@ -217,7 +217,7 @@ fn write_value(form: Form, value: &[u8], text: &mut String) -> Result<(), NoText
         return if form == Form::Octets { Ok(()) } else { Err(NoText::Malformed) };
     }
     text.push('=');
-    /// The items of a list, each with its own text.
+    /// Writes fixed-size items as a comma-separated list.
     fn each<const N: usize>(
         value: &[u8],
         text: &mut String,
@@ -268,7 +268,7 @@ fn write_names(mut value: &[u8], text: &mut String) -> Result<(), NoText> {
             items.push(b',');
         }
         for octet in item {
-            // Twice: for the list, and then for the text.
+            // Escaping happens twice: here for the list, and below for the quoted string.
             items.extend(b",\\".contains(octet).then_some(b'\\'));
             items.push(*octet);
         }

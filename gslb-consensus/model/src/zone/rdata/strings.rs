@@ -1,11 +1,11 @@
-//! Texts: character strings of RFC 1035 3.3, and what newer types have in their place.
+//! Text fields in RDATA: the character strings of RFC 1035 3.3, and the variants that newer types use.
 
 use super::kind::{Flaw, Kind, NoText, take, take_array, wrong};
 use crate::dns::wire_name::escaped;
 use crate::zone::read::Word;
 use std::fmt::Write as _;
 
-/// A text of at most 255 octets.
+/// A character string of at most 255 octets.
 pub(super) const STRING: Kind = Kind {
     read: |input, out| string(input.word()?, out),
     write: |rdata, text| {
@@ -15,7 +15,7 @@ pub(super) const STRING: Kind = Kind {
     },
 };
 
-/// One such text or more.
+/// One or more character strings.
 pub(super) const STRINGS: Kind = Kind {
     read: |input, out| {
         string(input.word()?, out)?;
@@ -31,7 +31,7 @@ pub(super) const STRINGS: Kind = Kind {
     },
 };
 
-/// A text that takes all the RDATA that is left, of any length.
+/// A string of any length that takes up the rest of the RDATA.
 pub(super) const LONG_STRING: Kind = Kind {
     read: |input, out| unescape(input.word()?, out),
     write: |rdata, text| {
@@ -40,7 +40,7 @@ pub(super) const LONG_STRING: Kind = Kind {
     },
 };
 
-/// A short word of letters and digits: the property of a CAA record (RFC 8659 4.1).
+/// The alphanumeric property tag of a CAA record (RFC 8659 4.1).
 pub(super) const TAG: Kind = Kind {
     read: |input, out| {
         let word = input.word()?;
@@ -62,7 +62,7 @@ pub(super) const TAG: Kind = Kind {
     },
 };
 
-/// Appends a text with its length.
+/// Appends a word as a length-prefixed character string.
 fn string(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
     let at = out.len();
     out.push(0);
@@ -75,7 +75,7 @@ fn string(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
     Ok(())
 }
 
-/// Appends the octets that a word means.
+/// Decodes the escapes in a word and appends the resulting octets.
 pub(super) fn unescape(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
     let mut rest = word.raw;
     while let Some(at) = rest.iter().position(|byte| *byte == b'\\') {
@@ -94,14 +94,15 @@ pub(super) fn unescape(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
     Ok(())
 }
 
-/// Writes octets in quotes: letters and digits of any language as they are, what could mislead a reader as `\DDD`.
+/// Writes octets as a quoted string. Printable ASCII and the letters and digits of any language stay readable. Other
+/// bytes, which could mislead a reader, become `\DDD`.
 pub(super) fn write_quoted(octets: &[u8], text: &mut String) {
     text.push('"');
     write_octets(octets, text);
     text.push('"');
 }
 
-/// The same without the quotes, which must stand around it.
+/// Writes octets with escapes, for use inside a quoted string. The caller adds the quotes.
 pub(super) fn write_octets(octets: &[u8], text: &mut String) {
     for chunk in octets.utf8_chunks() {
         for c in chunk.valid().chars() {

@@ -5,7 +5,7 @@ use crate::zone::write;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-/// The same cases at each run.
+/// Returns a property test runner with a fixed seed, so that every run uses the same cases.
 fn runner() -> TestRunner {
     let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &[14; 32]);
     TestRunner::new_with_rng(
@@ -18,14 +18,14 @@ fn apex() -> DnsName {
     "example.org.".parse().unwrap()
 }
 
-/// The data of a record by its text.
+/// Parses a record from its type and RDATA text, and returns the RDATA in wire format.
 fn rdata(text: &str) -> Result<Vec<u8>, String> {
     let zone =
         read_zone(&apex(), &format!("x 60 {text}\n")).map_err(|faults| faults.to_string())?;
     Ok(zone.records.iter().next().unwrap().rdata.to_vec())
 }
 
-/// One text of each type, as it is written back.
+/// An example of each record type, with its canonical text if that differs from the input.
 const EXAMPLES: [(&str, &str); 61] = [
     ("A 192.0.2.1", ""),
     ("NS Ns1", "NS ns1.example.org."),
@@ -120,7 +120,7 @@ fn every_type_is_read_and_written_again() {
 #[test]
 fn bytes_are_those_of_the_standards() {
     for (text, bytes) in [
-        // RFC 9460 D.2
+        // Test vectors from RFC 9460 D.2.
         ("SVCB 16 foo.example.org. alpn=h2,h3-19 mandatory=ipv4hint,alpn ipv4hint=192.0.2.1",
          &b"\0\x10\x03foo\x07example\x03org\0\0\0\0\x04\0\x01\0\x04\0\x01\0\x09\x02h2\x05h3-19\0\x04\0\x04\xc0\0\x02\x01"[..]),
         ("SVCB 16 foo.example.org. alpn=\"f\\\\\\\\oo\\\\,bar,h2\"",
@@ -137,7 +137,7 @@ fn bytes_are_those_of_the_standards() {
         ("SVCB 1 . key9", b"\0\x01\0\0\x09\0\0"),
         ("SVCB 0 foo.example.com.", b"\0\0\x03foo\x07example\x03com\0"),
         ("SVCB 16 foo.example.com. port=53", b"\0\x10\x03foo\x07example\x03com\0\0\x03\0\x02\0\x35"),
-        // RFC 3123 4, RFC 1876 2, RFC 4034 4.3
+        // Examples from RFC 3123 4, RFC 1876 2 and RFC 4034 4.3.
         ("APL 1:192.168.32.0/21 !1:192.168.38.0/28", b"\0\x01\x15\x03\xc0\xa8\x20\0\x01\x1c\x83\xc0\xa8\x26"),
         ("LOC 0 N 0 E 0m", b"\0\x12\x16\x13\x80\0\0\0\x80\0\0\0\0\x98\x96\x80"),
         ("CSYNC 0 0 A MX RRSIG NSEC TYPE1234", b"\0\0\0\0\0\0\0\x06\x40\x01\0\0\0\x03\x04\x1b\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x20"),
@@ -150,7 +150,7 @@ fn bytes_are_those_of_the_standards() {
 
 #[test]
 fn malformed_service_parameters_are_refused() {
-    // RFC 9460 D.3
+    // Failure cases from RFC 9460 D.3.
     for parameters in [
         "key123=abc key123=def",
         "mandatory",
@@ -186,7 +186,7 @@ fn whatever_bytes_a_record_holds_its_text_gives_the_same() {
                 return Ok(());
             }
             let again = rdata(&text).map_err(TestCaseError::fail)?;
-            // Names are kept in lower case.
+            // Compare without case, because parsing converts names to lower case.
             prop_assert_eq!(again.to_ascii_lowercase(), bytes.to_ascii_lowercase(), "{}", text);
             Ok(())
         })

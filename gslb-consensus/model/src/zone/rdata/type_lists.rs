@@ -1,4 +1,4 @@
-//! Types of records as data: one, or a list of them (RFC 4034 4.1.2).
+//! RDATA fields that contain a record type or a type bitmap (RFC 4034 4.1.2).
 
 use super::kind::{Flaw, Kind, NoText, take, take_array, wrong};
 use super::types::{number_of, word_of};
@@ -17,7 +17,7 @@ pub(super) const TYPE: Kind = Kind {
     },
 };
 
-/// Any number of types, as a bitmap.
+/// Any number of record types, encoded as a type bitmap.
 pub(super) const TYPES: Kind = Kind {
     read: |input, out| {
         let mut numbers = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! The registry: every type of record that has a text of its own.
+//! The registry of all record types that have their own presentation format.
 
 use super::addresses::{EUI48, EUI64, IPV4, IPV6, LOCATOR};
 use super::encoded::{BASE_64, HEX, NSAP};
@@ -14,14 +14,14 @@ use super::strings::{LONG_STRING, STRING, STRINGS, TAG};
 use super::type_lists::{TYPE, TYPES};
 use std::borrow::Cow;
 
-/// A type of record: its number, its word, and the fields of its RDATA with what people call them.
+/// A record type: its number, its mnemonic, and its RDATA fields with their names for error messages.
 pub(in crate::zone) struct Type {
     pub(in crate::zone) number: u16,
     pub(in crate::zone) word: &'static str,
     pub(super) fields: &'static [(&'static str, Kind)],
 }
 
-/// By number, as IANA assigns them. The first are the most frequent in zones, and are found first.
+/// The record types, sorted by IANA number. The most common types come first, so a linear search finds them quickly.
 pub(super) static TYPES_BY_NUMBER: [Type; 66] = [
     of(1, "A", &[("ADDRESS", IPV4)]),
     of(2, "NS", &[("SERVER", NAME)]),
@@ -140,7 +140,7 @@ const fn of(number: u16, word: &'static str, fields: Fields) -> Type {
     Type { number, word, fields }
 }
 
-/// Types that are known by name, but have no text that is read here.
+/// Record types whose mnemonic is recognized but whose presentation format is not supported.
 const BARE: [(u16, &str); 12] = [
     (10, "NULL"),
     (11, "WKS"),
@@ -164,7 +164,7 @@ pub(in crate::zone) fn by_number(number: u16) -> Option<&'static Type> {
     TYPES_BY_NUMBER.iter().find(|of| of.number == number)
 }
 
-/// The number of a type by its word, or by `TYPE123` (RFC 3597 5).
+/// Returns the number of a record type given as a mnemonic or as `TYPE123` (RFC 3597 5).
 pub(in crate::zone) fn number_of(word: &[u8]) -> Option<u16> {
     if let Some(known) = by_word(word) {
         return Some(known.number);
@@ -187,7 +187,7 @@ pub(in crate::zone) fn word_of(number: u16) -> Cow<'static, str> {
     }
 }
 
-/// The number of a type by its word, as `AAAA` or `TYPE65280`.
+/// Returns the number of a record type given as text, such as `AAAA` or `TYPE65280`.
 pub fn type_number(word: &str) -> Option<u16> {
     number_of(word.as_bytes())
 }

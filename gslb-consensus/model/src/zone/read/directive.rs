@@ -1,4 +1,4 @@
-//! `$ORIGIN`, `$TTL` and `$INCLUDE` (RFC 1035 5.1, RFC 2308 4).
+//! The zone file directives `$ORIGIN`, `$TTL` and `$INCLUDE` (RFC 1035 5.1, RFC 2308 4).
 
 use super::head::seconds;
 use super::lexer::Word;
@@ -34,7 +34,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The name that a word means, wire form.
+    /// Parses a word as a name relative to the current origin, and returns it in wire format.
     fn below_origin(&self, word: &Word<'_>) -> Result<Vec<u8>, String> {
         let mut wire = Vec::new();
         name(word, &self.origin, Encoding::Utf8, &mut wire)
@@ -42,7 +42,7 @@ impl Reader<'_> {
         Ok(wire)
     }
 
-    /// Reads another file here; owner and origin are afterwards what they were.
+    /// Reads an included file, then restores the current owner and origin.
     fn include(&mut self, path: &str, origin: Option<Vec<u8>>) -> Result<(), String> {
         let folder = self.files.last().and_then(|file| file.rsplit_once('/'));
         let file = match folder {
@@ -63,7 +63,7 @@ impl Reader<'_> {
         }
         let bytes = (self.sources)(&file).map_err(|error| format!("{file:?}: {error}"))?;
         let left = self.room.checked_sub(bytes.len().max(64));
-        // After one file has exceeded the limit, no other is read.
+        // Once a file has exceeded the size limit, no further file is read.
         self.room = left.unwrap_or(0);
         left.ok_or(too_large)?;
         let outer = (self.origin.clone(), self.owner.clone(), self.owner_is_broken);

@@ -1,16 +1,16 @@
-//! `$GENERATE`: many records by one line, as BIND writes them.
+//! BIND's `$GENERATE` directive, which creates many records from one line.
 
 use super::lexer::{Entry, Lexer, Word};
 use super::reader::Reader;
 use crate::limits::{DOCUMENT_BYTES_MAX, GENERATED_MAX, RECORDS_MAX};
 use std::fmt::Write as _;
 
-/// How much `$GENERATE` may still create. All zones of a document share one budget, which is charged before a directive is
-/// expanded.
+/// The remaining number and size of records that `$GENERATE` may create. All zones of a document share one budget,
+/// which is charged before a directive is expanded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GenerateBudget {
     pub(super) records: usize,
-    /// The length of the records if they were written out.
+    /// Remaining size of the generated records, in bytes of zone file text.
     pub(super) bytes: usize,
 }
 
@@ -21,7 +21,8 @@ impl Default for GenerateBudget {
 }
 
 impl GenerateBudget {
-    /// Counts a record that is written out. Too many of these are reported when the whole configuration is checked.
+    /// Charges the budget for a literal record. Too many literal records are reported later, when the whole
+    /// configuration is validated.
     pub(super) fn count_written(&mut self) {
         self.records = self.records.saturating_sub(1);
     }
@@ -39,7 +40,7 @@ impl GenerateBudget {
     }
 }
 
-/// Which numbers are put in: `1-100` or `0-254/2`.
+/// The range of a `$GENERATE` directive, such as `1-100` or `0-254/2`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Range {
     first: u32,
@@ -66,7 +67,7 @@ impl Range {
 }
 
 impl Reader<'_> {
-    /// Makes the records of `RANGE OWNER [TTL] [CLASS] TYPE DATA`, in which `$` stands for the number.
+    /// Expands `RANGE OWNER [TTL] [CLASS] TYPE DATA`, replacing `$` with each number in the range.
     pub(super) fn generate(&mut self, line: u32, words: &[Word<'_>]) -> Result<(), String> {
         let [range, template @ ..] = words else {
             return Err("$GENERATE needs a range, an owner, a type and data".to_owned());
@@ -78,7 +79,7 @@ impl Reader<'_> {
             format!("$GENERATE can create at most {GENERATED_MAX} records in a zone: write the others out")
         })?;
         let (owner, data) = joined(template);
-        // The last number gives the longest line.
+        // Estimate the size from the last number, which produces the longest line.
         let mut text = String::new();
         fill(&owner, numbers.last_used(), &mut text)?;
         fill(&data, numbers.last_used(), &mut text)?;
@@ -94,14 +95,15 @@ impl Reader<'_> {
             let entry = Entry { line, continues_owner: false };
             let charged = self.budget.clone();
             self.entry(&entry, &made).map_err(|fault| format!("{text:?}: {}", fault.message))?;
-            // The record is paid for already.
+            // Restore the budget, because this record was charged in advance.
             self.budget = charged;
         }
         Ok(())
     }
 }
 
-/// The words as text again, the owner apart. Data in quotes is several words, as BIND takes it.
+/// Joins the words back into text, and returns the owner separately. As in BIND, quoted RDATA is unquoted and can
+/// contain several words.
 fn joined(words: &[Word<'_>]) -> (String, String) {
     let (mut owner, mut text) = (String::new(), String::new());
     for (at, word) in words.iter().enumerate() {
@@ -122,8 +124,8 @@ fn joined(words: &[Word<'_>]) -> (String, String) {
     (owner, text)
 }
 
-/// Puts a number in place of each `$` and `${offset,width,base}`; `$$` and `\$` are a dollar sign. As in BIND an
-/// offset holds for each `$` behind it.
+/// Replaces each `$` and `${offset,width,base}` with the number. `$$` and `\$` produce a literal dollar sign. As in
+/// BIND, an offset also applies to every later `$`.
 fn fill(template: &str, number: u32, text: &mut String) -> Result<(), String> {
     let (mut rest, mut offset) = (template, 0);
     while let Some(at) = rest.find(['$', '\\']) {
@@ -135,7 +137,7 @@ fn fill(template: &str, number: u32, text: &mut String) -> Result<(), String> {
         let is_escape = mark.starts_with('\\');
         let behind = mark.get(1..).unwrap_or_default();
         rest = if let Some(behind) = behind.strip_prefix('$') {
-            // To the reader of the record a lone dollar sign at the start would be a directive.
+            // Escape the dollar sign, which would otherwise start a directive at the beginning of a line.
             text.push_str("\\$");
             behind
         } else if is_escape {
@@ -161,7 +163,7 @@ fn fill(template: &str, number: u32, text: &mut String) -> Result<(), String> {
 
 const WIDTH_MAX: usize = 255;
 
-/// More than the largest record needs, even if each of its bytes is escaped.
+/// Maximum length of a generated line, in bytes. It exceeds the largest record even if every byte is escaped.
 const LINE_BYTES_MAX: usize = 1 << 20;
 
 fn formatted(form: &str, number: u32, offset: &mut i64, text: &mut String) -> Option<()> {
@@ -178,7 +180,7 @@ fn formatted(form: &str, number: u32, offset: &mut i64, text: &mut String) -> Op
         "o" => write!(text, "{value:0width$o}"),
         "x" => write!(text, "{value:0width$x}"),
         "X" => write!(text, "{value:0width$X}"),
-        // Digits from the last to the first with dots between them, for ip6.arpa; the dots count as width.
+        // Nibble format for ip6.arpa: the digits in reverse order, separated by dots. The dots count toward the width.
         "n" | "N" => {
             let digits = format!("{value:0width$x}", width = width.div_ceil(2));
             let digits = if base == "N" { digits.to_uppercase() } else { digits };

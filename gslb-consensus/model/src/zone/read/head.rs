@@ -1,9 +1,9 @@
-//! The TTL, class and type of a record.
+//! Parses the TTL, class and type of a record.
 
 use super::lexer::Word;
 use crate::zone::rdata::number_of;
 
-/// TTL, class and type, and how many words they take.
+/// The TTL and type of a record, and the number of words that the TTL, class and type occupy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Head {
     pub(super) ttl: Option<u32>,
@@ -11,11 +11,11 @@ pub(super) struct Head {
     pub(super) length: usize,
 }
 
-/// Instead of a type: the name of a host whose addresses are to be answered, which is no standard record. No record
-/// has this type (RFC 6895 3.1).
+/// Pseudo record type for the nonstandard ANAME and ALIAS lines, which name a host whose addresses are returned. No
+/// real record has type 0 (RFC 6895 3.1).
 pub(crate) const ALIAS: u16 = 0;
 
-/// What is no record, but stands where one would.
+/// Vendor-specific entries that look like records, each with an error message.
 const NO_RECORDS: [(&str, &str); 3] = [
     ("LUA", "is a PowerDNS script, not a record: declare a steered name instead"),
     ("WINS", WINS),
@@ -23,10 +23,10 @@ const NO_RECORDS: [(&str, &str); 3] = [
 ];
 const WINS: &str = "is a Windows DNS setting (WINS lookup), not a record: remove the line";
 
-/// Classes by name; only IN is served.
+/// The names of classes other than IN, which are not supported.
 const OTHER_CLASSES: [&str; 5] = ["CH", "CHAOS", "HS", "HESIOD", "CS"];
 
-/// Reads the words from the TTL on.
+/// Parses the TTL, class and type from the words after the owner name.
 pub(super) fn head(words: &[Word<'_>]) -> Result<Head, String> {
     let mut ttl = None;
     for (word, length) in words.iter().zip(1..) {
@@ -36,7 +36,7 @@ pub(super) fn head(words: &[Word<'_>]) -> Result<Head, String> {
                 seconds(raw).ok_or_else(|| format!("{word} is neither a TTL nor a type"))?;
             ttl = Some(value);
         } else if let Some(rtype) = number_of(raw) {
-            // Types of questions and of the transport are no data (RFC 6895 3.1).
+            // Query types and meta types cannot hold data (RFC 6895 3.1).
             if matches!(rtype, 0 | 41 | 128..=255) {
                 return Err(format!("type {word} cannot be stored in a zone"));
             }
@@ -57,7 +57,8 @@ fn no_record(raw: &[u8]) -> Option<&'static (&'static str, &'static str)> {
     NO_RECORDS.iter().find(|(name, _)| name.as_bytes().eq_ignore_ascii_case(raw))
 }
 
-/// Whether a word is the class IN, or the age that Windows DNS gives records that clients registered.
+/// Returns whether a word can be skipped: the class IN, or the age that Windows DNS adds to dynamically registered
+/// records.
 fn is_passed_over(word: &Word<'_>) -> Result<bool, String> {
     let raw = word.raw;
     let is = |name: &str| name.as_bytes().eq_ignore_ascii_case(raw);
@@ -71,7 +72,7 @@ fn is_passed_over(word: &Word<'_>) -> Result<bool, String> {
     Ok(raw.starts_with(b"[A") && raw.ends_with(b"]"))
 }
 
-/// Seconds of a TTL: digits, or digits with units as `1h30m`.
+/// Parses a TTL into seconds. The TTL is a plain number or has units, such as `1h30m`.
 pub(in crate::zone) fn seconds(word: &[u8]) -> Option<u32> {
     let (mut total, mut number) = (0_u32, None::<u32>);
     for byte in word {

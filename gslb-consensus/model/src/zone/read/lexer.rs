@@ -1,19 +1,19 @@
-//! Cuts the text of a zone file into entries and their words (RFC 1035 5.1).
+//! Splits the text of a zone file into entries and words (RFC 1035 5.1).
 
 use std::fmt::{self, Write as _};
 use std::ops::Range;
 
-/// One word of an entry, as it stands in the text.
+/// One word of a zone file entry, as it appears in the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::zone) struct Word<'t> {
-    /// Without the quotes around it; escapes are still in it.
+    /// The text without surrounding quotes. Escapes are not decoded yet.
     pub(in crate::zone) raw: &'t [u8],
     pub(in crate::zone) is_quoted: bool,
-    /// Whether nothing parts it from the word before, as in `alpn="h2"`.
+    /// Whether the word directly follows the previous word without whitespace, as in `alpn="h2"`.
     pub(in crate::zone) is_joined: bool,
 }
 
-/// As it is told to people: in quotes, cut if it is long, and without characters that a terminal would follow.
+/// Formats a word for error messages: quoted, truncated if long, and with control characters escaped.
 impl fmt::Display for Word<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = String::from_utf8_lossy(self.raw);
@@ -27,15 +27,15 @@ impl fmt::Display for Word<'_> {
 
 const SHOWN_MAX: usize = 60;
 
-/// Where an entry stands: a directive or a record, over one line or several within parentheses.
+/// The start of a zone file entry. An entry is a directive or a record, on one line or on several lines in parentheses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::zone) struct Entry {
     pub(in crate::zone) line: u32,
-    /// Whether it starts with white space: its owner is the one before.
+    /// Whether the entry starts with whitespace, which means that it has the previous record's owner.
     pub(in crate::zone) continues_owner: bool,
 }
 
-/// What is never closed, and the line where it opens.
+/// An unclosed quote or parenthesis, and the line where it opens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::zone) struct LeftOpen {
     pub(in crate::zone) line: u32,
@@ -73,8 +73,8 @@ pub fn take_entry<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, char> {
     Ok(spans.into_iter().filter_map(|span| text.get(span)).collect())
 }
 
-/// Whether a byte may end a word that stands in no quotes, or is a backslash; the last three begin white space
-/// beyond ASCII.
+/// Returns whether a byte is a backslash or can end an unquoted word. The last three bytes in the list can start
+/// non-ASCII whitespace.
 fn is_special(byte: u8) -> bool {
     matches!(
         byte,
@@ -99,7 +99,7 @@ impl<'t> Lexer<'t> {
         Self { text, at: 0, line: 1 }
     }
 
-    /// Puts the words of the next entry into `words`; blank lines and lone comments are passed over.
+    /// Reads the words of the next entry into `words`, skipping blank lines and comment lines.
     pub(in crate::zone) fn next(
         &mut self,
         words: &mut Vec<Word<'t>>,
@@ -116,7 +116,7 @@ impl<'t> Lexer<'t> {
         Ok(None)
     }
 
-    /// Takes the words up to the end of the line, or of the line that closes the last parenthesis.
+    /// Reads words up to the end of the line, or of the line that closes the last parenthesis.
     fn entry(&mut self, words: &mut Vec<Word<'t>>) -> Result<(), LeftOpen> {
         let (mut depth, mut opened) = (0_u32, self.line);
         let mut is_joined = false;
@@ -170,7 +170,7 @@ impl<'t> Lexer<'t> {
             if !is_special(*byte) {
                 self.at += 1;
             } else if *byte == b'\\' {
-                // What is escaped ends no word, but for the end of the line.
+                // An escaped character does not end the word, unless it is a line ending.
                 let next = self.text.get(self.at + 1);
                 self.at += if next.is_some_and(|b| !b"\r\n".contains(b)) { 2 } else { 1 };
             } else if byte.is_ascii() || self.wide_space() > 0 {
@@ -182,7 +182,7 @@ impl<'t> Lexer<'t> {
         self.text.get(start..self.at).unwrap_or_default()
     }
 
-    /// Takes what stands in quotes, which may go over lines.
+    /// Reads a quoted string, which may span several lines.
     fn quoted(&mut self) -> Result<&'t [u8], LeftOpen> {
         let open = LeftOpen { line: self.line, mark: '"' };
         let start = self.at + 1;
@@ -203,7 +203,8 @@ impl<'t> Lexer<'t> {
         Ok(raw)
     }
 
-    /// The length of the white space beyond ASCII that stands here, as copied from a web page; 0 if there is none.
+    /// Returns the length in bytes of the non-ASCII whitespace at the current position, or 0. Such whitespace occurs in
+    /// text copied from web pages.
     fn wide_space(&self) -> usize {
         match self.text.get(self.at..).unwrap_or_default() {
             [0xc2, 0xa0, ..] => 2,

@@ -1,4 +1,4 @@
-//! Reads zone files: all of RFC 1035 section 5, and what BIND and Windows DNS write besides.
+//! Parses zone files: all of RFC 1035 section 5, plus the extensions of BIND and Windows DNS.
 //!
 //! ```text
 //! bytes -> encoding -> lexer: entries of words -> directive, or record: owner, TTL, class, type, data
@@ -6,7 +6,8 @@
 //!             +-- $INCLUDE, $GENERATE ---------------+
 //! ```
 //!
-//! Every faulty line is told. What is left out without harm is a warning, never silent.
+//! Every invalid line is reported as an error. Content that can safely be dropped produces a warning and is never
+//! dropped silently.
 
 mod directive;
 mod generate;

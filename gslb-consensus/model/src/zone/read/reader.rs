@@ -15,9 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub struct ZoneText<'a> {
     pub bytes: &'a [u8],
-    /// The path by which `sources` knows it; none: part of another text.
+    /// The path of the zone file, as passed to `sources`. `None` if the text is embedded in another document.
     pub file: Option<&'a str>,
-    /// Gives the bytes of the files that `$INCLUDE` names.
+    /// Callback that loads the files named by `$INCLUDE`.
     pub sources: &'a dyn Fn(&str) -> Result<Vec<u8>, String>,
 }
 
@@ -27,12 +27,12 @@ const NO_TTL: &str =
 #[derive(Debug)]
 pub struct ReadZone {
     pub zone: Zone,
-    /// What was left out, and what may be meant otherwise.
+    /// Warnings about dropped records and likely mistakes.
     pub warnings: Vec<Fault>,
     pub aliases: Vec<AliasLine>,
 }
 
-/// An ANAME or ALIAS line: the owner is to be answered with the addresses of a host.
+/// An ANAME or ALIAS line: queries for the owner are answered with the addresses of the target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AliasLine {
     pub owner: DnsName,
@@ -40,17 +40,18 @@ pub struct AliasLine {
     pub target: DnsName,
 }
 
-/// Reads the zone `apex` from a text that includes no other.
+/// Parses the zone `apex` from a text without `$INCLUDE` directives.
 pub fn read(apex: &DnsName, text: &str) -> Result<Zone, Faults> {
     let sources = &|_: &str| Err("other files are not available here".to_owned());
     let text = ZoneText { bytes: text.as_bytes(), file: None, sources };
     read_all(apex, &text, &mut GenerateBudget::default()).map(|read| read.zone)
 }
 
-/// Reads the zone `apex` from a text and the files that it includes.
+/// Parses the zone `apex` from a text and the files that it includes.
 ///
 /// # Errors
-/// All faults of the text, each with its line, up to [`FAULTS_MAX`](crate::limits::FAULTS_MAX).
+///
+/// Returns every error with its line, up to [`DIAGNOSTICS_MAX`](crate::limits::DIAGNOSTICS_MAX).
 pub fn read_all(
     apex: &DnsName,
     text: &ZoneText<'_>,
@@ -65,7 +66,7 @@ pub fn read_all(
     found.faults.or(ReadZone { zone, warnings: found.warnings, aliases })
 }
 
-/// What a file is that holds no zone as text, and what to do with it.
+/// Detects files that are not zone files in text format, and returns an error message with advice.
 fn other_format(bytes: &[u8], text: &[u8]) -> Option<&'static str> {
     match bytes {
         [0x1f, 0x8b, ..] => Some("this file is compressed: unpack it first (gunzip)"),
@@ -82,16 +83,16 @@ fn other_format(bytes: &[u8], text: &[u8]) -> Option<&'static str> {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// None: the text itself.
+    /// The name of the file. `None` if the line is in the embedded zone text.
     pub file: Option<String>,
-    /// From 1.
+    /// The line number, starting at 1.
     pub number: u32,
 }
 
-/// An owner, and one of its types if that is meant.
+/// Identifies records to find: an owner name and, optionally, a record type.
 pub type Sought = (DnsName, Option<u16>);
 
-/// The first lines of these records in a text that was read before, and the files that it includes.
+/// Returns the first line of each wanted record, by parsing a zone text and its included files again.
 pub fn lines_of(
     apex: &DnsName,
     text: &ZoneText<'_>,
@@ -102,34 +103,34 @@ pub fn lines_of(
     reader.sought.map(|(_, found)| found).unwrap_or_default()
 }
 
-/// What carries over from entry to entry.
+/// The zone file parser's state, which carries over from one entry to the next.
 pub(super) struct Reader<'a> {
     pub(super) apex: &'a DnsName,
     pub(super) sources: &'a dyn Fn(&str) -> Result<Vec<u8>, String>,
-    /// The files that are being read, each included by the one before.
+    /// The stack of files being read, each included by the previous file.
     pub(super) files: Vec<String>,
-    /// Bytes that may still be included.
+    /// Number of bytes that `$INCLUDE` may still read.
     pub(super) room: usize,
-    /// Records that `$GENERATE` may still create in this zone.
+    /// Number of records that `$GENERATE` may still create in this zone.
     pub(super) generates: usize,
     pub(super) budget: GenerateBudget,
-    /// What relative names lie below, wire form.
+    /// The origin for relative names, in wire format.
     pub(super) origin: Vec<u8>,
-    /// By `$TTL`, or by a SOA record without a TTL before it.
+    /// The default TTL, set by `$TTL` or by the MINIMUM field of a SOA record that had no TTL to inherit.
     pub(super) default_ttl: Option<u32>,
-    /// That of the last record that had one.
+    /// The most recent explicit TTL of a record.
     last_ttl: Option<u32>,
-    /// The owner of the last record, wire form; empty before the first.
+    /// The owner of the previous record, in wire format. Empty before the first record.
     pub(super) owner: Vec<u8>,
-    /// Whether the last owner could not be read: what follows it is not told again.
+    /// Whether the previous owner name was invalid. Entries that inherit it are skipped without further errors.
     pub(super) owner_is_broken: bool,
     encoding: Encoding,
     rdata: Vec<u8>,
     records: RecordsBuilder,
     aliases: Vec<AliasLine>,
-    /// Records of signatures that were left out, and the line of the first.
+    /// The line of the first dropped DNSSEC record (RRSIG, NSEC, NSEC3 or NSEC3PARAM), and the number of such records.
     signatures: Option<(u32, usize)>,
-    /// Records whose lines are wanted, and what was found of them.
+    /// The records whose lines are being searched for, and the lines found so far.
     sought: Option<(&'a BTreeSet<Sought>, BTreeMap<Sought, Line>)>,
     found: Found,
 }
@@ -158,7 +159,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a whole text; false once there are more faults than are told.
+    /// Parses a whole text. Returns `false` once the maximum number of errors is reached.
     pub(super) fn text(&mut self, bytes: &[u8]) -> bool {
         let (text, encoding) = decode(bytes);
         if let Some(what) = other_format(bytes, &text) {
@@ -185,19 +186,19 @@ impl<'a> Reader<'a> {
         goes_on
     }
 
-    /// Tells of a fault in the text that is being read.
+    /// Records an error at a line of the current file. Returns `false` once the maximum number of errors is reached.
     fn fault(&mut self, line: u32, fault: Fault) -> bool {
         let fault = self.placed(line, fault);
         self.found.fault(fault)
     }
 
-    /// Tells of something that is no fault.
+    /// Records a warning at a line of the current file.
     pub(super) fn warn(&mut self, line: u32, path: String, what: String) {
         let warning = self.placed(line, Fault::new(path, what));
         self.found.warn(warning);
     }
 
-    /// With file and line, if it has none yet.
+    /// Sets the current file and the given line on a diagnostic.
     fn placed(&self, line: u32, fault: Fault) -> Fault {
         Fault { file: self.files.last().cloned(), line: Some(line), ..fault }
     }
@@ -224,7 +225,7 @@ impl<'a> Reader<'a> {
         self.record(entry.line, rest)
     }
 
-    /// Reads a record of the present owner, from its TTL on.
+    /// Parses a record of the current owner, starting at its TTL.
     fn record(&mut self, line: u32, words: &[Word<'_>]) -> Result<(), Fault> {
         let is_inside = wire_name::is_in(&self.owner, self.apex.wire());
         if let Some((sought, lines)) = &mut self.sought {
@@ -270,7 +271,7 @@ impl<'a> Reader<'a> {
         self.records.push(record).map_err(|error| told(error.to_string()))
     }
 
-    /// Takes down a host whose addresses the present owner is to be answered with.
+    /// Records an ANAME or ALIAS line for the current owner.
     fn alias(&mut self, head: &Head, words: &[Word<'_>]) -> Result<(), String> {
         let [word] = words else {
             return Err("expected the name of a host, and no more".to_owned());
@@ -283,8 +284,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// The TTL of a record, as BIND finds it: its own, that of `$TTL`, the last one that was said, or for a
-    /// SOA record its last field, which then holds as `$TTL` does.
+    /// Determines a record's TTL as BIND does: its own TTL, else `$TTL`, else the last explicit TTL. A SOA record falls
+    /// back to its MINIMUM field, which then acts as `$TTL`.
     fn ttl(&mut self, head: &Head) -> Option<u32> {
         if let Some(ttl) = head.ttl.or(self.default_ttl).or(self.last_ttl) {
             return Some(ttl);
@@ -294,7 +295,8 @@ impl<'a> Reader<'a> {
         self.default_ttl
     }
 
-    /// A record outside of the zone: an address of a server elsewhere, as Windows DNS writes them.
+    /// Drops a record outside the zone with a warning; Windows DNS writes such records for external name servers. A SOA
+    /// record outside the zone is an error.
     fn leave_out(&mut self, line: u32, head: &Head) -> Result<(), Fault> {
         let (owner, apex) = (DnsName::from_known(&self.owner).to_string(), self.apex);
         if head.rtype == rtype::SOA {
@@ -309,7 +311,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// One warning for all signatures: they hold for what their signer served, not for what is answered here.
+    /// Adds one warning for all dropped DNSSEC records. They are valid for the data that their signer served, not for
+    /// this cluster's answers.
     fn tell_of_signatures(&mut self) {
         let Some((line, count)) = self.signatures else { return };
         let what = format!(
@@ -327,7 +330,7 @@ pub(super) struct Found {
 }
 
 impl Found {
-    /// Adds a fault; false once there are as many as are told.
+    /// Adds an error. Returns `false` once the maximum number of errors is reached.
     pub(super) fn fault(&mut self, fault: Fault) -> bool {
         if self.faults.0.len() < FAULTS_MAX {
             self.faults.0.push(fault);

@@ -9,7 +9,7 @@ fn zone(text: &str) -> Result<Zone, Faults> {
     read(&"example.org.".parse().unwrap(), text)
 }
 
-/// A zone from files, the first of which is `z`.
+/// Parses a zone from in-memory files, starting with the file named `z`.
 fn files(files: &[(&str, &[u8])]) -> Result<ReadZone, Faults> {
     let files: BTreeMap<&str, &[u8]> = files.iter().copied().collect();
     let sources = |name: &str| {
@@ -19,13 +19,14 @@ fn files(files: &[(&str, &[u8])]) -> Result<ReadZone, Faults> {
     read_all(&"example.org.".parse().unwrap(), &text, &mut GenerateBudget::default())
 }
 
-/// Every record as text, without class.
+/// Returns each record as a line of text, without the class.
 fn lines(zone: &Zone) -> Vec<String> {
     let text = write::write(zone);
     text.lines().map(|line| line.replacen(" IN ", " ", 1)).collect()
 }
 
-/// Holds a text to its records, sorted, each without TTL and the zone at its owner.
+/// Asserts that a zone text yields the expected records, in any order. The expected lines omit the TTL and the zone
+/// suffix of the owner.
 fn assert_data(text: &str, expected: &[&str]) {
     let zone =
         zone(&format!("$TTL 60\n{text}")).unwrap_or_else(|faults| panic!("{faults}\n{text}"));
@@ -89,7 +90,7 @@ fn ttls_are_found_as_bind_finds_them() {
     let ttls = |text: &str| -> Vec<u32> {
         zone_of(text).records.iter().filter(|r| r.rtype == rtype::A).map(|r| r.ttl).collect()
     };
-    // What named-compilezone 9.18 gives for the same text.
+    // The expected TTLs are the output of named-compilezone 9.18 for the same text.
     let soa = "@ SOA ns1 h ( 7 900 600 86400 5400 )\n";
     let some = "a 100 A 192.0.2.1\nb A 192.0.2.2\n";
     assert_eq!(
@@ -256,7 +257,7 @@ fn signatures_of_a_signed_zone_are_left_out_with_one_warning() {
 
 #[test]
 fn generated_records_are_those_of_bind() {
-    // As named-compilezone 9.18 writes them.
+    // The expected records are the output of named-compilezone 9.18.
     let text = "$GENERATE 10-12 host$ A 192.0.2.$\n$GENERATE 1-2 g$ MX \"10 m$\"\n\
         $GENERATE 1-2 h${10,4,d} 60 IN A 192.0.2.$\n$GENERATE 0-6/3 n.${0,4,x}.$$.\\$ TXT \"te xt $\"\n\
         $GENERATE 15-16 ${0,5,n} CNAME a${-1}.b\n";
@@ -294,7 +295,7 @@ fn included_files_stand_beside_the_one_that_names_them() {
         ("sub/two", b"@ A 192.0.2.5\n"),
     ])
     .unwrap();
-    // The TTL of an included file holds on, its origin and owner do not: as in BIND.
+    // As in BIND, the `$TTL` of an included file stays in effect afterwards, but its origin and owner do not.
     assert_eq!(
         lines(&read.zone),
         [
@@ -332,7 +333,7 @@ fn generate_is_charged_to_one_budget_across_directives_includes_and_zones() {
     };
     let mut budget = GenerateBudget { records: 10, ..GenerateBudget::default() };
     read("a 60 TXT x\n$GENERATE 1-2 b$ 60 TXT x\n$INCLUDE i", &mut budget).unwrap();
-    // A zone with an error has used its share, too.
+    // A zone with an error also consumes the budget.
     read("$GENERATE 255-256 c$ 60 A 192.0.2.$", &mut budget).unwrap_err();
     // The invalid address is not reported, because the directive is not expanded.
     let refused = read("$GENERATE 1-3 d$ 60 A x", &mut budget).unwrap_err().to_string();

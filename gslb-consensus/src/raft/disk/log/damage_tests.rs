@@ -1,4 +1,4 @@
-//! Every byte of a data folder may turn out otherwise than it was written: it is found and named.
+//! Tests that corruption of any byte in a data directory is detected and attributed to the right file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,13 +14,13 @@ use crate::raft::types::SnapshotMeta;
 use gslb_identity::{Authority, Identity};
 use gslb_state::State;
 
-/// Positions tried in each file; `GSLB_DAMAGE_POSITIONS=10000` tries more.
+/// Returns the number of positions to corrupt in each file. Set `GSLB_DAMAGE_POSITIONS=10000` to test more.
 fn positions() -> usize {
     let given = std::env::var("GSLB_DAMAGE_POSITIONS").ok().and_then(|text| text.parse().ok());
     given.unwrap_or(300)
 }
 
-/// Numbers from a seed, by a multiplicative generator (Lehmer).
+/// A seeded multiplicative (Lehmer) pseudo-random number generator.
 struct Numbers(u128);
 
 impl Numbers {
@@ -30,7 +30,7 @@ impl Numbers {
     }
 }
 
-/// The data folder of node 1 after some life, closed well.
+/// Creates a cleanly closed data directory for node 1, with votes, log entries and snapshots.
 async fn used() -> (TempDir, PathBuf, Identity) {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
@@ -51,7 +51,7 @@ async fn used() -> (TempDir, PathBuf, Identity) {
     (dir, data, who)
 }
 
-/// A copy with one thing wrong, and what it is.
+/// Returns a copy of the bytes with one random corruption, and a description of that corruption.
 fn damaged(good: &[u8], numbers: &mut Numbers) -> (Vec<u8>, String) {
     let at = numbers.below(good.len());
     let mut bad = good.to_vec();
@@ -84,7 +84,7 @@ async fn a_damaged_log_is_refused_or_reads_as_it_was_written() {
     let whole = log_of(&good, None).unwrap();
     let mut numbers = Numbers(7);
     let mut found = 0;
-    // The header bit by bit; then positions anywhere, most of them in pages that hold nothing.
+    // Flip each bit of the header, then corrupt random positions, most of which fall in unused pages.
     let header = (0..320 * 8).map(|bit| {
         let mut bad = good.clone();
         bad[bit / 8] ^= 1 << (bit % 8);
@@ -109,7 +109,7 @@ async fn damage_of_any_small_file_is_found_and_its_file_is_named() {
     let names: Vec<String> = report.files.iter().map(|file| file.file.clone()).collect();
     assert_eq!(names.len(), 4, "{report:?}");
     let log = fs::read(data.join("log.redb")).unwrap();
-    // The log has a test of its own: a small one here is quick.
+    // Remove the log to keep this test fast. A separate test covers the log.
     fs::remove_file(data.join("log.redb")).unwrap();
     let mut numbers = Numbers(11);
     for name in names.iter().filter(|name| *name != "log.redb") {
@@ -148,12 +148,12 @@ async fn a_missing_file_and_a_foreign_one_are_named_and_nothing_is_written() {
         assert_eq!(verdicts(), one(name, Verdict::Damaged));
         fs::write(data.join(name), good).unwrap();
     }
-    // The newest snapshot gone: the other one does not reach what was purged.
+    // Without the newest snapshot, the older snapshot does not cover the purged entries.
     let newest = data.join("snapshots").join(format!("{:020}-{:020}-1.snp", 20, 1));
     let good = fs::read(&newest).unwrap();
     fs::remove_file(&newest).unwrap();
     assert_eq!(verdicts(), one("snapshots", Verdict::Damaged));
-    // One of another index under its name.
+    // Put a snapshot with a different index under the newest snapshot's name.
     let other = data.join("snapshots").join(format!("{:020}-{:020}-1.snp", 10, 1));
     fs::copy(&other, &newest).unwrap();
     assert_eq!(verdicts().len(), 2, "{:?}", verdicts());
@@ -191,7 +191,7 @@ async fn a_first_start_that_was_cut_short_at_any_step_is_begun_anew() {
     let log = fs::read(whole.path().join("data/log.redb")).unwrap();
     let unnamed = [0, 1, 9, 64, 320, 4_096, log.len() / 2, log.len() - 1, log.len()];
     let unnamed = unnamed.map(|cut| (Some(&log[..cut]), None));
-    // Named, but without a card; and with something left over besides.
+    // Also test a renamed log without `data.toml`, with and without a leftover temporary file.
     let named = [(None, Some(&log)), (Some(&log[..64]), Some(&log))];
     for (number, (part, named)) in unnamed.into_iter().chain(named).enumerate() {
         let dir = tempfile::tempdir().unwrap();
@@ -220,7 +220,7 @@ fn a_log_has_its_name_only_once_it_is_whole() {
     let dir = tempfile::tempdir().unwrap();
     let who = identity(dir.path(), &Authority::create("test").unwrap(), 1);
     let data = dir.path().join("data");
-    // Where the log is made nothing can be written.
+    // Block the temporary path of the log with a directory, so that creating the log fails.
     fs::create_dir_all(data.join("log.redb.tmp")).unwrap();
     let folder = Folder::open(&data, &who).unwrap();
     let refused = LogStore::open(&folder, &stopwatch()).err().unwrap().to_string();

@@ -1,4 +1,4 @@
-//! The redb file: its tables, the check when it is opened, and group commit.
+//! The redb file that stores the Raft log: its tables, the integrity check at opening, and group commit.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -17,26 +17,27 @@ use gslb_identity::create_anew;
 
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log.v1");
 
-/// The vote, what has been purged, what is known to be committed, and whose the file is.
+/// The metadata table. It holds the vote, the last purged and last committed log IDs, and the UUID of the owning data
+/// directory.
 const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta.v1");
 
-/// Where redb's header (format 3) has its flags, the bit that names the last commit's slot, and the
-/// bit that is set while the file is open.
+/// Offset of the flags byte in redb's header (format 3), the flag that selects the slot of the last commit, and the
+/// flag that is set while the file is open.
 const FLAGS_AT: usize = 9;
 const NAMED_SLOT: u8 = 1;
 const UNCLEAN: u8 = 2;
 
-/// Where the two commit slots lie, how long each is, and where in it the number of the commit is.
+/// Offset of the two commit slots, the length of a slot, and the offset of the commit ID within a slot.
 const SLOTS_AT: usize = 64;
 const SLOT_LEN: usize = 128;
 const COMMIT_ID_AT: usize = 104;
 
 const HEAD_LEN: usize = SLOTS_AT + 2 * SLOT_LEN;
 
-/// Memory for redb's page cache; the entries are cached by the store itself.
+/// Size of redb's page cache. It is small because the log store caches the entries itself.
 const PAGE_CACHE_BYTES: usize = 4 << 20;
 
-/// All that the log holds, as read at opening and then kept up to date.
+/// An in-memory copy of the whole log, loaded at opening and then kept up to date.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::raft) struct Contents {
     pub(in crate::raft) vote: Option<Vote>,
@@ -46,13 +47,13 @@ pub(in crate::raft) struct Contents {
 }
 
 impl Contents {
-    /// The last entry, which may be purged.
+    /// Returns the ID of the last log entry, even if that entry has been purged.
     pub(in crate::raft) fn last(&self) -> Option<LogId> {
         self.entries.last_key_value().map(|(_, entry)| entry.log_id).or(self.purged)
     }
 }
 
-/// One change of the log, in the order in which openraft asked for it.
+/// A change to the Raft log. Changes are applied in the order in which openraft requests them.
 pub(in crate::raft) enum Change {
     Append(Vec<Entry>),
     /// Removes the entries from an index on.
@@ -66,7 +67,7 @@ pub(in crate::raft) enum Change {
 pub(in crate::raft) struct Database(redb::Database);
 
 impl Database {
-    /// Opens the log of a folder and reads and checks all of it.
+    /// Opens the log in a data directory, then reads and verifies all of its contents.
     pub(in crate::raft) fn open(folder: &Folder) -> Result<(Self, Contents), OpenError> {
         let (path, file) = (folder.log_path(), folder.log_file());
         let head = file.head(HEAD_LEN);
@@ -92,7 +93,8 @@ impl Database {
             }
             None if folder.is_used() => return Err(OpenError::Missing { path }),
             _ if !folder.is_used() => {
-                // A log without its card: only a start that was cut short leaves one, empty.
+                // A log without `data.toml` is valid only if it is empty, which results from an interrupted first
+                // start.
                 if contents.vote.is_some() || !contents.entries.is_empty() {
                     let why = "there is a log, but no data.toml".to_owned();
                     return Err(OpenError::Foreign { folder: path, why });
@@ -105,8 +107,8 @@ impl Database {
         Ok((database, contents))
     }
 
-    /// Makes the log of a new folder under another name, and gives it its own once it is whole: who is
-    /// cut off meanwhile begins anew.
+    /// Creates the log of a new data directory under a temporary name, and renames it once it is complete. After an
+    /// interruption, the next start begins from scratch.
     fn create(folder: &Folder, path: &Path) -> Result<(Self, Contents), OpenError> {
         let unnamed = folder.unnamed_log();
         let file = |source| OpenError::File { path: unnamed.clone(), source };
@@ -122,9 +124,9 @@ impl Database {
         Ok((database, Contents::default()))
     }
 
-    /// Reads and checks all of a log that lies in memory; gives the id of its folder too.
+    /// Reads and verifies a log from the bytes of its file. Also returns the UUID of the log's data directory.
     ///
-    /// Opening may repair what a crash left, so that it writes: here into memory alone.
+    /// Opening a database may write repairs after a crash. Here those writes go only to an in-memory copy.
     pub(in crate::raft) fn read(bytes: &[u8]) -> Result<(Contents, Option<String>), String> {
         check_head(bytes)?;
         let copy = InMemoryBackend::new();
@@ -153,13 +155,13 @@ impl Database {
         Ok(())
     }
 
-    /// Gives pages that hold nothing back to the file system; two-phase, as every commit.
+    /// Returns unused pages to the file system. Uses two-phase commit, like every other write.
     pub(in crate::raft) fn compact(&mut self) -> Result<(), redb::Error> {
         self.0.compact()?;
         Ok(())
     }
 
-    /// Makes changes durable, all or none, in one commit.
+    /// Makes the changes durable in one atomic commit.
     pub(in crate::raft) fn commit<'a>(
         &self,
         changes: impl IntoIterator<Item = &'a Change>,
@@ -192,9 +194,10 @@ impl Database {
     }
 }
 
-/// Writes the log of a folder that begins behind a snapshot, and the marks of its card.
+/// Writes the log for a restored data directory, starting after the snapshot at `last`, and updates the watermarks in
+/// `data.toml`.
 ///
-/// The vote is the one that wrote the last entry: no later vote can be below it.
+/// The stored vote is that of the leader that wrote the last entry, so no later vote can be lower.
 pub(crate) fn write_restored(folder: &Folder, last: LogId) -> Result<(), OpenError> {
     let path = folder.log_path();
     let (database, _) = Database::open(folder)?;
@@ -205,7 +208,8 @@ pub(crate) fn write_restored(folder: &Folder, last: LogId) -> Result<(), OpenErr
     raised.map_err(|source| OpenError::File { path, source })
 }
 
-/// Whether a log is as [`write_restored`] left it: a node that starts votes.
+/// Returns whether a log is unchanged since [`write_restored`]. A node votes when it starts, so an unchanged log means
+/// that the node has not started.
 pub(crate) fn is_as_restored(dir: &Path, term: u64) -> bool {
     let read = std::fs::read(dir.join("log.redb")).ok().map(|bytes| Database::read(&bytes));
     let Some(Ok((contents, _))) = read else { return false };
@@ -213,25 +217,25 @@ pub(crate) fn is_as_restored(dir: &Path, term: u64) -> bool {
     contents.entries.is_empty() && vote.is_some()
 }
 
-/// The index of the last entry of a log that nobody works with; none: there is none, or it is damaged.
+/// Returns the index of the last entry in a log that is not in use, or `None` if the log is missing, empty or corrupt.
 pub(crate) fn last_entry(dir: &Path) -> Option<u64> {
     let bytes = std::fs::read(dir.join("log.redb")).ok()?;
     let (contents, _) = Database::read(&bytes).ok()?;
     contents.last().map(|id| id.index)
 }
 
-/// How a log is opened: every page is checked.
+/// Returns the redb builder for logs, which verifies every page at opening.
 fn builder() -> Builder {
     let mut builder = Builder::new();
     builder.set_cache_size(PAGE_CACHE_BYTES).set_check_integrity_on_open(true);
     builder
 }
 
-/// Refuses a log that was closed well and yet names the older of its two commits as the last one.
+/// Rejects a cleanly closed log whose header selects the older of its two commit slots.
 ///
-/// The bit that names it has no checksum in redb (its design document, "Super-header"): flipped, it
-/// would undo an acknowledged commit without a sign. After a crash both may be right, so that only
-/// the marks in `data.toml` tell.
+/// redb has no checksum for the selecting bit (see "Super-header" in its design document). If the bit flips, an
+/// acknowledged commit is silently undone. After a crash either slot can be correct, and only the watermarks in
+/// `data.toml` can detect a rollback.
 fn check_head(head: &[u8]) -> Result<(), String> {
     let Some(flags) = head.get(FLAGS_AT) else { return Err("it is incomplete".to_owned()) };
     let commit_of = |slot: usize| -> Option<u64> {
@@ -258,7 +262,7 @@ fn put(
     Ok(())
 }
 
-/// Reads and checks every value; gives the contents and the folder id written in the file.
+/// Reads and verifies every value. Returns the log's contents and the data directory UUID stored in the file.
 fn read_all(db: &redb::Database) -> Result<(Contents, Option<String>), String> {
     let text = |error: redb::Error| error.to_string();
     let txn = db.begin_read().map_err(|error| text(error.into()))?;
@@ -289,7 +293,7 @@ fn read_all(db: &redb::Database) -> Result<(Contents, Option<String>), String> {
     Ok((contents, data_uuid))
 }
 
-/// The entries must follow what was purged without a gap, and their terms never fall.
+/// Checks that the entries follow the last purged entry without a gap, and that their terms never decrease.
 fn check_order(contents: &Contents) -> Result<(), String> {
     let mut last = contents.purged;
     for (index, entry) in &contents.entries {

@@ -1,4 +1,4 @@
-//! A disk that fails at any call, is full, or loses what was not synced.
+//! Tests the log on a disk that fails at any call, fills up, or loses unsynced writes.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -10,18 +10,18 @@ use super::database::{Change, Contents, Database};
 use crate::raft::disk::tests::{log_id, vote};
 use crate::raft::types::{Entry, LogData};
 
-/// What the disk does from a call on.
+/// The way in which the simulated disk fails, from a given call onwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
-    /// This call and every later one fail.
+    /// Every call fails.
     Dead,
-    /// What would make the file grow or change fails.
+    /// Calls that would grow or modify the file fail.
     Full,
-    /// Half of a write arrives, then nothing does.
+    /// A write stores only half of its data and then fails.
     Torn,
 }
 
-/// A disk in memory, which knows what was synced.
+/// The state of an in-memory disk that tracks which writes were synced.
 #[derive(Debug, Default)]
 struct State {
     synced: Vec<u8>,
@@ -50,7 +50,8 @@ impl Disk {
         Self(Arc::new(Mutex::new(State { fault, ..State::default() })))
     }
 
-    /// What is left after a power cut: of the unsynced writes those whose bit is set in `kept`.
+    /// Returns the disk contents after a power loss. An unsynced write survives if its bit is set in
+    /// `surviving_writes`.
     fn after_a_cut(&self, kept: u64) -> Vec<u8> {
         let state = self.0.lock().unwrap();
         let mut bytes = state.synced.clone();
@@ -59,7 +60,7 @@ impl Disk {
                 put(&mut bytes, *at, data);
             }
         }
-        // A length is set at once or not at all; redb reads what lies behind as zeros.
+        // A length change is atomic. redb reads the newly added range as zeros.
         if kept & 1 != 0 {
             bytes.resize(state.now.len(), 0);
         }
@@ -68,7 +69,7 @@ impl Disk {
 }
 
 impl State {
-    /// Counts a call; the fault that holds for it.
+    /// Counts a call, and returns the fault that applies to it.
     fn call(&mut self) -> Option<Fault> {
         self.calls += 1;
         self.fault.filter(|(from, _)| self.calls > *from).map(|(_, fault)| fault)
@@ -139,7 +140,7 @@ fn entries(term: u64, indexes: std::ops::Range<u64>) -> Vec<Entry> {
     indexes.map(|index| Entry { log_id: log_id(term, index), payload: payload(index) }).collect()
 }
 
-/// One commit each, of every kind of change.
+/// Returns a sequence with every kind of log change. Each change is one commit.
 fn script() -> Vec<Change> {
     vec![
         Change::Vote(vote(1)),
@@ -153,7 +154,7 @@ fn script() -> Vec<Change> {
     ]
 }
 
-/// What the log holds after each commit, on a good disk; and how many calls that takes.
+/// Runs the script on a healthy disk. Returns the log contents after each commit, and the number of disk calls.
 fn on_a_good_disk() -> (Vec<Contents>, usize) {
     let disk = Disk::with(None);
     let database = Database::on(disk.clone()).unwrap();
@@ -166,7 +167,7 @@ fn on_a_good_disk() -> (Vec<Contents>, usize) {
     (states, calls)
 }
 
-/// Runs the script until the disk fails; how many commits were acknowledged.
+/// Runs the script until the disk fails, and returns the number of acknowledged commits.
 fn run(disk: &Disk) -> usize {
     let Ok(database) = Database::on(disk.clone()) else { return 0 };
     script().iter().take_while(|change| database.commit([*change]).is_ok()).count()
@@ -184,7 +185,8 @@ fn whatever_call_fails_nothing_acknowledged_is_lost() {
                 let found = Database::read(&disk.after_a_cut(kept));
                 let what = format!("{fault:?} from call {from}, kept {kept:x}");
                 match found {
-                    // The commit that was under way may be there too: nobody was told that it is not.
+                    // The commit that was in progress may also have survived. That is allowed, because its outcome was
+                    // unknown.
                     Ok((found, _)) => {
                         let close = &states[acknowledged..(acknowledged + 2).min(states.len())];
                         assert!(close.contains(&found), "{what}: {acknowledged} acknowledged");

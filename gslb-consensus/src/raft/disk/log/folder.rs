@@ -1,4 +1,4 @@
-//! The data folder: one process at a time, and only the store that belongs there.
+//! The data directory. It is locked by one process at a time, and accepts only the log that belongs to it.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -13,12 +13,12 @@ use crate::raft::disk::log::OpenError;
 use crate::raft::simulation::Disk;
 use gslb_identity::{Identity, make_private, random_uuid, write_atomic};
 
-/// The version of the folder's layout that is written; version 1 had no checksum in `data.toml`.
+/// The version of the directory format that this release writes. Version 1 had no checksum in `data.toml`.
 const FORMAT: u32 = 2;
 
-/// `data.toml`: whose the folder is and the least that its log must hold.
+/// The contents of `data.toml`: the owner of the data directory, and watermarks that its log must have reached.
 ///
-/// It lies beside the log, so that a log that comes back empty or old is noticed.
+/// The file is separate from the log, so that an emptied or rolled-back log is detected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(in crate::raft) struct Card {
@@ -26,17 +26,17 @@ pub(in crate::raft) struct Card {
     pub(in crate::raft) cluster_uuid: String,
     pub(in crate::raft) node_id: u64,
     pub(in crate::raft) data_uuid: String,
-    /// The log holds a vote of at least this term.
+    /// The highest term in which the node has voted. The log's vote must have at least this term.
     voted_term: u64,
-    /// The log has been purged up to this index, exclusive: what is below lies in a snapshot.
+    /// Index below which the log has been purged. The purged entries are covered by a snapshot.
     purged_below: u64,
-    /// CRC-32 of the text without this line, in hexadecimal.
+    /// CRC-32 of the file's text without this line, in hexadecimal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     check: Option<String>,
 }
 
 impl Card {
-    /// Refuses a log that holds less than the node has promised.
+    /// Rejects a log that is older than the watermarks, because the node could break its earlier Raft promises.
     pub(in crate::raft) fn check_age(&self, log: &Contents) -> Result<(), String> {
         let term = log.vote.map_or(0, |vote| vote.leader_id.term);
         let purged_below = log.purged.map_or(0, |id| id.index + 1);
@@ -55,18 +55,18 @@ impl Card {
         Ok(())
     }
 
-    /// The text of the file, with its checksum as the last line.
+    /// Serialises the manifest, with its checksum as the last line.
     fn seal(&self) -> Result<String, toml::ser::Error> {
         let text = toml::to_string(&Self { check: None, ..self.clone() })?;
         let check = crc32fast::hash(text.as_bytes());
         Ok(format!("{text}check = \"{check:08x}\"\n"))
     }
 
-    /// Reads the text of the file; fails if a bit is not as it was written.
+    /// Parses the text of `data.toml` and verifies its checksum.
     pub(in crate::raft) fn open(text: &str) -> Result<Self, String> {
         let card: Self = toml::from_str(text).map_err(|error| error.message().to_owned())?;
         match (card.format, &card.check) {
-            // Of a version without a checksum; the next change of a mark adds it.
+            // Format 1 has no checksum. The next watermark update adds one.
             (1, None) => Ok(card),
             (FORMAT, Some(_)) if card.seal().is_ok_and(|sealed| sealed == text) => Ok(card),
             (FORMAT, _) => Err("its checksum does not match".to_owned()),
@@ -78,8 +78,8 @@ impl Card {
     }
 }
 
-/// Takes the log and the snapshots from other users: versions before left it to the umask who may read them, and with
-/// them the secrets that probes send.
+/// Makes the log and the snapshots unreadable for other users. Older versions left the permissions to the umask,
+/// although these files contain the secrets that probes send.
 fn keep_private(root: &Path) {
     let snapshots = fs::read_dir(root.join("snapshots")).into_iter().flatten().flatten();
     for path in snapshots.map(|entry| entry.path()).chain([root.join("log.redb")]) {
@@ -92,7 +92,7 @@ fn keep_private(root: &Path) {
     }
 }
 
-/// A data folder that this process has locked.
+/// A data directory that this process has locked.
 pub(crate) struct Folder {
     root: PathBuf,
     card: Card,
@@ -121,7 +121,7 @@ impl Folder {
         Ok(Self { root: root.to_path_buf(), card, used, disk: None, _lock: lock })
     }
 
-    /// Has the log on the disk of a simulation instead of in a file.
+    /// Stores the log on a simulated disk instead of in a file.
     pub(crate) fn with_disk(self, disk: Arc<dyn Disk>) -> Self {
         Self { disk: Some(disk), ..self }
     }
@@ -130,7 +130,7 @@ impl Folder {
         self.disk.clone()
     }
 
-    /// Reads the card anew, before the log is opened a second time by the same process.
+    /// Rereads `data.toml`. Call this before the same process reopens the log.
     pub(crate) fn refresh(&mut self, identity: &Identity) -> Result<(), OpenError> {
         self.card = read_card(&self.root.join("data.toml"))?;
         self.used = true;
@@ -141,7 +141,7 @@ impl Folder {
         self.root.join("log.redb")
     }
 
-    /// Where the log of a new folder lies until it is whole.
+    /// Returns the temporary path of a new log, which is used until the log is complete.
     pub(in crate::raft) fn unnamed_log(&self) -> PathBuf {
         self.root.join("log.redb.tmp")
     }
@@ -158,7 +158,7 @@ impl Folder {
         &self.card.data_uuid
     }
 
-    /// Whether a log must be here already, for the node has worked with it.
+    /// Returns whether the node has used this directory before, in which case a log must exist.
     pub(in crate::raft) fn is_used(&self) -> bool {
         self.used
     }
@@ -173,14 +173,14 @@ impl Folder {
     }
 }
 
-/// Writes down the least that the log must hold, once the log holds it.
+/// Writes the watermarks in `data.toml`. A watermark is raised only after the log has durably reached it.
 pub(in crate::raft) struct Mark {
     path: PathBuf,
     card: Card,
 }
 
 impl Mark {
-    /// Raises the marks; writes the file if one of them moved.
+    /// Raises the watermarks, and rewrites `data.toml` if either has changed.
     pub(in crate::raft) fn raise(
         &mut self,
         voted_term: Option<u64>,
@@ -203,7 +203,7 @@ impl Mark {
     }
 }
 
-/// A card for a folder that holds nothing yet; it is written once the log is there.
+/// Creates the manifest for an empty data directory. The manifest is written only after the log exists.
 fn new_card(path: &Path, identity: &Identity) -> Result<Card, OpenError> {
     let data_uuid = random_uuid().map_err(|error| OpenError::File {
         path: path.to_path_buf(),

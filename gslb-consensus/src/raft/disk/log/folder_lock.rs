@@ -1,14 +1,14 @@
-//! One process at a time in a data folder.
+//! The lock that restricts a data directory to one process at a time.
 
 use std::fs::{self, File};
 use std::path::Path;
 
 use crate::raft::disk::log::OpenError;
 
-/// The file that is locked; it is empty.
+/// Name of the empty lock file.
 pub(super) const NAME: &str = "LOCK";
 
-/// Locks a data folder for this process, until the file is dropped.
+/// Locks a data directory for this process until the returned file is dropped.
 pub(in crate::raft) fn lock(folder: &Path) -> Result<File, OpenError> {
     let path = folder.join(NAME);
     let open = File::options().create(true).truncate(false).write(true).open(&path);
@@ -26,7 +26,8 @@ pub fn is_in_use(folder: &Path) -> bool {
     File::open(folder.join(NAME)).is_ok_and(|lock| is_held(&lock))
 }
 
-/// Whether another process holds this lock; if not, no node can start until the file is dropped.
+/// Returns whether another process holds the lock. If not, this takes a shared lock, which keeps nodes from starting
+/// until the file is dropped.
 pub(super) fn is_held(lock: &File) -> bool {
     matches!(lock.try_lock_shared(), Err(fs::TryLockError::WouldBlock))
 }

@@ -1,6 +1,6 @@
-//! The log writer as a task, for the simulation, where time is paused.
+//! Runs the log writer as an async task, for simulations with paused time.
 //!
-//! A thread would not do: simulated time moves on while nobody but a thread has something to do.
+//! A thread would not work, because simulated time advances whenever all tasks are idle, even if a thread is busy.
 
 use gslb_sync::IgnorePoison;
 use std::sync::mpsc::Receiver;
@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::writer::{COMMITTED_LINGER, Job, OpenLog};
 use crate::raft::simulation::Disk;
 
-/// A log whose work is done by a task, batch by batch, as slowly as its disk is.
+/// A log writer that runs as a task and processes batches with the delay of the simulated disk.
 pub(in crate::raft) struct Inline {
     log: Mutex<Option<(OpenLog, Receiver<Job>)>>,
     wake: Notify,
@@ -33,7 +33,7 @@ impl Inline {
         self.wake.notify_one();
     }
 
-    /// Does what is queued and closes the log, if that has not been done.
+    /// Processes the queued jobs and closes the log, unless the log is already closed.
     pub(in crate::raft) fn close(&self) {
         while self.work() {}
     }
@@ -49,7 +49,7 @@ impl Inline {
                     true
                 }
             };
-            // What arrives while the disk is busy goes into the same commit.
+            // Jobs that arrive during the disk delay join the same commit.
             let delay = disk.delay();
             if woken && !delay.is_zero() {
                 sleep(delay).await;
@@ -58,13 +58,13 @@ impl Inline {
         }
     }
 
-    /// Whether a committed index waits for another change; none: the log is closed.
+    /// Returns whether a commit index is waiting to be written with the next change, or `None` if the log is closed.
     fn lingers(&self) -> Option<bool> {
         let log = self.log.lock().ignore_poison();
         log.as_ref().map(|(log, _)| log.lingers())
     }
 
-    /// Does all that is queued; whether the log is open still.
+    /// Processes all queued jobs. Returns whether the log is still open.
     fn work(&self) -> bool {
         let mut place = self.log.lock().ignore_poison();
         let Some((log, jobs)) = place.as_mut() else { return false };

@@ -1,4 +1,4 @@
-//! The storage of the log: a file, or the disk of a simulation.
+//! The storage behind the Raft log, which is either a file or a simulated disk.
 
 use std::io::{self, Read as _};
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ pub(in crate::raft) enum LogFile {
 }
 
 impl LogFile {
-    /// Its first bytes, `most` of them if there are so many; none: there is no log.
+    /// Returns up to `max_len` bytes from the start of the log, or `None` if there is no log.
     pub(in crate::raft) fn head(&self, most: usize) -> io::Result<Option<Vec<u8>>> {
         match self {
             Self::File(path) if std::fs::metadata(path).is_ok_and(|meta| meta.len() > 0) => {

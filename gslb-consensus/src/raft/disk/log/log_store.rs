@@ -1,4 +1,4 @@
-//! The log, as openraft's storage traits need it.
+//! Implements openraft's log storage traits.
 
 use gslb_sync::IgnorePoison;
 use std::fmt::Debug;
@@ -17,10 +17,10 @@ use crate::raft::disk::log::OpenError;
 use crate::raft::disk::write_latency::Stopwatch;
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote, command_len};
 
-/// Most bytes of commands that one message to a follower carries.
+/// Maximum total size of the commands in one message to a follower, in bytes.
 const MESSAGE_BYTES: usize = 1 << 20;
 
-/// The log: reads come from memory, changes go through the writer.
+/// The Raft log store. Reads are served from memory, and changes go through the writer thread.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     contents: Arc<RwLock<Contents>>,
@@ -28,7 +28,7 @@ pub(crate) struct LogStore {
 }
 
 impl LogStore {
-    /// Opens the log of a folder, whole and checked; `watch` takes the time of every write.
+    /// Opens and verifies the log in a data directory. `stopwatch` measures the latency of every write.
     pub(crate) fn open(folder: &Folder, watch: &Arc<Stopwatch>) -> Result<Self, OpenError> {
         let (database, contents) = Database::open(folder)?;
         let writer = Writer::start(database, folder.mark(), Arc::clone(watch), folder.disk())
@@ -36,7 +36,7 @@ impl LogStore {
         Ok(Self { contents: Arc::new(RwLock::new(contents)), writer: Arc::new(writer) })
     }
 
-    /// Whether the node has never voted nor received an entry.
+    /// Returns whether the node has never voted or received a log entry.
     pub(crate) fn is_new(&self) -> bool {
         let contents = self.read();
         contents.vote.is_none() && contents.entries.is_empty() && contents.purged.is_none()
@@ -48,7 +48,7 @@ impl LogStore {
         entries.fold(0, |sum, length| sum + length as u64)
     }
 
-    /// How far the log is purged, its last index, and its entries from an index on.
+    /// Returns the last purged log ID, the last index, and the entries from index `from` onwards.
     pub(crate) fn lines(&self, from: u64) -> (Option<LogId>, Option<u64>, Vec<Entry>) {
         let contents = self.read();
         let last = contents.entries.last_key_value().map(|(index, _)| *index);
@@ -62,7 +62,7 @@ impl LogStore {
         receiver.await.map_err(|_| io::Error::other("the log writer has stopped"))?
     }
 
-    /// Writes what is queued and closes the file; blocks until that is done.
+    /// Writes the queued changes and closes the file. Blocks until both are done.
     pub(crate) fn close(&self) {
         self.writer.close();
     }
@@ -160,7 +160,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 let last = contents.entries.last_key_value().map(|(_, entry)| entry.log_id);
                 let next = last.or(contents.purged).map(|id| id.index + 1);
                 let index = entry.log_id.index;
-                // A hole would be read as a shorter log later: fail here, where it is made.
+                // Reject a gap now, because it would later be read as a shorter log.
                 if next.is_some_and(|next| next != index) {
                     let why =
                         format!("entry {index} does not follow the log, which ends at {last:?}");
@@ -188,7 +188,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 }
 
-/// Whether a range holds nothing, which `BTreeMap::range` would panic upon.
+/// Returns whether a range is empty. `BTreeMap::range` panics on some empty ranges.
 fn is_empty(range: &impl RangeBounds<u64>) -> bool {
     let start = match range.start_bound() {
         Bound::Included(start) => *start,

@@ -9,10 +9,9 @@
 //!        <--------- the callback: "it is on disk" --------------+
 //! ```
 //!
-//! `Folder` guards the data folder: one process at a time, and only the store that belongs there.
-//! A store that is missing, foreign, damaged or older than what the node has promised since is
-//! refused by name ([`OpenError`]): such a node must never vote again under its number.
-//! [`verify_data`] looks at a folder in the same way and changes nothing in it.
+//! `DataDir` guards the data directory: only one process may use it, and only with the log that belongs to it. A log
+//! that is missing, foreign, corrupt or older than the node's last vote is rejected with a specific [`OpenError`]. Such
+//! a node must never vote again with the same ID. [`verify_data`] runs the same checks without modifying the directory.
 
 mod database;
 mod folder;

@@ -1,26 +1,26 @@
-//! Why a data folder cannot be used.
+//! Errors from opening a data directory.
 
 use std::fmt;
 use std::path::PathBuf;
 
-/// Why a data folder cannot be used; each says what to do.
+/// The reason why a data directory cannot be used. The messages include the remedy.
 #[derive(Debug)]
 pub enum OpenError {
-    /// Another process works in the folder.
+    /// Another process is using the data directory.
     Locked { folder: PathBuf },
-    /// The system refused a file operation.
+    /// A file operation failed.
     File { path: PathBuf, source: std::io::Error },
-    /// The folder belongs to another node or another cluster.
+    /// The data directory belongs to another node or another cluster.
     Foreign { folder: PathBuf, why: String },
-    /// The node has worked here before, but its log is gone.
+    /// The node has used this data directory before, but its log is missing.
     Missing { path: PathBuf },
-    /// The log is an old copy: the node has promised more since than it holds.
+    /// The log is an old copy that lacks a later vote or purge of this node.
     Older { path: PathBuf, why: String },
-    /// The content of a file is damaged.
+    /// A file in the data directory is corrupt.
     Damaged { path: PathBuf, why: String },
 }
 
-/// What a node whose store may not be trusted has to do.
+/// Instructions for the operator of a node whose log cannot be trusted.
 const QUARANTINE: &str = "the node could contradict its earlier votes, so it does not start. Remove it \
                           (gslbctl node remove), empty its folders and add it again";
 

@@ -1,7 +1,7 @@
-//! The encoding of one value in the database: its checksum, then its bytes.
+//! Encodes a value in the log database as a checksum followed by the value's bytes.
 //!
-//! redb checks its pages only in a repair or a full check, so each value carries its own CRC-32.
-//! An entry's covers its index too: a value under the wrong key is found as well.
+//! redb verifies its pages only during a repair or a full check, so each value has its own CRC-32. The checksum of a
+//! log entry also covers its index, which detects a value stored under the wrong key.
 
 use crate::raft::transport::wire::Wire;
 use crate::raft::types::Entry;
@@ -11,7 +11,7 @@ const CRC_LEN: usize = 4;
 pub(in crate::raft) fn seal_entry(entry: &Entry) -> Result<Vec<u8>, String> {
     let term = entry.log_id.leader_id.term;
     let mut value = vec![0; CRC_LEN];
-    // The term stands in front of the entry's bytes, so that it can be checked before they are read.
+    // The term precedes the encoded entry, so that the checksum can be verified before the entry is decoded.
     value.extend_from_slice(&term.to_le_bytes());
     let mut value = entry.encode_behind(value).map_err(|error| error.to_string())?;
     if let Some((crc, content)) = value.split_first_chunk_mut::<CRC_LEN>() {
@@ -20,7 +20,7 @@ pub(in crate::raft) fn seal_entry(entry: &Entry) -> Result<Vec<u8>, String> {
     Ok(value)
 }
 
-/// The entry of a value; fails if a bit of index, term or bytes is not as it was written.
+/// Decodes a stored log entry. Fails if its index, term or bytes are corrupt.
 pub(in crate::raft) fn open_entry(index: u64, value: &[u8]) -> Result<Entry, String> {
     let damaged = || format!("entry {index}: its checksum does not match");
     let term = value.get(CRC_LEN..CRC_LEN + 8).ok_or_else(damaged)?;

@@ -1,4 +1,4 @@
-//! Checks a data folder without changing it, and reports the first damage.
+//! Verifies a data directory without modifying it, and reports the first corruption in each file.
 //!
 //! ```text
 //!  LOCK ------ held by a node? then its log moves: not looked at
@@ -20,28 +20,28 @@ use super::folder_lock;
 use crate::raft::disk::snapshots::{SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
-/// What else a node keeps in its data folder: who knows these files looks at them.
+/// Entries of the data directory that do not belong to Raft. The modules that own them verify them.
 pub const NOT_OF_RAFT: [&str; 4] = ["audit", "load", "places", "signatures"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
     Good,
-    /// Not as it was written, missing, or not of this folder: a node does not start with it.
+    /// The file is corrupt, missing, or from another data directory. A node refuses to start.
     Damaged,
-    /// Not one of a node's files: a node passes it over.
+    /// The file does not belong to a node. A node ignores it.
     Foreign,
-    /// Not looked at.
+    /// The file was not checked.
     Unchecked,
-    /// Not as it was written, but a node starts with it.
+    /// The file has been modified, but a node can still start.
     Altered,
-    /// Not looked at, for a node does without what is damaged of it.
+    /// The file was not checked, because a node can run without any corrupt parts of it.
     Skipped,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileReport {
-    /// Its path below the folder.
+    /// The file's path relative to the data directory.
     pub file: String,
     pub verdict: Verdict,
     pub says: String,
@@ -62,7 +62,8 @@ impl DataReport {
         self.files.push(FileReport { file: file.to_owned(), verdict, says: says.into() });
     }
 
-    /// Adds a file that was checked: what it holds, and what to say of that; or what is wrong.
+    /// Adds the result of checking a file: either its contents with a description, or an error message. Returns the
+    /// contents.
     fn add_checked<T>(&mut self, file: &str, checked: Result<(T, String), String>) -> Option<T> {
         let (held, verdict, says) = match checked {
             Ok((held, says)) => (Some(held), Verdict::Good, says),
@@ -73,11 +74,11 @@ impl DataReport {
     }
 }
 
-/// Checks every file of a data folder; while it does so no node can start there.
+/// Verifies every file in a data directory. No node can start in the directory during the check.
 pub fn verify_data(folder: &Path) -> io::Result<DataReport> {
     let mut report = DataReport { folder: folder.to_path_buf(), files: Vec::new() };
     let names = names(folder)?;
-    // Held to the end, so that nothing moves while it is looked at.
+    // Hold the lock until the end, so that no file changes during the check.
     let lock = File::open(folder.join(folder_lock::NAME)).ok();
     let is_used = lock.as_ref().is_some_and(folder_lock::is_held);
     let card = check_card(folder, &names, &mut report);
@@ -133,7 +134,7 @@ fn check_card(folder: &Path, names: &BTreeSet<String>, report: &mut DataReport) 
     report.add_checked("data.toml", checked)
 }
 
-/// Checks the log on a copy in memory.
+/// Verifies the log, using a copy in memory.
 fn check_log(
     folder: &Path,
     names: &BTreeSet<String>,
@@ -161,12 +162,12 @@ fn check_log(
     report.add_checked("log.redb", checked)
 }
 
-/// The contents of a log, if it is whole and that of the card.
+/// Returns the contents of a log, if the log is intact and matches the manifest.
 pub(in crate::raft) fn log_of(bytes: &[u8], card: Option<&Card>) -> Result<Contents, String> {
     if bytes.is_empty() {
         return Err("it is empty".to_owned());
     }
-    // The reader of the file format is not ours: whatever it does on damage, it is damage.
+    // redb may panic on a corrupt file, so treat a panic as corruption.
     let read = std::panic::catch_unwind(|| Database::read(bytes));
     let (log, uuid) = read.unwrap_or_else(|_| Err("it cannot be read".to_owned()))?;
     let Some(card) = card else { return Ok(log) };
@@ -181,7 +182,7 @@ pub(in crate::raft) fn log_of(bytes: &[u8], card: Option<&Card>) -> Result<Conte
     Ok(log)
 }
 
-/// Checks each snapshot; gives how far the newest whole one goes.
+/// Verifies each snapshot, and returns the last log ID of the newest intact snapshot.
 fn check_snapshots(
     folder: &Path,
     card: Option<&Card>,

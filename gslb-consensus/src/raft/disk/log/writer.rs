@@ -1,4 +1,5 @@
-//! The one thread that writes the log: it keeps the order and commits all that waits at once.
+//! The single thread that writes the Raft log. It preserves the order of changes and commits all queued changes
+//! together.
 
 use gslb_sync::IgnorePoison;
 use std::io;
@@ -18,7 +19,7 @@ use crate::raft::disk::write_latency::Stopwatch;
 use crate::raft::simulation::Disk;
 use crate::raft::types::{LogId, TypeConfig};
 
-/// How long the committed index may wait for another change to be written with.
+/// How long a new commit index may wait to be written together with another change.
 pub(in crate::raft) const COMMITTED_LINGER: Duration = Duration::from_millis(50);
 
 const BATCH_JOBS: usize = 512;
@@ -30,7 +31,7 @@ pub(in crate::raft) enum Done {
 
 pub(in crate::raft) enum Job {
     Write(Change, Done),
-    /// Remember it; written with the next change, or alone after a short while.
+    /// A new commit index. It is written with the next change, or on its own after a short delay.
     Committed(Option<LogId>),
     Compact(oneshot::Sender<io::Result<()>>),
     Close,
@@ -49,7 +50,7 @@ enum Worker {
 }
 
 impl Writer {
-    /// Starts the thread, which owns the file from now on; for the `disk` of a simulation a task.
+    /// Starts the writer thread, which takes ownership of the database. With a simulated `disk`, starts a task instead.
     pub(in crate::raft) fn start(
         database: Database,
         mark: Mark,
@@ -76,7 +77,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Queues a change; `done` is told once it is on disk, or why it is not.
+    /// Queues a change. `done` receives the result once the change is durable or has failed.
     pub(in crate::raft) fn write(&self, change: Change, done: Done) -> io::Result<()> {
         self.send(Job::Write(change, done))
     }
@@ -89,7 +90,7 @@ impl Writer {
         self.send(Job::Compact(done))
     }
 
-    /// Writes what is queued, closes the file and ends the thread.
+    /// Writes the queued changes, closes the log file and stops the writer thread.
     pub(in crate::raft) fn close(&self) {
         let _ = self.send(Job::Close);
         match &self.worker {
@@ -109,7 +110,7 @@ pub(in crate::raft) struct OpenLog {
     mark: Mark,
     watch: Arc<Stopwatch>,
     committed: Option<Option<LogId>>,
-    /// The first failure: after it nothing is written again, for a failed sync cannot be retried.
+    /// The first write error. Nothing is written after it, because a failed fsync cannot safely be retried.
     broken: Option<String>,
 }
 
@@ -134,8 +135,8 @@ impl OpenLog {
         self.committed.is_some()
     }
 
-    /// One commit of a job and what waits behind it, or of the committed index alone; whether the
-    /// log stays open.
+    /// Commits `first` together with the jobs queued after it, or only the commit index if `first` is `None`. Returns
+    /// whether the log is still open.
     pub(in crate::raft) fn turn(&mut self, first: Option<Job>, jobs: &Receiver<Job>) -> bool {
         let (mut batch, mut smaller, mut open) = (Vec::new(), None, true);
         let alone = first.is_none();
@@ -166,7 +167,7 @@ impl OpenLog {
         open
     }
 
-    /// Makes the file smaller. A failure is as final as that of a write: nobody knows what is there.
+    /// Compacts the log file. A failure is as fatal as a failed write, because the file's contents are then unknown.
     fn compact(&mut self) -> io::Result<()> {
         if self.broken.is_none()
             && let Err(error) = self.database.compact()
@@ -177,7 +178,7 @@ impl OpenLog {
         self.broken.clone().map_or(Ok(()), |why| Err(io::Error::other(why)))
     }
 
-    /// Makes a batch durable and tells everybody who waits, in the order of the jobs.
+    /// Makes a batch durable, and notifies the waiters in the order of their jobs.
     fn commit(&mut self, batch: Vec<(Change, Done)>) {
         if self.broken.is_none() {
             self.watch.begin(Instant::now());
@@ -200,7 +201,7 @@ impl OpenLog {
         }
     }
 
-    /// One commit of the file, then the marks beside it.
+    /// Commits a batch to the database, then raises the watermarks in `data.toml`.
     fn write(&mut self, batch: &[(Change, Done)]) -> Result<(), String> {
         let committed = self.committed.take().map(Change::Committed);
         let changes = batch.iter().map(|(change, _)| change).chain(committed.as_ref());

@@ -6,7 +6,7 @@ use crate::{Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
-/// Has a zone keep its key, unless the parent has the DS record of the new one.
+/// Abandons a KSK rollover and keeps the old key, unless the parent already has the new DS record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbandonRollover {
     pub zone: DnsName,
@@ -33,11 +33,12 @@ impl KeyCommand for AbandonRollover {
             Stage::Next if of.changes_algorithm(signed) => {
                 of.begin(Stage::Leaving, now_ms, known_ms);
             }
-            // Nothing but the keys needs it.
+            // No cached record depends on the new key, apart from the DNSKEY RRset, so it can be dropped at once.
             Stage::Next | Stage::Signing => return Ok(None),
             Stage::Previous => {
                 of.swap_with(signed);
-                // The parent may have had the new DS record for a while: it is to say how long caches keep that.
+                // The parent may have published the new DS record briefly, so wait for `ConfirmDs`, which carries the
+                // DS TTL.
                 of.begin(Stage::Previous, now_ms, 0);
             }
             Stage::Retired => {

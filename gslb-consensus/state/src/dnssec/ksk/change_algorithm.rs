@@ -1,4 +1,4 @@
-//! Begins to replace the key of a signed zone by one of another algorithm.
+//! Starts an algorithm rollover of a signed zone.
 
 use crate::dnssec::key_command::KeyCommand;
 use crate::dnssec::{Stage, StartRollover};
@@ -6,7 +6,8 @@ use crate::{Reply, State};
 use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};
 
-/// Begins to replace the key of a signed zone by one of another algorithm, which signs all before it is published.
+/// Starts a rollover to a key of another algorithm. The new key signs all records before its DNSKEY record is
+/// published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeAlgorithm(pub StartRollover);
 

@@ -1,4 +1,4 @@
-//! The parent of a zone has the DS record of the new key, and that of the old one no longer.
+//! Confirms that the parent zone has replaced the old DS record with the new one.
 
 use crate::dnssec::Stage;
 use crate::dnssec::key_command::KeyCommand;
@@ -6,11 +6,11 @@ use crate::{Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
-/// The parent of a zone has the DS record of the new key, and that of the old one no longer.
+/// Confirms that the parent zone publishes the DS record of the new key and no longer that of the old key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfirmDs {
     pub zone: DnsName,
-    /// How long caches keep the DS record of the old key, ms.
+    /// TTL of the old key's DS record, in ms.
     pub ds_ttl_ms: u64,
     pub reason: String,
 }
@@ -31,7 +31,7 @@ impl KeyCommand for ConfirmDs {
         let Some(of) = of.filter(|of| of.stage == Stage::Previous) else {
             refuse!(Conflict, "no rollover of {} waits for the parent", self.zone);
         };
-        // What the old key signed last, and the last of its DS records.
+        // Wait until both the old key's last signatures and its DS record have expired from caches.
         of.begin(Stage::Retired, now_ms, longest_ms.max(self.ds_ttl_ms));
         Ok(None)
     }

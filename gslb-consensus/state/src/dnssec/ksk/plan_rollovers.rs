@@ -1,4 +1,4 @@
-//! Sets how often the key of a signed zone is replaced.
+//! Sets the interval of automatic KSK rollovers for a zone.
 
 use crate::command::change::{Change, Sender, both};
 use crate::{Command, Generation, Reply, State};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanRollovers {
     pub zone: DnsName,
-    /// How often, ms; none: only when somebody asks for it.
+    /// Rollover interval, in ms. `None` if the key is rolled over only on request.
     pub every_ms: Option<u64>,
     pub reason: String,
 }
@@ -48,13 +48,13 @@ impl PlanRollovers {
     }
 }
 
-/// The shortest time between two keys: a day.
+/// Minimum interval between rollovers: one day.
 const EVERY_MS_MIN: u64 = 86_400_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyPlan {
     pub every_ms: u64,
-    /// From when that counts: the plan was made, or the last rollover began. Ms of agreed time.
+    /// Start of the interval, in ms of cluster time: when the schedule was set or the last rollover began.
     pub from_ms: u64,
 }
 
@@ -64,7 +64,7 @@ impl KeyPlan {
     }
 }
 
-/// Refuses to replace keys more often than caches can follow.
+/// Refuses a rollover interval that is too short for caches to keep up.
 pub(in crate::dnssec) fn check_every(every_ms: Option<u64>) -> Result<(), Reply> {
     if every_ms.is_some_and(|every| every < EVERY_MS_MIN) {
         refuse!(Invalid, "a key stays for a day at least");

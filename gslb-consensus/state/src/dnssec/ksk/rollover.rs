@@ -1,4 +1,4 @@
-//! Replaces the key of a zone while it stays valid for every cache (RFC 6781 4.1.2, RFC 7583).
+//! KSK rollover, in stages that keep the zone valid for every cache (RFC 6781 4.1.2, RFC 7583).
 //!
 //! ```text
 //!  StartRollover --> the new key is published beside the old one, which signs; both sign the keys
@@ -10,42 +10,46 @@
 //!  the old key stays published until caches have forgotten the old DS record and what it signed: StepRollover
 //! ```
 //!
-//! Caches can combine what they got in any of two neighbouring stages. `AbandonRollover` goes back until the parent has
-//! the new DS record.
+//! Cached records from any two adjacent stages validate together. `AbandonRollover` can revert the rollover until the
+//! parent has the new DS record.
 //!
-//! A key of another algorithm has to sign all for as long as a cache knows it (RFC 6781 4.1.4). So it signs before it is
-//! published (`ChangeAlgorithm`), and the old one signs for a while after its DNSKEY record is gone.
+//! In an algorithm rollover, a key must sign all records for as long as its DNSKEY record may be cached (RFC 6781
+//! 4.1.4). The new key therefore signs before it is published (`ChangeAlgorithm`), and the old key keeps signing for a
+//! while after its DNSKEY record is removed.
 
 use crate::dnssec::SignedZone;
 use gslb_model::SigningAlgorithm;
 use serde::{Deserialize, Serialize};
 use std::mem::swap;
 
-/// The second key of a zone whose key is being replaced.
+/// The second key of a zone during a KSK rollover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollover {
-    /// The public key, as the DNSKEY record has it.
+    /// The public key, in the format of the DNSKEY record.
     pub public: Vec<u8>,
-    /// The private key, sealed under the cluster key.
+    /// The private key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
     pub stage: Stage,
     pub since_ms: u64,
-    /// When caches have forgotten what was before; while the parent is waited for: the same as `since_ms`.
+    /// Time at which the records of the previous stage have expired from caches. Equal to `since_ms` while waiting for
+    /// the parent.
     pub until_ms: u64,
 }
 
-/// What the second key of a zone is.
+/// The role of the second key in the current stage of a rollover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
-    /// The next one, which caches get to know.
+    /// The new key, published so that it reaches caches.
     Next,
-    /// The one before, whose DS record the parent has.
+    /// The old key, whose DS record is still in the parent zone.
     Previous,
-    /// The one before, which caches may still need.
+    /// The old key, still published because cached records may depend on it.
     Retired,
-    /// The next one, of another algorithm: caches forget what it has not signed; then it is published.
+    /// A new key of another algorithm. It signs but is not published until answers without its signatures have expired
+    /// from caches.
     Signing,
-    /// One of another algorithm that is published no more: it signs until caches have forgotten it.
+    /// A key of another algorithm that is no longer published. It signs until its DNSKEY record has expired from
+    /// caches.
     Leaving,
 }
 
@@ -54,7 +58,7 @@ impl Rollover {
         SigningAlgorithm::dnskey(&self.public)
     }
 
-    /// Whether it is of another algorithm than the key of the zone.
+    /// Returns whether this key uses a different algorithm than the zone's active key.
     pub fn changes_algorithm(&self, signed: &SignedZone) -> bool {
         SigningAlgorithm::of_key(&self.public) != signed.algorithm
     }
@@ -63,7 +67,7 @@ impl Rollover {
         !matches!(self.stage, Stage::Signing | Stage::Leaving)
     }
 
-    /// Has the two keys change places.
+    /// Swaps this key with the zone's active key.
     pub(super) fn swap_with(&mut self, signed: &mut SignedZone) {
         swap(&mut self.public, &mut signed.public);
         swap(&mut self.sealed, &mut signed.sealed);

@@ -1,4 +1,4 @@
-//! Begins to replace the key of a signed zone.
+//! Starts a KSK rollover of a signed zone.
 
 use crate::dnssec::key_command::KeyCommand;
 use crate::dnssec::sign_zone::check_key;
@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartRollover {
     pub zone: DnsName,
-    /// The new public key, as the DNSKEY record has it.
+    /// The new public key, in the format of the DNSKEY record.
     pub public: Vec<u8>,
-    /// The new private key, sealed under the cluster key.
+    /// The new private key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
     pub reason: String,
 }
@@ -32,7 +32,7 @@ impl KeyCommand for StartRollover {
 }
 
 impl StartRollover {
-    /// Begins with a stage that lasts so long.
+    /// Starts the rollover in `stage`, which lasts for `duration_ms`.
     pub(in crate::dnssec) fn begin(
         &self,
         state: &mut State,

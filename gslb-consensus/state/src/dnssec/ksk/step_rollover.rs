@@ -6,7 +6,7 @@ use crate::{Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
-/// The leader takes the next step of a rollover: caches have forgotten what was before.
+/// Advances a KSK rollover. The leader sends it once the records of the previous stage have expired from caches.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepRollover {
     pub zone: DnsName,

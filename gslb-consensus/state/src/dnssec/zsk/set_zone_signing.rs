@@ -8,13 +8,13 @@ use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
-/// Has the records of a zone signed by a new key of their own, or by the key of the zone again.
+/// Starts a rollover to a new ZSK, or removes the ZSK so that the KSK signs all records again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetZoneSigning {
     pub zone: DnsName,
-    /// The new key; none: the key of the zone signs again.
+    /// The new ZSK. `None` if the KSK should sign all records again.
     pub key: Option<RecordKey>,
-    /// How often the cluster makes another one by itself, ms; none: never.
+    /// Interval of automatic ZSK rollovers, in ms. `None` disables them.
     pub every_ms: Option<u64>,
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Takes the next step in the replacement of a zone-signing key.
+//! Advances a ZSK rollover.
 
 use crate::command::change::{Change, Sender};
 use crate::dnssec::ZoneSigning;
@@ -6,7 +6,7 @@ use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
-/// Takes the next step in the replacement of a zone-signing key, once caches are ready for it.
+/// Advances a ZSK rollover once the records of the previous stage have expired from caches.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepZoneSigning {
     pub zone: DnsName,

@@ -1,4 +1,4 @@
-//! A separate zone-signing key, which is replaced without the parent (RFC 6781 4.1.1.1).
+//! The optional separate ZSK, which is rolled over without involving the parent zone (RFC 6781 4.1.1.1).
 //!
 //! ```text
 //!  SetZoneSigning: the next key is published --caches know it--> it signs, the one before stays published
@@ -6,38 +6,38 @@
 //!  without a next key: the key of the zone signs again, and the one before goes in the same way
 //! ```
 //!
-//! `StepZoneSigning` takes each step that is due.
+//! `StepZoneSigning` advances the rollover whenever a step is due.
 
 use gslb_model::SigningAlgorithm;
 use serde::{Deserialize, Serialize};
 
-/// A key that signs the records of a zone, but not its keys. It is of the algorithm of the zone's key.
+/// A ZSK, which signs all records of a zone except its keys. It uses the same algorithm as the KSK.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordKey {
-    /// The public key, as the DNSKEY record has it.
+    /// The public key, in the format of the DNSKEY record.
     pub public: Vec<u8>,
-    /// The private key, sealed under the cluster key.
+    /// The private key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneSigning {
-    /// The one that signs; none: the key of the zone does.
+    /// The active ZSK. `None` if the KSK signs all records.
     pub current: Option<RecordKey>,
-    /// The next one, which caches get to know.
+    /// The next ZSK, published in advance so that it reaches caches.
     pub next: Option<RecordKey>,
-    /// The one before, which caches may still need.
+    /// The previous ZSK, still published because its signatures may be cached.
     pub previous: Option<RecordKey>,
-    /// Since when it is so, ms of agreed time.
+    /// Start of the current stage, in ms of cluster time.
     pub since_ms: u64,
-    /// When the next step is due, or the last one was.
+    /// Time at which the next step is due, or at which the last step was due, in ms of cluster time.
     pub until_ms: u64,
-    /// How often the cluster makes a new key, ms; none: never.
+    /// Interval of automatic ZSK rollovers, in ms. `None` disables them.
     pub every_ms: Option<u64>,
 }
 
 impl RecordKey {
-    /// The RDATA of its DNSKEY record: without the flag of a secure entry point (RFC 4034 2.1.1).
+    /// Returns the RDATA of the DNSKEY record, without the SEP flag (RFC 4034 2.1.1).
     pub fn dnskey(&self) -> Vec<u8> {
         let mut rdata = SigningAlgorithm::dnskey(&self.public);
         if let Some(flags) = rdata.get_mut(1) {
@@ -48,7 +48,7 @@ impl RecordKey {
 }
 
 impl ZoneSigning {
-    /// Whether one key takes the place of another just now.
+    /// Returns whether a ZSK rollover is in progress.
     pub fn is_changing(&self) -> bool {
         self.next.is_some() || self.previous.is_some()
     }
@@ -61,12 +61,12 @@ impl ZoneSigning {
         [&mut self.current, &mut self.next, &mut self.previous].into_iter().flatten()
     }
 
-    /// The key that is published beside the one that signs.
+    /// Returns the ZSK that is published in addition to the active key, if any.
     pub fn published(&self) -> Option<&RecordKey> {
         self.next.as_ref().or(self.previous.as_ref())
     }
 
-    /// When a new key is due by the plan.
+    /// Returns when the next automatic ZSK rollover is due.
     pub fn due_ms(&self) -> Option<u64> {
         self.every_ms.map(|every| self.until_ms.saturating_add(every))
     }

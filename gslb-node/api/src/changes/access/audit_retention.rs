@@ -5,15 +5,16 @@ use gslb_state::Command;
 use gslb_state::audit_retention::{Limits, SetAuditRetention};
 use serde::{Deserialize, Serialize};
 
-/// The limits of the audit trail. They replace both previous limits; without any, all records are kept.
+/// The retention limits of the audit trail. A request replaces both previous limits. If neither is set, all records are
+/// kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditRetentionRequest {
-    /// Records beyond this number of the newest ones are deleted; at least 1000.
+    /// The maximum number of records to keep, at least 1000. The oldest records are deleted first.
     pub max_records: Option<u64>,
-    /// Records older than this are deleted, such as `400d`; at least one day.
+    /// The maximum age of a record, such as `400d`, at least one day. Older records are deleted.
     pub max_age: Option<String>,
-    /// The reason, for the audit trail.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -6,20 +6,20 @@ use gslb_state::Command;
 use gslb_state::command::{PutToken, RemoveToken};
 use serde::{Deserialize, Serialize};
 
-/// A new bearer token, without its text.
+/// A request to create a bearer token. Only the hash of the token is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewToken {
-    /// Its name, unique.
+    /// The unique name of the token.
     pub name: String,
-    /// SHA-256 of its whole text, in hexadecimal.
+    /// The SHA-256 of the full token text, in hexadecimal.
     pub sha256: String,
-    /// What its holder may do.
+    /// The permissions of the token.
     pub grant: GrantShape,
-    /// For how long, as `30d`; none: until it is removed.
+    /// The lifetime of the token, such as `30d`. If omitted, the token is valid until it is removed.
     #[serde(rename = "for", default, skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
@@ -34,13 +34,13 @@ impl NewToken {
     }
 }
 
-/// The token that is to go.
+/// A request to remove a bearer token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveTokenRequest {
-    /// Its name.
+    /// The name of the token.
     pub name: String,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

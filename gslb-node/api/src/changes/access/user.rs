@@ -1,4 +1,4 @@
-//! Gives a user a role, or takes all rights.
+//! Assigns a role to a user, or revokes all of the user's permissions.
 
 use crate::GrantShape;
 use crate::changes::{Asked, RequestError, Result};
@@ -6,18 +6,19 @@ use gslb_state::Command;
 use gslb_state::command::{PutUser, RemoveUser};
 use serde::{Deserialize, Serialize};
 
-/// The role that a user is to have.
+/// A request to assign a role to a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UserRequest {
-    /// Its name.
+    /// The name of the user.
     pub name: String,
-    /// What it may do.
+    /// The permissions of the user.
     pub grant: GrantShape,
-    /// Refused unless the user last changed there, as `changed` says; 0: unless there is none.
+    /// If set, the request is refused unless this value equals the user's `changed` field. 0 requires that the user
+    /// does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<u64>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
@@ -30,16 +31,16 @@ impl UserRequest {
     }
 }
 
-/// The user that is to lose all rights.
+/// A request to revoke all permissions of a user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveUserRequest {
-    /// Its name.
+    /// The name of the user.
     pub name: String,
-    /// Refused unless the user last changed there, as `changed` says.
+    /// If set, the request is refused unless this value equals the user's `changed` field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<u64>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -1,20 +1,21 @@
-//! Switches autopilot on or off: a learner replaces a dead voter.
+//! Enables or disables autopilot, which replaces a dead voter with a learner.
 
 use crate::changes::{Asked, Result, optional_duration};
 use gslb_state::Command;
 use gslb_state::command::SetAutopilot;
 use serde::{Deserialize, Serialize};
 
-/// Whether learners replace dead voters.
+/// A request to configure autopilot, which replaces dead voters with learners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AutopilotRequest {
-    /// Whether it is on.
+    /// Whether autopilot is enabled.
     pub on: bool,
-    /// How long a voter must be silent before it is taken for dead, as `5m`; none: as it was.
+    /// How long a voter must be unreachable before it is considered dead, such as `5m`. If omitted, the current setting
+    /// is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dead_after: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Invites a new node, or takes an invite back.
+//! Invites a new node, or revokes an invite.
 
 use super::node::check_addresses;
 use crate::changes::{Asked, Result, duration, sha256};
@@ -6,22 +6,22 @@ use gslb_state::command::{PutInvite, RemoveInvite};
 use gslb_state::{Command, NodeRecord};
 use serde::{Deserialize, Serialize};
 
-/// A node that may join once, by a token of which only the hash is sent.
+/// A request to invite a node, which can then join with a one-time token. Only the hash of the token is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InviteRequest {
-    /// The name of the node, unique.
+    /// The unique name of the node.
     pub name: String,
-    /// Where the other nodes will reach it, `host:port`.
+    /// The Raft address at which the other nodes will reach the new node, as `host:port`.
     pub raft: String,
-    /// Where operators will reach its API, `host:port`.
+    /// The API address of the new node, as `host:port`.
     pub api: String,
-    /// SHA-256 of the token's whole text, in hexadecimal.
+    /// The SHA-256 of the full token text, in hexadecimal.
     pub sha256: String,
-    /// For how long, as `1h`.
+    /// The lifetime of the invite, such as `1h`.
     #[serde(rename = "for")]
     pub lasts: String,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
@@ -36,13 +36,13 @@ impl InviteRequest {
     }
 }
 
-/// The invite that is to be taken back.
+/// A request to revoke an invite.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveInviteRequest {
-    /// The name of the node.
+    /// The name of the invited node.
     pub node: String,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -5,13 +5,14 @@ use gslb_state::Command;
 use gslb_state::anycast::SetMinSites;
 use serde::{Deserialize, Serialize};
 
-/// How many sites are to stay announced.
+/// A request to set the minimum number of announced anycast sites.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MinSitesRequest {
-    /// How many sites stay announced, whatever checks and people say; none: half of them, rounded up.
+    /// The number of sites that stay announced regardless of self-checks and operator actions. If null, half of the
+    /// sites, rounded up, stay announced.
     pub min_sites: Option<u16>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

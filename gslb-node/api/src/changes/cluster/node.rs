@@ -5,17 +5,17 @@ use gslb_state::command::RemoveNode;
 use gslb_state::{Command, NodeRecord, ObserverRecord, State};
 use serde::{Deserialize, Serialize};
 
-/// A new node.
+/// A request to add a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewNode {
-    /// Its name, unique.
+    /// The unique name of the node.
     pub name: String,
-    /// Where the other nodes will reach it, `host:port`.
+    /// The Raft address at which the other nodes will reach the new node, as `host:port`.
     pub raft: String,
-    /// Where operators will reach its API, `host:port`.
+    /// The API address of the new node, as `host:port`.
     pub api: String,
-    /// Whether it is an observer: it follows the feed and has no part in Raft.
+    /// Whether the node is an observer, which receives the state through the feed and does not take part in Raft.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub observer: bool,
 }
@@ -32,11 +32,11 @@ impl NewNode {
     }
 }
 
-/// The node that is to go for good.
+/// A request to remove a node permanently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNodeRequest {
-    /// Its name or number.
+    /// The name or ID of the node.
     pub node: String,
 }
 
@@ -52,7 +52,7 @@ pub(super) fn find_node(state: &State, node: &str) -> Result<u64> {
     })
 }
 
-/// Refuses addresses that nobody can dial.
+/// Checks that both addresses have the form `host:port`.
 pub(super) fn check_addresses(raft: &str, api: &str) -> Result<()> {
     for (field, address) in [("raft", raft), ("api", api)] {
         let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty());

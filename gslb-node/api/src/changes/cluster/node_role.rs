@@ -6,22 +6,22 @@ use gslb_state::Command;
 use gslb_state::command::SetDesiredRole;
 use serde::{Deserialize, Serialize};
 
-/// What a node is to do; what is not given stays as it is.
+/// A request to change the role of a node. Omitted fields keep their current values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SeatRequest {
-    /// Its name or number.
+    /// The name or ID of the node.
     pub node: String,
-    /// Whether it stands by as a learner; false: it votes once it has caught up.
+    /// If true, the node becomes a standby learner. If false, it becomes a voter once it has caught up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standby: Option<bool>,
-    /// Whether it is drained.
+    /// Whether the node is drained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drained: Option<bool>,
-    /// The node that takes its place, by name or number.
+    /// The name or ID of the node that replaces this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_by: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -1,39 +1,40 @@
-//! Drains, withdraws or announces an anycast site, or starts a drill of it.
+//! Drains, withdraws or announces an anycast site, or starts a site drill.
 
 use crate::changes::{Asked, RequestError, Result, optional_duration};
 use gslb_state::anycast::{SetSiteRoute, SiteOverrideKind, StartSiteDrill};
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
 
-/// What the nodes of a site are to do with their routes.
+/// A request to change the routes that an anycast site announces.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SiteRouteRequest {
-    /// The site.
+    /// The name of the site.
     pub site: String,
-    /// What its nodes are to do.
+    /// The action to apply to the site's routes.
     pub route: RouteWord,
-    /// Why; required.
+    /// The reason for the change, recorded in the audit trail. Required.
     pub reason: String,
-    /// For how long, as `30m`; none: until it is announced again.
+    /// The duration of the action, such as `30m`. If omitted, the action lasts until the site is announced again.
     #[serde(rename = "for", default, skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Whatever safety rules say; for admins, and with a reason.
+    /// Admins only: apply the change even if a safety rule forbids it. Requires a reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }
 
-/// What the nodes of a site are to do.
+/// An action on the routes of an anycast site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RouteWord {
-    /// Withdraw their routes once the queries have moved.
+    /// Withdraws the routes once queries have moved to other sites.
     Drain,
-    /// Withdraw them at once.
+    /// Withdraws the routes immediately.
     Withdraw,
-    /// As drain, as a drill: it ends by itself, and at once if another site leaves. `for` is required.
+    /// Drains the site as a drill, which ends after the required duration `for`, or immediately if another site stops
+    /// announcing.
     Drill,
-    /// Announce them while they answer.
+    /// Announces the routes as long as the site's nodes answer queries.
     Announce,
 }
 

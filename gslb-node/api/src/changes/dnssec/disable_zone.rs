@@ -7,19 +7,21 @@ use gslb_state::dnssec::{DisableStep, DisableZone, Disabling, UnsignZone};
 use gslb_state::{Command, Generation, RefusalCode, State};
 use serde::{Deserialize, Serialize};
 
-/// The zone that is to be answered without signatures.
+/// A request to stop signing a zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DisableZoneRequest {
-    /// The zone.
+    /// The name of the zone.
     pub zone: String,
-    /// Sign no more at once: resolvers that validate reject the zone until they have forgotten its DS record and keys.
+    /// Stop signing immediately. Validating resolvers reject the zone until its DS record and keys have expired from
+    /// their caches.
     #[serde(default)]
     pub force: bool,
-    /// No server of the parent has a DS record for the zone any more. Nodes that watch the parent find that out themselves.
+    /// Confirms that no server of the parent zone still has a DS record for the zone. Nodes that monitor the parent
+    /// detect this themselves.
     #[serde(default)]
     pub ds_removed: bool,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
@@ -53,22 +55,22 @@ pub fn ds_seen_absent(disabling: Disabling, seen: Option<&ParentLine>) -> bool {
     })
 }
 
-/// How long caches keep the DS record that the parent had, ms.
+/// Returns how long resolvers may cache the zone's former DS record, in ms.
 pub fn ds_ttl_ms(state: &State, zone: &DnsName, seen: Option<&ParentLine>) -> u64 {
     let seen_s = seen.map_or(0, |of| of.ttl_s);
-    // One that was never due there, and never seen, was not there.
+    // If a DS record was never allowed and never observed, assume that the parent never had one.
     let is_due = state.dnssec.get(zone).is_some_and(|signed| signed.ds_allowed);
     let ttl_s = if seen_s == 0 && is_due { DS_TTL_S } else { seen_s };
     u64::from(ttl_s) * 1_000
 }
 
-/// The zone whose signatures are to end at once.
+/// A request to stop signing a zone immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnsignZoneRequest {
-    /// The zone.
+    /// The name of the zone.
     pub zone: String,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -5,15 +5,15 @@ use gslb_state::Command;
 use gslb_state::dnssec::HideNames;
 use serde::{Deserialize, Serialize};
 
-/// Whether anybody can list the names of a signed zone.
+/// A request to switch a signed zone between NSEC and NSEC3.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HideNamesRequest {
-    /// The zone.
+    /// The name of the zone.
     pub zone: String,
-    /// Whether nobody can list the names of the zone (NSEC3), or anybody (NSEC).
+    /// If true, the zone uses NSEC3, which hides its names from zone walking. If false, it uses NSEC.
     pub hide: bool,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
     /// Admins only: accept the change even if it exceeds the budget for large changes.

@@ -1,4 +1,4 @@
-//! Starts, continues or abandons the replacement of a zone's key.
+//! Starts, continues or abandons a KSK rollover.
 
 use crate::changes::{Asked, RequestError, Result, duration, optional, zone_name};
 use gslb_state::Command;
@@ -8,24 +8,24 @@ use gslb_state::dnssec::{
 };
 use serde::{Deserialize, Serialize};
 
-/// A step in the replacement of a zone's key.
+/// A request to perform one step of a zone's KSK rollover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RolloverRequest {
-    /// The zone.
+    /// The name of the zone.
     pub zone: String,
-    /// What is to be done.
+    /// The step to perform.
     pub step: RolloverStep,
-    /// With `parent_has_ds`: the TTL of the DS record there, s.
+    /// For the step `parent_has_ds`: the TTL of the DS record in the parent zone, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ds_ttl_s: Option<u32>,
-    /// With `start`: the algorithm of the new key, if it is to be another one.
+    /// For the step `start`: the algorithm of the new key. If omitted, the current algorithm is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub algorithm: Option<String>,
-    /// With `plan`: how often the cluster replaces the key by itself, as `365d`; `0`: never.
+    /// For the step `plan`: the interval between automatic rollovers, such as `365d`. `0` disables them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
     /// Admins only: accept the change even if it exceeds the budget for large changes.
@@ -33,16 +33,16 @@ pub struct RolloverRequest {
     pub override_safety: bool,
 }
 
-/// A step of a rollover.
+/// A step of a KSK rollover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RolloverStep {
     Start,
-    /// The parent has the DS record of the new key, and no longer that of the old one.
+    /// Confirms that the parent has replaced the old key's DS record with that of the new key.
     ParentHasDs,
-    /// Keep the old key.
+    /// Cancels the rollover and keeps the old key.
     Abandon,
-    /// Have the cluster start rollovers by itself.
+    /// Schedules automatic rollovers.
     Plan,
 }
 

@@ -6,19 +6,19 @@ use gslb_state::Command;
 use gslb_state::dnssec::{DisableStep, DisableZone, RecordKey, SignZone, UnsignZone};
 use serde::{Deserialize, Serialize};
 
-/// The zone that is to be signed.
+/// A request to start signing a zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SignZoneRequest {
-    /// The zone.
+    /// The name of the zone.
     pub zone: String,
-    /// `ecdsap256sha256`, the default, or `ed25519`.
+    /// The signing algorithm: `ecdsap256sha256` (the default) or `ed25519`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub algorithm: Option<String>,
-    /// The key of another signer; none: the cluster makes one.
+    /// A key to import from another signer. If omitted, the cluster generates a key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<ImportedKey>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
     /// Admins only: accept the change even if it exceeds the budget for large changes.
@@ -26,13 +26,13 @@ pub struct SignZoneRequest {
     pub override_safety: bool,
 }
 
-/// A key that another signer made.
+/// A DNSSEC key imported from another signer.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ImportedKey {
-    /// The private key: the P-256 scalar or the Ed25519 seed, hexadecimal.
+    /// The private key (the P-256 scalar or the Ed25519 seed), in hexadecimal.
     pub private: String,
-    /// The public key as the DNSKEY record has it, hexadecimal.
+    /// The public key field of the DNSKEY record, in hexadecimal.
     pub public: String,
 }
 
@@ -63,9 +63,10 @@ impl SignZoneRequest {
 }
 
 impl Asked<'_> {
-    /// Returns the command to commit before `command`, if any: the removal of the old key of a zone that is signed anew.
+    /// Returns the command that must be committed before `command`, if any. Signing a zone again may require removing
+    /// its old key first.
     ///
-    /// The replacement takes two commands, because every released version applies these two alike.
+    /// Replacing the key takes two commands, because all released versions apply these two commands identically.
     pub fn prerequisite(&self, command: &Command) -> Option<Command> {
         let Command::SignZone(SignZone { zone, reason, .. }) = command else { return None };
         let unsign = UnsignZone { zone: zone.clone(), reason: reason.clone() };

@@ -1,22 +1,22 @@
-//! Gives a zone a zone-signing key, or goes back to a single key.
+//! Adds a separate ZSK to a zone, or returns to a single key.
 
 use crate::changes::{Asked, Result, duration, zone_name};
 use gslb_state::Command;
 use gslb_state::dnssec::SetZoneSigning;
 use serde::{Deserialize, Serialize};
 
-/// Which key signs the records of a zone.
+/// A request to sign a zone's records with a separate ZSK, or with the KSK again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ZoneSigningRequest {
-    /// The zone.
+    /// The name of the zone.
     pub zone: String,
-    /// Whether a new key signs the records from now on, or the key of the zone again.
+    /// If true, a new ZSK signs the records from now on. If false, the KSK signs them again.
     pub on: bool,
-    /// How often the cluster makes another key by itself, as `90d`; none: never.
+    /// The interval between automatic ZSK rollovers, such as `90d`. If omitted, the current schedule, if any, is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
     /// Admins only: accept the change even if it exceeds the budget for large changes.
@@ -29,7 +29,7 @@ impl ZoneSigningRequest {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         let every = self.every.as_deref().filter(|_| self.on);
         let every_ms = every.map(|text| duration("every", text)).transpose()?;
-        // Who only wants a new key keeps the plan.
+        // A request without `every` keeps the existing rollover schedule.
         let every_ms =
             every_ms.or_else(|| on.state.dnssec.get(&zone)?.zone_signing.as_ref()?.every_ms);
         let key = self.on.then(|| on.keys.next(&zone, None)).transpose()?;

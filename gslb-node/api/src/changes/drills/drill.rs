@@ -6,27 +6,27 @@ use gslb_state::drill::StartDrill;
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
 
-/// The region that is to be taken out for a time.
+/// A request to start a drill, which takes a region out of service for a limited time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DrillRequest {
-    /// The region that is taken out.
+    /// The region to take out of service.
     pub region: RegionId,
-    /// Of this pool only.
+    /// Limits the drill to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// How long it lasts with both ramps, as `30m`; 1s to 72h.
+    /// The duration of the drill including both ramps, such as `30m`. It must be between 1s and 72h.
     #[serde(rename = "for")]
     pub lasts: String,
-    /// How long going down takes, and coming back as well, as `5m`; none: at once.
+    /// The duration of the ramp-down and of the ramp-up, such as `5m`. If omitted, traffic moves immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ramp: Option<String>,
-    /// When to give up, as `share(us-east)>60% or healthy(iad)<50%`.
+    /// The condition that aborts the drill, such as `share(us-east)>60% or healthy(iad)<50%`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort_if: Option<String>,
-    /// Why; required.
+    /// The reason for the change, recorded in the audit trail. Required.
     pub reason: String,
-    /// Whatever the safety rules say; for admins.
+    /// Admins only: start the drill even if a safety rule forbids it.
     #[serde(default)]
     pub override_safety: bool,
 }

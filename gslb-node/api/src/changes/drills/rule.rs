@@ -5,17 +5,18 @@ use gslb_state::safety::SetRule;
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
 
-/// A safety rule.
+/// A request to set a safety rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RuleRequest {
-    /// Its name.
+    /// The name of the rule.
     pub name: String,
-    /// What it says, as `at-least 2 of fra,iad,sin`.
+    /// The rule expression, such as `at-least 2 of fra,iad,sin`.
     pub rule: String,
-    /// Why; required.
+    /// The reason for the change, recorded in the audit trail. Required.
     pub reason: String,
-    /// Refused unless the rule was set at this revision; `none`: unless there is none.
+    /// If set, the request is refused unless the rule was last set at this revision. The value `none` requires that the
+    /// rule does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
 }
@@ -29,16 +30,16 @@ impl RuleRequest {
     }
 }
 
-/// The safety rule that is to go.
+/// A request to remove a safety rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveRuleRequest {
-    /// Its name.
+    /// The name of the rule.
     pub name: String,
-    /// Why; required.
+    /// The reason for the change, recorded in the audit trail. Required.
     #[serde(default)]
     pub reason: String,
-    /// Refused unless the rule was set at this revision.
+    /// If set, the request is refused unless the rule was last set at this revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
 }

@@ -6,35 +6,35 @@ use gslb_state::Command;
 use gslb_state::drill::{Plan, SetSchedule};
 use serde::{Deserialize, Serialize};
 
-/// A weekly drill.
+/// A request to schedule a weekly drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScheduleRequest {
-    /// Its name.
+    /// The name of the schedule.
     pub name: String,
-    /// When it is due, as `tue 10:00`.
+    /// The weekday and time at which the drill starts, such as `tue 10:00`.
     pub at: String,
-    /// How far that is from UTC, as `+01:00`.
+    /// The UTC offset of the schedule's times, such as `+01:00`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offset: Option<String>,
-    /// Where the whole drill must lie, each as `mon 08:00-fri 17:00`.
+    /// Weekly time windows, such as `mon 08:00-fri 17:00`. If any are given, the whole drill must fit into one of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub windows: Vec<String>,
-    /// The region.
+    /// The region to take out of service.
     pub region: RegionId,
-    /// Of this pool only.
+    /// Limits the drill to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// How long it lasts with both ramps.
+    /// The duration of the drill, including both ramps.
     #[serde(rename = "for")]
     pub lasts: String,
-    /// How long each ramp takes.
+    /// The duration of the ramp-down and of the ramp-up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ramp: Option<String>,
-    /// When to give up.
+    /// The condition that aborts the drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort_if: Option<String>,
-    /// Why; required.
+    /// The reason for the change, recorded in the audit trail. Required.
     pub reason: String,
 }
 
@@ -57,13 +57,13 @@ impl ScheduleRequest {
     }
 }
 
-/// The weekly drill that is to go.
+/// A request to remove a weekly drill schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveScheduleRequest {
-    /// Its name.
+    /// The name of the schedule.
     pub name: String,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -5,16 +5,16 @@ use gslb_state::Command;
 use gslb_state::drill::StopDrill;
 use serde::{Deserialize, Serialize};
 
-/// The drill that is to end.
+/// A request to stop a drill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StopRequest {
-    /// Its number.
+    /// The ID of the drill.
     pub id: u64,
-    /// Back by the ramp; false: at once.
+    /// If true, traffic returns gradually over the drill's ramp. If false, it returns immediately.
     #[serde(default)]
     pub ramp: bool,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

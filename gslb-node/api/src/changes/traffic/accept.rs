@@ -6,13 +6,13 @@ use gslb_state::Command;
 use gslb_state::command::AcceptBrake;
 use serde::{Deserialize, Serialize};
 
-/// The pool whose health check results are to count.
+/// A request to apply the health check results that the mass-failure brake has frozen for a pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AcceptRequest {
-    /// The pool.
+    /// The ID of the pool.
     pub pool: PoolId,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }

@@ -7,22 +7,22 @@ use gslb_state::command::ClearOverride;
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
 
-/// The override that is to end.
+/// A request to clear an override.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClearRequest {
-    /// A region's or an endpoint's id.
+    /// The ID of a region or endpoint.
     pub target: String,
-    /// The override of this pool in the region.
+    /// If the target is a region, clears the override that applies to this pool only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
-    /// Refused unless the override was set at this revision.
+    /// If set, the request is refused unless the override was set at this revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
-    /// Whatever drills and safety rules say; for admins, and with a reason.
+    /// Admins only: apply the change even if a drill or safety rule forbids it. Requires a reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }

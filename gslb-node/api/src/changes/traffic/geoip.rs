@@ -1,4 +1,4 @@
-//! Rolls place data out to all nodes.
+//! Rolls out GeoIP data to all nodes.
 
 use crate::PlaceFileLine;
 use crate::changes::{Asked, RequestError, Result, sha256};
@@ -7,16 +7,16 @@ use gslb_state::feed::PlaceFile;
 use gslb_state::places::RollOutPlaces;
 use serde::{Deserialize, Serialize};
 
-/// Most files that a node answers by.
+/// Maximum number of GeoIP files in a rollout.
 const FILES_MAX: usize = 16;
 
-/// The place files that all nodes are to answer by. They must have been sent to a node before.
+/// A request to roll out GeoIP files to all nodes. The files must first be uploaded to a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlaceDataRequest {
-    /// The one that counts most first; none: each node uses the files of its own configuration again.
+    /// The GeoIP files, highest priority first. If empty, each node uses the files from its own configuration again.
     pub files: Vec<PlaceFileLine>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
     /// Admins only: accept the change even if it exceeds the budget for large changes.

@@ -1,20 +1,21 @@
-//! Rolls the table of measured round trips back, or resumes its updates.
+//! Rolls back the table of measured RTTs, or resumes its updates.
 
 use crate::changes::{Asked, RequestError, Result};
 use gslb_state::Command;
 use gslb_state::latency::{ForceLatency, HoldLatency};
 use serde::{Deserialize, Serialize};
 
-/// Whether the table of measured round trips stays as it was before the last one.
+/// A request to roll back the table of measured RTTs, or to resume its updates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HoldLatencyRequest {
-    /// True: the table before comes back, and no new one is taken; false: new ones are taken again.
+    /// If true, the previous table is restored and updates are suspended. If false, updates resume.
     pub rolled_back: bool,
-    /// Why; required to roll back.
+    /// The reason for the change, recorded in the audit trail. Required for a rollback.
     #[serde(default)]
     pub reason: String,
-    /// Admins only, without `rolled_back`: accept the next table even if it exceeds the budget for large changes.
+    /// Admins only: accept the next table even if it exceeds the budget for large changes. Cannot be combined with
+    /// `rolled_back`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }

@@ -6,42 +6,43 @@ use gslb_state::command::SetOverride;
 use gslb_state::{Command, OverrideKind, OverrideTarget, Proposal, State};
 use serde::{Deserialize, Serialize};
 
-/// What a region or endpoint is to count as, and for how long.
+/// A request to drain a region or endpoint, or to force its health state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OverrideRequest {
-    /// A region's or an endpoint's id.
+    /// The ID of a region or endpoint.
     pub target: String,
-    /// For this pool only, if the target is a region.
+    /// If the target is a region, limits the override to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// What is said.
+    /// The kind of override.
     pub kind: OverrideWord,
-    /// Why; required.
+    /// The reason for the change, recorded in the audit trail. Required.
     pub reason: String,
-    /// For how long, as `30m`; at most 72h.
+    /// The duration of the override, such as `30m`, at most 72h.
     #[serde(rename = "for", default, skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Until it is cleared; instead of `for`.
+    /// Keeps the override until it is cleared. Set either this field or `for`.
     #[serde(default)]
     pub permanent: bool,
-    /// Refused unless the target's override was set at this revision; `none`: unless none is set.
+    /// If set, the request is refused unless the target's override was set at this revision. The value `none` requires
+    /// that the target has no override.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
-    /// Whatever drills and safety rules say; for admins, and with a reason.
+    /// Admins only: apply the change even if a drill or safety rule forbids it. Requires a reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }
 
-/// What an override says, as the API writes it.
+/// The kind of an override.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OverrideWord {
-    /// Counts as up whatever probes say.
+    /// The target is treated as up, regardless of probe results.
     ForceUp,
-    /// Counts as down whatever probes say.
+    /// The target is treated as down, regardless of probe results.
     ForceDown,
-    /// Is given to nobody new.
+    /// The target receives no new clients.
     Drain,
 }
 
@@ -84,13 +85,13 @@ impl OverrideRequest {
     }
 }
 
-/// The region or endpoint of that id; of a region perhaps one pool only.
+/// Finds the region or endpoint with the given ID. `pool` narrows a region to one of its pools.
 pub(super) fn find_target(
     state: &State,
     typed: &str,
     pool: Option<PoolId>,
 ) -> Result<OverrideTarget> {
-    // Ids are lower-case: who types one otherwise means the same.
+    // IDs are lower-case, but user input may have any case.
     let id = typed.trim().to_ascii_lowercase();
     match (state.override_target(&id), pool) {
         (Some(target), None) => Ok(target),
@@ -105,7 +106,7 @@ pub(super) fn find_target(
     }
 }
 
-/// What is said to who names neither a region nor an endpoint.
+/// Returns the error message for an ID that is neither a region nor an endpoint.
 fn not_a_target(state: &State, id: &str) -> String {
     if state.config.pools.contains_key(id) {
         return format!("{id} is a pool: name a region and add --pool {id}");

@@ -6,16 +6,16 @@ use gslb_state::Command;
 use gslb_state::health::PauseProbes;
 use serde::{Deserialize, Serialize};
 
-/// The region whose health checks are to rest.
+/// A request to pause or resume the health checks of a region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PauseProbesRequest {
-    /// The region.
+    /// The ID of the region.
     pub region: RegionId,
-    /// For how long, as `1h`; at most 72h; none: they are resumed.
+    /// The duration of the pause, such as `1h`, at most 72h. If omitted, the health checks resume.
     #[serde(rename = "for", default, skip_serializing_if = "Option::is_none")]
     pub lasts: Option<String>,
-    /// Why; required for a pause.
+    /// The reason for the change, recorded in the audit trail. Required for a pause.
     #[serde(default)]
     pub reason: String,
 }

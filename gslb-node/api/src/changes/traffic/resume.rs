@@ -5,19 +5,20 @@ use gslb_model::{PoolId, RegionId};
 use gslb_state::{Command, Proposal, Resume};
 use serde::{Deserialize, Serialize};
 
-/// The region that clients are to be led to again.
+/// A request to fail back to a recovered region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ResumeRequest {
-    /// The region.
+    /// The ID of the region.
     pub region: RegionId,
-    /// For this pool only.
+    /// Limits the failback to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
-    /// Whatever safety rules and capacities say; for admins, and with a reason.
+    /// Admins only: apply the change even if it violates a safety rule or exceeds a region's capacity. Requires a
+    /// reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }

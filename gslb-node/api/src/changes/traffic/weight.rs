@@ -6,24 +6,25 @@ use gslb_state::command::SetWeight;
 use gslb_state::{Command, Generation, Proposal};
 use serde::{Deserialize, Serialize};
 
-/// The weight that a region is to have.
+/// A request to set or clear the runtime weight of a region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WeightRequest {
-    /// The region.
+    /// The ID of the region.
     pub region: RegionId,
-    /// For this pool only.
+    /// Limits the weight to this pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<PoolId>,
-    /// The weight, 0 to 1000; none clears it, so that what the file declares counts again.
+    /// The weight, from 0 to 1000. null clears the runtime weight, so the weight in the traffic file applies again.
     pub weight: Option<u16>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
-    /// Refused unless the runtime weight was set at this revision; `none`: unless none is set.
+    /// If set, the request is refused unless the runtime weight was set at this revision. The value `none` requires
+    /// that no runtime weight is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
-    /// Whatever drills and safety rules say; for admins, and with a reason.
+    /// Admins only: apply the change even if a drill or safety rule forbids it. Requires a reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }
@@ -33,7 +34,7 @@ impl WeightRequest {
         let Self { region, pool, weight, reason, expect, override_safety } = self;
         let expect = last_change(expect.as_ref())?;
         let override_safety = override_safety.then(|| reason.clone());
-        // It is one once every member and observer knows dials.
+        // A weight acts as a traffic dial only once all members and observers support dials.
         let dial = on.state.generation >= Generation::THIRTEENTH;
         let command = Command::SetWeight(SetWeight { region, pool, weight, reason, dial });
         Ok(Proposal { command, expect, override_safety })

@@ -1,4 +1,4 @@
-//! Sets or removes the records that a name has of one type, beside the traffic file.
+//! Sets or removes dynamic records, which are stored separately from the traffic file.
 
 use crate::changes::{Asked, RequestError, Result, zone_name};
 use gslb_model::DnsName;
@@ -8,24 +8,24 @@ use gslb_state::records::{Condition, Edit, UpdateRecords};
 use gslb_state::{Command, State};
 use serde::{Deserialize, Serialize};
 
-/// Records that take the place of those that the name has of this type.
+/// A request to replace the dynamic RRset of one name and type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRequest {
-    /// The name, whole or within the zone; `@` is the zone itself.
+    /// The owner name, fully qualified or relative to the zone. `@` is the zone apex.
     pub name: String,
-    /// The type, as `TXT`.
+    /// The record type, such as `TXT`.
     #[serde(rename = "type")]
     pub rtype: String,
-    /// The data of each record, as in a zone file with full names; a text needs no quotes.
+    /// The data of each record in zone file syntax, with fully qualified names. TXT data needs no quotes.
     pub data: Vec<String>,
-    /// TTL, seconds.
+    /// The TTL in seconds.
     #[serde(default = "default_ttl")]
     pub ttl: u32,
-    /// The zone; by default the one that the name is in, or the only one.
+    /// The zone. Defaults to the zone that contains the name, or to the only zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
@@ -34,19 +34,19 @@ fn default_ttl() -> u32 {
     300
 }
 
-/// The records that are to be removed.
+/// A request to remove dynamic records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveRecordRequest {
-    /// The name, whole or within the zone; `@` is the zone itself.
+    /// The owner name, fully qualified or relative to the zone. `@` is the zone apex.
     pub name: String,
-    /// The type, as `TXT`; none: all types.
+    /// The record type, such as `TXT`. If omitted, records of all types are removed.
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub rtype: Option<String>,
-    /// The zone; by default the one that the name is in, or the only one.
+    /// The zone. Defaults to the zone that contains the name, or to the only zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
@@ -89,7 +89,7 @@ fn number(word: &str) -> Result<u16> {
 }
 
 fn read(rtype: u16, text: &str) -> Result<Vec<u8>> {
-    // Shells take the quotes away, and the whole is meant.
+    // Shells strip quotes, so unquoted TXT data is treated as a single text, including its spaces.
     if rtype == rtype::TXT && !text.starts_with('"') && !text.is_empty() {
         let string = |part: &[u8]| [&[part.len() as u8], part].concat();
         return Ok(text.as_bytes().chunks(u8::MAX.into()).flat_map(string).collect());
@@ -97,7 +97,7 @@ fn read(rtype: u16, text: &str) -> Result<Vec<u8>> {
     data_of(rtype, text).map_err(|why| RequestError::bad(format!("`data`: {text:?}: {why}")))
 }
 
-/// The zone and the whole name that are meant.
+/// Resolves a possibly relative name, and returns its zone and the fully qualified name.
 fn place(state: &State, name: &str, zone: Option<&String>) -> Result<(DnsName, DnsName)> {
     let (name, zones) = (name.trim(), &state.config.zones);
     let parse = |text: &str| {

@@ -5,7 +5,7 @@ use gslb_state::Command;
 use gslb_state::secondary_zones::Retransfer;
 use serde::{Deserialize, Serialize};
 
-/// The zone that is to be transferred, whatever serial its primary has.
+/// A request to transfer a secondary zone again, regardless of the primary's serial.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RetransferRequest {

@@ -8,37 +8,38 @@ use gslb_state::Command;
 use gslb_state::secondaries::{Client, Secondary, SetSecondary};
 use serde::{Deserialize, Serialize};
 
-/// A server that may transfer zones. It needs `key`, `from` or both.
+/// A request to allow a secondary server to transfer zones. It must set `key`, `from` or both.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SecondaryRequest {
     pub name: String,
-    /// None: all zones.
+    /// The zones that the secondary may transfer. If empty, it may transfer all zones.
     #[serde(default)]
     pub zones: Vec<String>,
-    /// The TSIG key that it must sign with.
+    /// The TSIG key with which the secondary must sign its requests.
     #[serde(default)]
     pub key: Option<String>,
-    /// Addresses or prefixes that it must ask from.
+    /// The source addresses or prefixes from which the secondary may send requests.
     #[serde(default)]
     pub from: Vec<String>,
-    /// Where NOTIFY is sent: addresses, perhaps with a port.
+    /// The addresses to send NOTIFY to, each with an optional port.
     #[serde(default)]
     pub notify: Vec<String>,
-    /// A country or an address: steered names are sent as a client there gets them.
+    /// A country or IP address. Transfers contain the answers that a client at this location would get for steered
+    /// names.
     #[serde(default)]
     pub place: Option<String>,
-    /// Whether steered names are left out.
+    /// Whether transfers omit steered names.
     #[serde(default)]
     pub without_steered: bool,
-    /// Whether it must use TLS (RFC 9103).
+    /// Whether transfers must use TLS (RFC 9103).
     #[serde(default)]
     pub tls_only: bool,
     #[serde(default)]
     pub reason: String,
 }
 
-/// The secondary that is to go.
+/// A request to remove a secondary server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveSecondaryRequest {

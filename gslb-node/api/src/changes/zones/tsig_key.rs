@@ -1,4 +1,4 @@
-//! Adds or removes a key by which clients sign DNS updates (TSIG).
+//! Adds or removes a TSIG key, with which clients sign DNS updates.
 
 use crate::changes::{Asked, RequestError, Result, parsed, zone_name};
 use data_encoding::BASE64;
@@ -9,30 +9,31 @@ use gslb_state::tsig::{KeyScope, NewTsigKey, SetTsigKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// A key, and the records that it may change.
+/// A request to add or change a TSIG key, including the records that the key may update.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeyRequest {
-    /// Its name, as clients send it.
+    /// The key name that clients send.
     pub name: String,
-    /// `hmac-sha256`, `hmac-sha384` or `hmac-sha512`.
+    /// The algorithm: `hmac-sha256`, `hmac-sha384` or `hmac-sha512`.
     #[serde(default = "default_algorithm")]
     pub algorithm: String,
-    /// The secret, in base 64.
+    /// The secret, in Base64.
     pub secret: String,
-    /// The zones that it may change; none: it is for a secondary server or a primary.
+    /// The zones that the key may update. Empty for a key that only authenticates a secondary or primary server.
     #[serde(default)]
     pub zones: Vec<String>,
-    /// Names within the zone, where `*` stands for any labels; none: all names.
+    /// The names that the key may update, relative to the zone. `*` matches any labels. If empty, all names are
+    /// allowed.
     #[serde(default)]
     pub names: Vec<String>,
-    /// Types, as `TXT`; none: all.
+    /// The record types that the key may update, such as `TXT`. If empty, all types are allowed.
     #[serde(default)]
     pub types: Vec<String>,
-    /// Whether it may also read its zones by a transfer (AXFR).
+    /// Whether the key may also transfer its zones (AXFR).
     #[serde(default)]
     pub transfer: bool,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
@@ -41,25 +42,25 @@ fn default_algorithm() -> String {
     "hmac-sha256".to_owned()
 }
 
-/// Without the secret.
+/// Omits the secret from the debug output.
 impl std::fmt::Debug for KeyRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "KeyRequest({})", self.name)
     }
 }
 
-/// The key that is to go.
+/// A request to remove a TSIG key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveKeyRequest {
-    /// Its name.
+    /// The name of the key.
     pub name: String,
-    /// Why.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
 }
 
-/// Shortest secret, bytes: what is shorter can be guessed from one signature.
+/// Minimum length of a secret, in bytes. A shorter secret could be brute-forced from a single signature.
 const SECRET_MIN: usize = 16;
 
 impl KeyRequest {
@@ -100,7 +101,7 @@ impl KeyRequest {
     }
 }
 
-/// A pattern within its zone: people also write the whole name.
+/// Makes a name pattern relative to its zone, because users also enter fully qualified names.
 fn within(pattern: &str, zones: &BTreeSet<DnsName>) -> Result<String> {
     let pattern = pattern.trim().trim_end_matches('.').to_ascii_lowercase();
     if pattern != "@" {

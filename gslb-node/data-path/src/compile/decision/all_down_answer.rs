@@ -1,12 +1,12 @@
-//! The fallback while no region of a pool is up.
+//! The kind of answer that clients get while no region of a pool is up.
 
 use crate::wire::ede::Ede;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AllDownAnswer {
-    /// Sick endpoints are given all the same.
+    /// Endpoints are returned even though they are down.
     All,
-    /// What was given when a region was last up.
+    /// The endpoints that were served when a region was last up are returned.
     LastGood,
     Fallback,
     Nodata,
@@ -14,7 +14,8 @@ pub enum AllDownAnswer {
 }
 
 impl AllDownAnswer {
-    /// Its word as in files, what clients get as part of a sentence, and what the answers say of themselves.
+    /// Returns the keyword used in traffic files, a clause that describes the effect on clients, and the EDE of the
+    /// responses.
     fn texts(self) -> (&'static str, &'static str, &'static Ede) {
         match self {
             Self::All => ("all", "clients still get endpoints that are down", &Ede::SERVING_ALL),

@@ -5,7 +5,7 @@
 //!                                                                  +--> bodies of one name, as signatures make them
 //! ```
 //!
-//! A body points at nothing but the asked name, so that it fits each name that shares it.
+//! Compression pointers in a body refer only to the query name, so different names can share the body.
 
 use super::table::TableFault;
 use crate::compile::bodies::{ArenaFull, BodyArena, BodyArenaBuilder, BodyId, StoredBody};
@@ -13,7 +13,8 @@ use crate::wire::body::{Body, BodyEncoder, Owner, Section};
 use crate::wire::header;
 use std::collections::HashMap;
 
-/// One RRset that clients are led to: where its body stands among the shared ones, so that these are read at once.
+/// Identifies an RRset of a steered name. The ID is the offset of its shared encoded body, so no further lookup is
+/// needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct AnswerId(BodyId);
 
@@ -29,12 +30,12 @@ impl AnswerBodies {
         self.0.get(body)
     }
 
-    /// Lists the answers in ascending order.
+    /// Returns the answer IDs in ascending order.
     pub(in crate::compile) fn ids(&self) -> impl Iterator<Item = AnswerId> {
         self.0.ids().map(AnswerId)
     }
 
-    /// Every answer with its type, TTL and RDATA.
+    /// Returns every answer with its type, TTL and RDATA.
     pub(in crate::compile) fn rrsets(&self) -> impl Iterator<Item = Rrset<'_>> {
         self.ids().filter_map(|id| self.rrset(id))
     }
@@ -43,7 +44,7 @@ impl AnswerBodies {
         let (mut rest, mut rdatas) = (self.get(id)?.records(), Vec::new());
         let mut set = (0, 0);
         while let Some((head, after)) = rest.split_first_chunk::<12>() {
-            // The asked name, by pointer.
+            // The first two bytes are the owner, a compression pointer to the query name.
             let [_, _, t0, t1, _, _, s0, s1, s2, s3, l0, l1] = *head;
             set = (u16::from_be_bytes([t0, t1]), u32::from_be_bytes([s0, s1, s2, s3]));
             let length = usize::from(u16::from_be_bytes([l0, l1]));
@@ -54,14 +55,14 @@ impl AnswerBodies {
         Some((id, set, rdatas))
     }
 
-    /// Reads what a query will read first. Only that it was read is of use.
+    /// Prefetches the first encoded answer into the CPU cache. The returned value has no meaning.
     #[inline]
     pub fn warm(&self) -> u8 {
         self.0.bytes().first().copied().unwrap_or(0)
     }
 }
 
-/// Encodes answers; equal ones are stored once.
+/// Encodes the answers of steered names and stores identical answers only once.
 #[derive(Debug, Default)]
 pub struct AnswerBodiesBuilder {
     bodies: BodyArenaBuilder,
@@ -69,7 +70,7 @@ pub struct AnswerBodiesBuilder {
 }
 
 impl AnswerBodiesBuilder {
-    /// Adds an RRset of the asked name; `rdatas` in wire form, 4 bytes each for A and 16 for AAAA.
+    /// Adds an RRset owned by the query name. `rdatas` are in wire format: 4 bytes each for A and 16 for AAAA.
     pub fn add<D: AsRef<[u8]>>(
         &mut self,
         rtype: u16,

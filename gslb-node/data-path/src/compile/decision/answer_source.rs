@@ -1,4 +1,4 @@
-//! What names of one pool and policy are answered from.
+//! The inputs that determine the answers of steered names with the same pool and policy.
 
 use super::all_down_answer::AllDownAnswer;
 use crate::compile::pool::pool_view::{Kind, PoolView};
@@ -9,20 +9,21 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// What names of one pool and policy are answered from. Equal sources are decided alike.
+/// The inputs that determine the answers of steered names with the same pool and policy. Equal inputs give equal
+/// decisions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerSource {
     pub policy: Option<Arc<Policy>>,
     pub view: Arc<PoolView>,
-    /// The pool that the policy gives when no region of that is up.
+    /// The policy's fallback pool, used when no region of the main pool is up.
     pub fallback: Option<Arc<PoolView>>,
 }
 
 #[derive(Clone, Debug)]
 pub enum Outcome<'s> {
-    /// Endpoints of regions, chosen by class.
+    /// Endpoints from the regions that are chosen for the client's class.
     Regions(Decider<'s>),
-    /// The same addresses to everybody.
+    /// The same addresses for all clients.
     Addresses(&'s [IpAddr]),
     Nodata,
     Servfail,
@@ -31,18 +32,18 @@ pub enum Outcome<'s> {
 #[derive(Clone, Debug)]
 pub struct Decider<'s> {
     pub view: &'s PoolView,
-    /// How; none: by weight.
+    /// The policy that chooses regions. With `None`, regions are chosen by weight.
     pub policy: Option<&'s Policy>,
-    /// The tiers of the policy, if they share what is asked.
+    /// The failover tiers of the policy, if several tiers share the traffic.
     pub stages: Option<Stages>,
-    /// The regions that answer A and AAAA queries, where those are not all alike.
+    /// The regions that can serve A and AAAA queries. `None` for a family that needs no restriction of the regions.
     pub serving: [Option<Serving>; 2],
 }
 
-/// Pool and policy of names: those that agree in both are decided together.
+/// A pool and a policy. Steered names that share both are compiled together.
 pub type Group<'s> = (&'s PoolId, Option<&'s PolicyId>);
 
-/// All steered names, by what they are answered from.
+/// Returns all steered names, grouped by pool and policy.
 pub fn names_by_group(config: &Config) -> BTreeMap<Group<'_>, Vec<&SteeredName>> {
     let mut groups: BTreeMap<Group<'_>, Vec<&SteeredName>> = BTreeMap::new();
     for name in config.names.values() {
@@ -52,14 +53,15 @@ pub fn names_by_group(config: &Config) -> BTreeMap<Group<'_>, Vec<&SteeredName>>
 }
 
 impl AnswerSource {
-    /// That of a group in a state; none: there is no such pool.
+    /// Returns the answer source of a pool and policy, or `None` if the pool does not exist.
     pub fn of(state: &State, (pool, policy): Group<'_>) -> Option<Self> {
         let pool = state.config.pools.get(pool)?;
         let policy = policy.and_then(|id| state.config.policies.get(id));
         Some(Self::new(state, pool, policy, |pool| Arc::new(PoolView::new(state, pool))))
     }
 
-    /// That of one name, with the addresses behind aliases if it is answered with them.
+    /// Returns the answer source of a steered name. Alias endpoints are replaced by their addresses if the name
+    /// resolves aliases.
     pub fn of_name(state: &State, name: &SteeredName) -> Option<Self> {
         let pool = state.config.pools.get(&name.pool)?;
         let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
@@ -68,7 +70,7 @@ impl AnswerSource {
         Some(Self::new(state, pool, policy, view))
     }
 
-    /// The same, where `view` gives the view of a pool.
+    /// Creates the answer source of a pool and policy. `view` returns the view of a pool.
     pub fn new(
         state: &State,
         pool: &Arc<Pool>,
@@ -81,7 +83,7 @@ impl AnswerSource {
         Self { policy: policy.cloned(), view: own, fallback }
     }
 
-    /// What is answered, and what was resorted to if no region of the pool is up.
+    /// Returns the kind of answer to serve and, if no region of the pool is up, the all-down behaviour that applies.
     pub fn outcome(&self) -> (Outcome<'_>, Option<AllDownAnswer>) {
         let policy = self.policy.as_deref();
         let own = Outcome::Regions(Decider::new(&self.view, policy));
@@ -98,7 +100,7 @@ impl AnswerSource {
                 Some(view) => {
                     by(Outcome::Regions(Decider::new(view, policy)), AllDownAnswer::LastGood)
                 }
-                // Probes have not called anything down: operators took it out.
+                // There is no last good view, because operators took the pool out of service and probes did not.
                 None => by(own, AllDownAnswer::All),
             },
             AllDown::Fallback(Fallback::Addresses(addresses)) => {
@@ -117,7 +119,8 @@ impl AnswerSource {
 }
 
 impl AnswerSource {
-    /// The same for the clients of these ranks: a fence may keep them from regions that others get.
+    /// Like `outcome`, but for clients with these region ranks. A fence may exclude them from regions that other
+    /// clients get.
     pub fn outcome_for(&self, ranks: &Ranks) -> (Outcome<'_>, Option<AllDownAnswer>) {
         let (outcome, all_down_answer) = self.outcome();
         if let Outcome::Regions(decider) = &outcome
@@ -137,26 +140,27 @@ impl<'s> Decider<'s> {
         Self { view, policy, stages, serving }
     }
 
-    /// Returns what clients get instead if a fence keeps them from every region that is up.
+    /// Returns the substitute answer for clients that a fence excludes from every region that is up.
     pub(crate) fn fenced_off(&self, parts: &[Part]) -> Option<(Outcome<'s>, AllDownAnswer)> {
         let chosen = parts.iter().filter(|part| !part.choice.candidates.is_empty());
         self.fenced_off_at(chosen.map(|part| part.choice.basis).min())
     }
 
-    /// Returns the same for clients whose best regions are chosen on this basis; `None`: they may get no region.
+    /// Like `fenced_off`, but takes the basis on which the client's best regions were chosen. `best` is `None` if the
+    /// client may use no region.
     pub(in crate::compile) fn fenced_off_at(
         &self,
         best: Option<Basis>,
     ) -> Option<(Outcome<'s>, AllDownAnswer)> {
         let policy = self.policy.filter(|policy| policy.has_fence())?;
         let has_region = best.is_some();
-        // If the whole pool is down, the same holds for everybody.
+        // If the whole pool is down, fenced clients get the same all-down behaviour as all other clients.
         let is_alike = has_region && !self.view.is_up();
         if is_alike || best == Some(Basis::Up) {
             return None;
         }
         Some(match &policy.all_down {
-            // Their own regions, though these are down.
+            // The clients get the regions inside their fence, even though those regions are down.
             AllDown::All | AllDown::LastGood if has_region => return None,
             AllDown::Fallback(Fallback::Addresses(addresses)) => {
                 (Outcome::Addresses(addresses), AllDownAnswer::Fallback)
@@ -166,12 +170,13 @@ impl<'s> Decider<'s> {
         })
     }
 
-    /// Whether clients are led to the same regions by A and by AAAA answers.
+    /// Returns whether A and AAAA queries are steered to the same regions.
     pub fn is_alike(&self) -> bool {
         self.serving.iter().all(Option::is_none)
     }
 
-    /// The choices of a class by its ranks, for queries of one kind.
+    /// Returns the region choices, each with its share, for a client class with these ranks and queries of one address
+    /// family.
     pub fn parts(&self, ranks: &Ranks, kind: Kind) -> Vec<Part> {
         let [v4, v6] = &self.serving;
         let steering = Steering {

@@ -1,13 +1,13 @@
-//! One row of a table from several: of choices that share, and of both address families.
+//! Merges decision rows: the rows of region choices that share traffic, and the rows of the two address families.
 
 use super::table::{Answers, WeightedAnswer};
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// Shares of choices that are blended are told in parts of this.
+/// Fixed-point scale of blended shares: this value represents 100 %.
 const BLEND: u128 = 1 << 28;
 
-/// Adds a part of another row to a row.
+/// Merges the row `add` into `row`, scaled by the fraction `part / whole`.
 pub(super) fn blend_in(
     row: &mut Vec<WeightedAnswer>,
     add: &[WeightedAnswer],
@@ -18,7 +18,7 @@ pub(super) fn blend_in(
     for answer in add {
         let of_all = u128::from(answer.weight) * u128::from(part) * BLEND;
         let share = of_all.checked_div(u128::from(sum) * u128::from(whole)).unwrap_or(0);
-        // At most the whole, which fits; what has a share keeps one.
+        // The share is at most the blend scale, so it fits in `u32`. A nonzero weight is never rounded down to zero.
         let weight = u32::try_from(share).unwrap_or(u32::MAX).max(u32::from(answer.weight > 0));
         let same =
             |of: &&mut WeightedAnswer| of.region == answer.region && of.answers == answer.answers;
@@ -29,16 +29,16 @@ pub(super) fn blend_in(
     }
 }
 
-/// An answer of one type, and what is left of its part in [`BLEND`].
+/// An answer for one address family, and its share that is not yet paired, in units of 1/[`BLEND_SCALE`].
 type Open = (WeightedAnswer, u64);
 
-/// One row from what A and what AAAA queries are answered. A client that is led to a region for one type is led
-/// there for the other too, as far as the shares of both go.
+/// Combines the rows for A and AAAA queries into one row. As far as both sets of shares allow, a client is steered to
+/// the same region for both types.
 pub(super) fn coupled(a: &[WeightedAnswer], aaaa: &[WeightedAnswer]) -> Vec<WeightedAnswer> {
     let open = |row: &[WeightedAnswer]| -> Vec<Open> {
         let sum: u128 = row.iter().map(|answer| u128::from(answer.weight)).sum();
         let part = |of: &WeightedAnswer| {
-            // At most BLEND, which fits.
+            // The share is at most `BLEND_SCALE`, so the cast is lossless.
             (*of, (u128::from(of.weight) * BLEND).checked_div(sum).unwrap_or(0) as u64)
         };
         row.iter().map(part).collect()
@@ -50,7 +50,7 @@ pub(super) fn coupled(a: &[WeightedAnswer], aaaa: &[WeightedAnswer]) -> Vec<Weig
     row
 }
 
-/// Adds to a row what both sides have left of equal keys.
+/// Pairs the remaining shares of A and AAAA answers with equal keys, and appends the pairs to `row`.
 fn pair<K: Eq + Hash>(
     a: &mut [Open],
     aaaa: &mut [Open],

@@ -1,4 +1,4 @@
-//! What each class of a map is answered from a pool by a policy.
+//! Builds decision tables: the answers that each client class gets from a pool under a policy.
 
 use super::all_down_answer::AllDownAnswer;
 use super::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
@@ -20,19 +20,20 @@ use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 
-/// Shares within a region are told in parts of this.
+/// Fixed-point scale of the answer shares within a region: this value represents 100 %.
 const PARTS: u32 = 1 << 16;
 
-/// A table, and the answers that it leads to.
+/// A decision table and the encoded answers that it refers to.
 pub(in crate::compile) type Decided = (Arc<Table>, Arc<AnswerBodies>);
 
-/// Builds the table of an answer source over the classes of a map, with the answers that it leads to.
+/// Builds the decision table of an answer source, with a row for each client class, and its encoded answers.
 ///
-/// With `records` it is for those instead of the addresses. `region_index` says how a region is counted. Pools that are
-/// decided alike share one of the `known` tables.
+/// With `records`, the table serves those records instead of addresses. `region_index` maps a region to its counter
+/// index. Pools with identical decisions share one of the `known` tables.
 ///
 /// # Errors
-/// An answer that fits no message, or too many of them: bugs of the limits, not of the operator.
+/// Fails if an answer does not fit in a message or there are too many answers. Either is a bug in the validation
+/// limits, not an operator error.
 pub(in crate::compile) fn table(
     answer_source: &AnswerSource,
     ttl: u32,
@@ -49,7 +50,7 @@ pub(in crate::compile) fn table(
     }
     let decider = match outcome {
         Outcome::Regions(decider) if records.is_some() => {
-            // They do not hang on the family of the addresses.
+            // Records of other types do not depend on the address family.
             Decider { serving: [None, None], ..decider }
         }
         Outcome::Regions(decider) => decider,
@@ -58,7 +59,7 @@ pub(in crate::compile) fn table(
             return answers.for_all(&same, classes);
         }
     };
-    // Clients ask for such records beside addresses, and are counted by these.
+    // Clients query these records in addition to addresses, so only the address queries count towards a region.
     let index = |id| if records.is_some() { WeightedAnswer::NO_REGION } else { region_index(id) };
     let region_index: Vec<u16> =
         decider.view.regions.iter().map(|region| index(&region.id)).collect();
@@ -79,17 +80,18 @@ pub(in crate::compile) fn table(
     }
 }
 
-/// The classes where locations play no part.
+/// The single client class of policies that do not depend on the client's location.
 pub(in crate::compile) static ONE_CLASS: LazyLock<Arc<[Ranks]>> =
     LazyLock::new(|| Arc::from([Ranks::new()]));
 
 /// Returns whether pools that differ only in their addresses can share a table under a policy.
 pub(in crate::compile) fn shares_tables(policy: &Policy) -> bool {
-    // What sticky clients keep depends on the endpoints themselves; the others have answers of several regions or of none.
+    // Sticky answers depend on the endpoint IDs. The other two kinds of policy have answers that span several regions
+    // or none.
     !(policy.is_sticky() || policy.has_fence() || policy.answers_all())
 }
 
-/// Builds a table with a row for each class.
+/// Builds a decision table with a row for each client class.
 fn listed(
     decider: &Decider<'_>,
     classes: &Arc<[Ranks]>,
@@ -104,7 +106,7 @@ fn listed(
         return Ok((table, Arc::new(rows.answers.bodies.finish())));
     }
     let mut sticky: HashMap<Vec<WeightedAnswer>, StickyRow> = HashMap::new();
-    // Most classes differ only in regions that are not chosen.
+    // Reuse rows, because most classes differ only in the ranks of regions that are not chosen.
     let mut seen: HashMap<(Vec<Part>, Option<Vec<Part>>), usize> = HashMap::new();
     for (number, class) in classes.iter().enumerate() {
         geo::checkpoint::step();
@@ -146,7 +148,8 @@ fn listed(
     Ok(decided)
 }
 
-/// What each region of a pool is answered with while it is up, whoever is led there now.
+/// Encodes the answers that each region of a pool gives while it is up, whether or not clients are currently steered to
+/// it.
 pub(in crate::compile) fn every_region(
     view: &PoolView,
     most: usize,
@@ -160,24 +163,24 @@ pub(in crate::compile) fn every_region(
     Ok(rows.answers.bodies.finish())
 }
 
-/// The answers of one region, and the share of each in [`PARTS`].
+/// The answers of one region, each with its share in units of 1/[`SHARE_SCALE`].
 pub(in crate::compile) type RegionAnswers = Vec<(Answers, u32)>;
 
 pub(in crate::compile) struct Rows<'v> {
     view: &'v PoolView,
     region_index: Vec<u16>,
-    /// What is given instead of addresses.
+    /// The records to serve instead of addresses, if any.
     records: Option<RecordsOf<'v>>,
-    /// Whether an answer holds endpoints of every region that is chosen.
+    /// Whether an answer contains endpoints from all chosen regions.
     answers_all: bool,
-    /// What several regions are then answered with.
+    /// Cache of the answers that combine several regions, used if `answers_all` is set.
     together: HashMap<(Vec<usize>, Basis), RegionAnswers>,
     answers: AnswerBuilder,
-    /// What regions are answered with, in the order in which they were met: there are few.
+    /// Cache of the answers of single regions, in order of first use. A list suffices, because there are few regions.
     known: Vec<LedTo>,
 }
 
-/// Answers of a region, given on that basis.
+/// A region's position and the basis on which it was chosen, with the resulting answers.
 pub(in crate::compile) type LedTo = ((usize, Basis), RegionAnswers);
 
 impl<'v> Rows<'v> {
@@ -186,7 +189,7 @@ impl<'v> Rows<'v> {
         Self { view, region_index, records: None, answers_all: false, together, answers, known }
     }
 
-    /// Forgets all that was encoded.
+    /// Discards all answers encoded so far.
     pub(super) fn begin_again(&mut self) {
         self.answers.bodies = AnswerBodiesBuilder::default();
     }
@@ -195,7 +198,7 @@ impl<'v> Rows<'v> {
         self.region_index.get(region).copied().unwrap_or(0)
     }
 
-    /// Encodes what is answered without any region of the pool.
+    /// Encodes the answers for an outcome that involves no region of the pool.
     pub(in crate::compile) fn fixed(
         &mut self,
         outcome: &Outcome<'_>,
@@ -241,7 +244,7 @@ impl<'v> Rows<'v> {
         Ok(row)
     }
 
-    /// The endpoints of each region that clients are led to, by the region's share.
+    /// Returns the candidates for sticky clients: each chosen region with its share and endpoints.
     fn kept(
         &mut self,
         parts: &[Part],
@@ -262,7 +265,8 @@ impl<'v> Rows<'v> {
         Ok(regions.into())
     }
 
-    /// Each endpoint that a region is answered with, alone.
+    /// Returns the served endpoints of a region as sticky candidates, each with an answer that contains only that
+    /// endpoint.
     pub(in crate::compile) fn endpoints(
         &mut self,
         (region, basis): (usize, Basis),
@@ -296,7 +300,7 @@ impl<'v> Rows<'v> {
         given.iter().map(one).collect()
     }
 
-    /// What all regions of a choice are answered with together, whole or in subsets.
+    /// Returns the answers that combine the endpoints of all regions of a choice, either all at once or in subsets.
     fn answers_of_all(&mut self, choice: &Choice) -> Result<RegionAnswers, TableFault> {
         let regions: Vec<usize> = choice.candidates.iter().map(|of| of.region).collect();
         let by = (regions, choice.basis);
@@ -308,7 +312,7 @@ impl<'v> Rows<'v> {
         Ok(answers)
     }
 
-    /// What a region is answered with, whole or in subsets.
+    /// Returns the answers of a region, with its endpoints either all at once or in subsets.
     pub(in crate::compile) fn answers(
         &mut self,
         (region, basis): (usize, Basis),
@@ -323,7 +327,7 @@ impl<'v> Rows<'v> {
     ) -> Result<RegionAnswers, TableFault> {
         if let Some(records) = self.records {
             let of = |region: &usize| records.rdatas(self.view, *region, basis);
-            // In one order whatever the regions', and none twice.
+            // Sort and deduplicate the records, so that the result does not depend on the order of the regions.
             let rdatas: BTreeSet<Vec<u8>> = regions.iter().flat_map(of).collect();
             return self.answers.records(records.rtype, &rdatas);
         }
@@ -346,10 +350,10 @@ impl<'v> Rows<'v> {
     }
 }
 
-/// Addresses that an answer is made of, with their weights: IPv4 and IPv6.
+/// The IPv4 and the IPv6 addresses of an answer, with their weights.
 type ByFamily = [Vec<(IpAddr, u16)>; 2];
 
-/// Addresses of equal weight, by family.
+/// Splits addresses by family and gives them equal weights.
 fn everywhere(addresses: &[IpAddr]) -> ByFamily {
     let (v4, v6) = addresses.iter().map(|address| (*address, 1)).partition(|(a, _)| a.is_ipv4());
     [v4, v6]
@@ -364,7 +368,7 @@ struct AnswerBuilder {
 }
 
 impl AnswerBuilder {
-    /// Records of another type than addresses.
+    /// Encodes an answer with records of a type other than A and AAAA.
     fn records(
         &mut self,
         rtype: u16,
@@ -374,11 +378,11 @@ impl AnswerBuilder {
             return Ok(vec![(Answers::Nodata { ttl_s: self.ttl }, PARTS)]);
         }
         let rdatas: Vec<&Vec<u8>> = rdatas.iter().collect();
-        // As an alias it is given whatever is asked.
+        // Use `Answers::Alias`, because that variant is returned for every query type.
         Ok(vec![(Answers::Alias(self.bodies.add(rtype, self.ttl, &rdatas)?), PARTS)])
     }
 
-    /// Addresses, whole or in subsets.
+    /// Encodes address answers, with the addresses either all at once or in subsets.
     fn addresses(&mut self, [v4, v6]: &ByFamily) -> Result<RegionAnswers, TableFault> {
         let v4 = self.family(v4, rtype::A)?;
         let v6 = self.family(v6, rtype::AAAA)?;
@@ -390,7 +394,7 @@ impl AnswerBuilder {
             .collect())
     }
 
-    /// One answer a subset: none, one, or [`SUBSETS`].
+    /// Encodes one answer for each subset of the addresses of one family. Returns zero, one or [`SUBSETS`] answers.
     fn family(&mut self, given: &[(IpAddr, u16)], rtype: u16) -> Result<Vec<AnswerId>, TableFault> {
         if given.is_empty() {
             return Ok(Vec::new());
@@ -399,7 +403,7 @@ impl AnswerBuilder {
         let mut ids = Vec::new();
         for subset in subsets(&weights, self.most) {
             let chosen = subset.iter().filter_map(|n| given.get(*n));
-            // No record stands twice in a set (RFC 2181 5): endpoints may share an address.
+            // Endpoints may share an address, but an RRset must not contain duplicates (RFC 2181 5).
             let mut seen = BTreeSet::new();
             let chosen = chosen.filter(|(address, _)| seen.insert(*address));
             let rdatas: Vec<Vec<u8>> = chosen.map(|(address, _)| rdata(*address)).collect();
@@ -412,7 +416,7 @@ impl AnswerBuilder {
         Ok(ids)
     }
 
-    /// An alias is one answer; several share by endpoint weight.
+    /// Encodes one CNAME answer for each alias endpoint, with shares proportional to the endpoint weights.
     fn aliases(&mut self, endpoints: &[&Endpoint]) -> Result<RegionAnswers, TableFault> {
         let sum: u32 = endpoints.iter().map(|e| u32::from(e.weight)).sum();
         let mut answers = Vec::new();
@@ -427,14 +431,14 @@ impl AnswerBuilder {
         Ok(answers)
     }
 
-    /// What is answered without any region of the pool.
+    /// Encodes the answers for an outcome that involves no region of the pool.
     fn fixed(
         &mut self,
         outcome: &Outcome<'_>,
         records: Option<RecordsOf<'_>>,
     ) -> Result<RegionAnswers, TableFault> {
         Ok(match (outcome, records) {
-            // Other addresses stand in, but no other records.
+            // Fallback addresses replace only A and AAAA records. Other types get the records of all regions.
             (Outcome::Addresses(_), Some(records)) => {
                 self.records(records.rtype, &records.of_all())?
             }
@@ -446,7 +450,7 @@ impl AnswerBuilder {
         })
     }
 
-    /// The table that answers every class alike, without any region.
+    /// Builds a table that gives every client class the same answers, none of which belongs to a region.
     fn for_all(
         mut self,
         answers: &[(Answers, u32)],

@@ -1,4 +1,4 @@
-//! Tables of one compilation, for pools that are decided alike: most differ in nothing but their addresses.
+//! Shares decision tables between pools within one compilation. Most pools differ only in their addresses.
 
 use super::all_down_answer::AllDownAnswer;
 use super::answer_source::Decider;
@@ -8,10 +8,11 @@ use crate::steer::{Ranks, RegionStatus, Serving};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// All that decides which answers the classes of a map are led to, but not what these are.
+/// The inputs that determine the rows of a decision table. The contents of the answers are not included.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(in crate::compile) struct Form {
-    /// Where the policy and the classes stand: both outlive the compilation.
+    /// Memory address of the policy. The policy and the classes outlive the compilation, so their addresses identify
+    /// them.
     policy: Option<usize>,
     classes: usize,
     regions: Vec<u16>,
@@ -21,7 +22,7 @@ pub(in crate::compile) struct Form {
 }
 
 impl Form {
-    /// That of a decision between regions that are counted by these numbers.
+    /// Creates the table shape for a decider. `regions` holds the counter index of each region.
     pub(in crate::compile) fn new(
         decider: &Decider<'_>,
         regions: &[u16],
@@ -39,12 +40,13 @@ impl Form {
     }
 }
 
-/// Tables by what decided them, with the answers that they lead to.
+/// Decision tables by shape, each with the answers that it refers to.
 #[derive(Debug, Default)]
 pub(in crate::compile) struct KnownTables(HashMap<Form, (Arc<Table>, Vec<LedTo>)>);
 
 impl KnownTables {
-    /// The table of that form, if the answers of another pool have the same ids in it; `rows` has encoded them then.
+    /// Returns the known table of this shape, if the current pool's answers get the same IDs. On success, `rows` has
+    /// encoded those answers.
     pub(in crate::compile) fn find(
         &self,
         form: &Form,

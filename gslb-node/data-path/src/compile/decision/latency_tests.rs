@@ -1,8 +1,8 @@
-//! How far clients end up from the fastest region while load balancers measure them, by the round trips between 49 real
-//! places.
+//! Simulates steering by RTTs that load balancers measure, and checks how close clients get to their fastest region.
+//! The base RTTs are real measurements between 49 locations.
 //!
-//! Two days in steps of ten minutes: each client network has an access line of its own, and paths are congested for hours. What
-//! clients get on the second day is compared with the same rule if it knew everything.
+//! The simulation covers two days in ten-minute steps. Each client network has its own access line delay, and paths get
+//! congested for hours. The RTTs on the second day are compared with those of the same rule given perfect knowledge.
 
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::{AnswerSource, Outcome};
@@ -16,23 +16,23 @@ use gslb_state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many regions there are.
+/// Number of simulated regions.
 const REGIONS: usize = 8;
-/// Where the regions are hangs on it; others come to about the same.
+/// Random seed, which determines the region locations. Other seeds give similar results.
 const SEED: u64 = 1;
-/// As many as `gslbctl latency report` goes by.
+/// Number of recent connections that a measurement is based on, as in `gslbctl latency report`.
 const NEWEST: u32 = 10;
 const STEPS_A_DAY: usize = 144;
-/// Client networks at each place.
+/// Number of client networks at each location.
 const NETWORKS: usize = 2;
-/// Round trips that are within this of the best are equal, ms or share.
+/// Tolerance within which an RTT counts as equal to the best: in ms, and as a fraction of the best RTT.
 const EQUAL: (f64, f64) = (10.0, 0.15);
 
-/// Numbers that look random, the same each time (splitmix64).
+/// A deterministic pseudo-random number generator (splitmix64).
 struct Dice(u64);
 
 impl Dice {
-    /// From 0 to below 1.
+    /// Returns a random number that is at least 0 and less than 1.
     fn roll(&mut self) -> f64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -45,20 +45,20 @@ impl Dice {
 struct Network {
     prefix: Prefix,
     place: Place,
-    /// The row of its place in the matrix.
+    /// The row of the network's location in the RTT matrix.
     at: usize,
     line_ms: f64,
     connections: usize,
-    /// For each region what its load balancer has measured, and of how many connections within a day.
+    /// For each region, the RTTs that its load balancer measured and the number of connections in the last day.
     measured: Vec<(Connections, f64)>,
 }
 
 struct World {
     state: State,
     networks: Vec<Network>,
-    /// By place and region, ms.
+    /// Base RTTs in ms, by location and region.
     matrix: Vec<Vec<f64>>,
-    /// The same: until which step a path is congested, and by how much.
+    /// For each location and region, the step at which congestion ends and the extra delay in ms.
     congested: Vec<Vec<(usize, f64)>>,
     dice: Dice,
 }
@@ -66,10 +66,10 @@ struct World {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Rule {
     Distance,
-    /// The round trips without congestion, as an operator has them from old logs.
+    /// A static table of uncongested RTTs, such as an operator might derive from old logs.
     Table,
     Measured,
-    /// One region stands behind a proxy, and measures the way to that.
+    /// Like `Measured`, but one region is behind a proxy and measures only the RTT to that proxy.
     MeasuredButOne,
 }
 
@@ -107,7 +107,7 @@ fn world(rule: Rule) -> World {
     let ms = |row: &Vec<&str>, id: &String| {
         let column = head.iter().position(|of| of == id).unwrap();
         let there = rows.iter().find(|of| of[0] == *id).unwrap();
-        // Within a region, or not published.
+        // Estimate the RTT if it is within one region or missing from the published data.
         let usual = || {
             if row[0] == *id {
                 2.0
@@ -117,7 +117,7 @@ fn world(rule: Rule) -> World {
         };
         row[column].parse().unwrap_or_else(|_| usual())
     };
-    // As the state has them: in the order of their names.
+    // Use the same order as the state, which sorts regions by ID.
     let ids: Vec<String> = state.config.regions.keys().map(ToString::to_string).collect();
     let matrix: Vec<Vec<f64>> =
         rows.iter().map(|row| ids.iter().map(|id| ms(row, id)).collect()).collect();
@@ -150,10 +150,11 @@ fn world(rule: Rule) -> World {
 }
 
 impl World {
-    /// The real round trips of a network at a step, ms; a path is congested for hours now and then.
+    /// Returns the true RTTs from a network to each region at a step, in ms. Occasionally a path is congested for
+    /// hours.
     fn real(&mut self, network: usize, step: usize) -> Vec<f64> {
         let (of, dice) = (&self.networks[network], &mut self.dice);
-        // Once a step for all networks of a place.
+        // Update congestion once per step for all networks of a location.
         if network.is_multiple_of(NETWORKS) {
             for (until, by) in &mut self.congested[of.at] {
                 if *until <= step && dice.roll() < 0.003 {
@@ -168,7 +169,7 @@ impl World {
         self.matrix[of.at].iter().zip(&self.congested[of.at]).map(path).collect()
     }
 
-    /// What load balancers measure of the connections that a network makes to a region.
+    /// Simulates a load balancer measuring the connections from a network to its region.
     fn measure(&mut self, network: usize, region: usize, real_ms: f64, connections: usize) {
         let (measured, day) = &mut self.networks[network].measured[region];
         for _ in 0..connections {
@@ -180,7 +181,7 @@ impl World {
         *day += connections as f64;
     }
 
-    /// What the load balancers report after a step.
+    /// Returns the samples that the load balancers report after a step.
     fn samples(&mut self, hour: u32) -> Vec<Sample> {
         let mut samples = Vec::new();
         let regions: Vec<_> = self.state.config.regions.keys().cloned().collect();
@@ -202,7 +203,7 @@ impl World {
         samples
     }
 
-    /// The share of each region in the answers to each network.
+    /// Returns the share of each region in the answers to each network.
     fn given(&self) -> Vec<BTreeMap<usize, f64>> {
         let (pool, policy) = ("web".parse().unwrap(), "fast".parse().unwrap());
         let source = AnswerSource::of(&self.state, (&pool, Some(&policy))).unwrap();
@@ -216,7 +217,7 @@ impl World {
     }
 }
 
-/// What clients get by the rule if everything is known, ms.
+/// Returns the mean RTT in ms that clients would get if steering had perfect knowledge.
 fn ideal(real: &[f64]) -> f64 {
     let best = real.iter().copied().fold(f64::MAX, f64::min);
     let is_equal = |ms: &&f64| **ms - best <= EQUAL.0.max(best * EQUAL.1);
@@ -224,17 +225,17 @@ fn ideal(real: &[f64]) -> f64 {
     equal.iter().sum::<f64>() / equal.len() as f64
 }
 
-/// What came of the second day.
+/// The results of the second simulated day.
 #[derive(Default)]
 struct Outcomes {
-    /// By how much clients were slower than by the ideal rule, ms.
+    /// Extra RTT of each network and step compared with ideal steering, in ms.
     worse: Vec<f64>,
-    /// How often a network was led to another region.
+    /// Number of times that a network was moved to another region.
     moves: f64,
 }
 
 impl World {
-    /// Has the nodes agree on a new table if it differs; tells whether it does.
+    /// Stores a new latency table in the state if it differs from the current table, and returns whether it did.
     fn agree(&mut self, step: usize) -> bool {
         let hour = 500_000 + (step / 6) as u32;
         let samples = self.samples(hour);
@@ -288,7 +289,7 @@ fn measured_round_trips_lead_clients_to_the_fastest_region_within_a_day() {
         (Rule::Distance, f64::MAX),
         (Rule::Table, f64::MAX),
         (Rule::Measured, 5.0),
-        // Clients are led to it by distance alone.
+        // The region behind the proxy can be chosen only by distance, so the goal is looser.
         (Rule::MeasuredButOne, 10.0),
     ] {
         let mut all = Outcomes::default();

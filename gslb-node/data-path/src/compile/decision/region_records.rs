@@ -1,5 +1,5 @@
-//! Records that a steered name has beside its addresses, each region its own: encoded with the addresses of that region
-//! as hints, where they ask for these.
+//! Encodes the per-region records that a steered name has in addition to its addresses. Records that request address
+//! hints get the addresses of their region.
 
 use crate::compile::pool::pool_view::{Kind, PoolView};
 use crate::steer::Basis;
@@ -9,11 +9,11 @@ use gslb_model::{Endpoint, Target};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// Keys of the parameters with addresses (RFC 9460 7.3).
+/// The SvcParam keys for address hints (RFC 9460 7.3).
 const IPV4HINT: u16 = 4;
 const IPV6HINT: u16 = 6;
 
-/// The records of one type.
+/// The per-region records of one type.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::compile) struct RecordsOf<'s> {
     pub(in crate::compile) rtype: u16,
@@ -21,7 +21,7 @@ pub(in crate::compile) struct RecordsOf<'s> {
 }
 
 impl RecordsOf<'_> {
-    /// What clients get that are led to a region on that basis.
+    /// Returns the RDATA for clients that are steered to `region` on the given basis.
     pub(in crate::compile) fn rdatas(
         &self,
         view: &PoolView,
@@ -39,12 +39,12 @@ impl RecordsOf<'_> {
             with_parameter(with_parameter(record.rdata, IPV4HINT, &v4), IPV6HINT, &v6)
         };
         let own = self.data.of(self.rtype, id);
-        // The regions of another pool, which stands in, have none.
+        // The regions of a fallback pool have no records of their own, so use the records of all regions.
         let given = if own.is_empty() { self.data.of_all(self.rtype) } else { own };
         given.into_iter().map(rdata).collect()
     }
 
-    /// Those of every region, without addresses.
+    /// Returns the RDATA of all regions, without address hints.
     pub(in crate::compile) fn of_all(&self) -> BTreeSet<Vec<u8>> {
         self.data.of_all(self.rtype).into_iter().map(|record| record.rdata).collect()
     }
@@ -58,13 +58,13 @@ fn octets(endpoint: &Endpoint) -> Vec<u8> {
     }
 }
 
-/// The data of an SVCB or HTTPS record with one more parameter; these are in the order of their keys (RFC 9460 2.2).
+/// Inserts a parameter into the RDATA of an SVCB or HTTPS record, keeping the parameters sorted by key (RFC 9460 2.2).
 fn with_parameter(mut rdata: Vec<u8>, key: u16, value: &[u8]) -> Vec<u8> {
     let Ok(length) = u16::try_from(value.len()) else { return rdata };
     if value.is_empty() {
         return rdata;
     }
-    // Behind the priority and the target.
+    // The parameters start after the priority and the target name.
     let mut at = 2 + rdata.get(2..).and_then(name::encoded_length).unwrap_or(0);
     while let Some([k0, k1, l0, l1]) = rdata.get(at..).and_then(<[u8]>::first_chunk)
         && u16::from_be_bytes([*k0, *k1]) < key
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn parameters_stay_in_the_order_of_their_keys() {
-        // 1 . alpn=h2 port=443 ech=x: keys 1, 3 and 5.
+        // The record is `1 . alpn=h2 port=443 ech=x`, which has the keys 1, 3 and 5.
         let rdata = b"\0\x01\0\0\x01\0\x03\x02h2\0\x03\0\x02\x01\xbb\0\x05\0\x01x".to_vec();
         let with_v6 = with_parameter(rdata, IPV6HINT, &[6; 16]);
         let both = with_parameter(with_v6, IPV4HINT, &[4; 4]);

@@ -1,13 +1,14 @@
-//! Giving some of many: which subsets of a region's endpoints are answered, so that each endpoint's
-//! share follows its weight.
+//! Chooses subsets of a region's endpoints when not all of them fit in one answer, so that each endpoint's share
+//! follows its weight.
 
-/// How many subsets stand for all; the error of a share is at most half of one in so many.
+/// Number of subsets that are generated. The error of an endpoint's share is at most 1 / (2 * `SUBSETS`).
 pub(super) const SUBSETS: u32 = 64;
 
-/// Subsets of at most `most` of the items, as positions; drawn evenly, they give each item its share.
+/// Returns subsets of at most `max_size` item indexes. Drawing uniformly among the subsets gives each item its weighted
+/// share.
 ///
-/// Systematic sampling: the items lie on a line by weight, `most` marks stand on it at even distances,
-/// and each subset shifts all marks a little further. An item heavier than a distance is in every subset.
+/// This is systematic sampling. The items are laid out on a line by weight, and `max_size` evenly spaced marks select a
+/// subset. Each further subset shifts all marks slightly. An item that is wider than the spacing is in every subset.
 pub(super) fn subsets(weights: &[u16], most: usize) -> Vec<Vec<usize>> {
     if weights.len() <= most || most == 0 {
         return vec![(0..weights.len()).collect()];
@@ -15,7 +16,7 @@ pub(super) fn subsets(weights: &[u16], most: usize) -> Vec<Vec<usize>> {
     let even = weights.iter().all(|w| *w == 0);
     let weight = |w: &u16| if even { 1 } else { u64::from(*w) };
     let total: u64 = weights.iter().map(weight).sum();
-    // In units of 1 / (most * SUBSETS * 2), so that every mark is a whole number.
+    // Positions are in units of 1 / (max_size * SUBSETS * 2), so that every mark is an integer.
     let scale = most as u64 * u64::from(SUBSETS) * 2;
     (0..u64::from(SUBSETS))
         .map(|shift| {

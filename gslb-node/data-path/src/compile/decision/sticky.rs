@@ -1,32 +1,32 @@
-//! Rows from which each client gets the same region and endpoint every time.
+//! Sticky decision rows, which give each client the same region and endpoint every time.
 //!
-//! A client has a score for each region, made of a hash of both and the region's weight, and gets the highest (weighted
-//! rendezvous hashing). So shares follow the weights, and if one changes, only the clients move that its share changes by.
-//! The endpoint is found in the same way among those of the region.
+//! This is weighted rendezvous hashing. Each region gets a score from its weight and a hash of the client and the
+//! region, and the highest score wins. Shares therefore follow the weights, and a weight change moves only as many
+//! clients as necessary. The endpoint within the region is chosen in the same way.
 
 use super::table::{Answers, Drawn};
 use crate::wire::code::rtype;
 use crate::wire::name::{self, fold};
 use std::sync::Arc;
 
-/// One thing that a client may get.
+/// A region or endpoint that a sticky client may be assigned to.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::compile) struct Candidate<T> {
-    /// The same on every node and after a restart.
+    /// Hash of the candidate's ID, which is the same on every node and after a restart.
     seed: u64,
     weight: f64,
     of: T,
 }
 
-/// The endpoints of a region, by its index.
+/// The counter index of a region, and its endpoints.
 pub(in crate::compile) type Endpoints = (u16, Box<[Candidate<Answers>]>);
 
-/// What the clients of one class get.
+/// The sticky candidates for one client class.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StickyRow {
-    /// By A queries.
+    /// The candidate regions for A queries.
     pub(in crate::compile) v4: Arc<[Candidate<Endpoints>]>,
-    /// By AAAA queries.
+    /// The candidate regions for AAAA queries.
     pub(in crate::compile) v6: Arc<[Candidate<Endpoints>]>,
 }
 
@@ -38,7 +38,7 @@ impl<T> Candidate<T> {
     fn score(&self, client: u64) -> f64 {
         let hash = fold(client ^ 0xa076_1d64_78bd_642f, self.seed ^ 0xe703_7ed1_a0b4_28db);
         let hash = fold(hash ^ self.seed, 0x9e37_79b9_7f4a_7c15);
-        // Within 0 and 1, both left out.
+        // Map the hash to a uniform value strictly between 0 and 1.
         let even = ((hash >> 12) as f64 + 0.5) / (1_u64 << 52) as f64;
         self.weight / -even.ln()
     }
@@ -59,12 +59,12 @@ pub(in crate::compile) fn best_of<T>(
 }
 
 impl StickyRow {
-    /// Whether these clients keep nothing: a fence keeps them from every region that is up.
+    /// Returns whether the class has no candidates, because a fence excludes it from every region that is up.
     pub(in crate::compile) fn is_empty(&self) -> bool {
         self.v4.is_empty() && self.v6.is_empty()
     }
 
-    /// What a client gets, who stands for a number that is spread evenly.
+    /// Returns the answer for a client, which is identified by a uniformly distributed hash.
     pub fn draw(&self, client: u64, qtype: u16) -> Option<Drawn> {
         let (first, other) = match qtype {
             rtype::AAAA => (&self.v6, &self.v4),
@@ -85,7 +85,7 @@ mod tests {
 
     const CLIENTS: u64 = 100_000;
 
-    /// Regions by weight, each with two endpoints that are told apart by their TTL.
+    /// Returns a row of weighted regions, each with two endpoints that can be distinguished by their TTL.
     fn row(weights: &[f64]) -> StickyRow {
         let regions = weights.iter().zip(0..).map(|(weight, region)| {
             let endpoint = |n| {
@@ -111,7 +111,7 @@ mod tests {
     fn shares_follow_the_weights_and_both_families_agree() {
         let row = row(&[60.0, 30.0, 10.0]);
         for (of, expected) in [(0, 0.6), (1, 0.3), (2, 0.1)] {
-            // Six standard deviations.
+            // The tolerance is six standard deviations.
             let got = share(&row, of);
             assert!((got - expected).abs() < 0.01, "{of}: {got}");
         }

@@ -1,4 +1,4 @@
-//! What each class of clients is answered, and with what weights.
+//! Decision tables: the weighted answers of each client class.
 //!
 //! ```text
 //! table --- row (class 0) --- answer: region 3, A and AAAA records, weight 70
@@ -6,8 +6,9 @@
 //!       `-- row (class 1) --- answer: region 5, ...
 //! ```
 //!
-//! A and AAAA of one region stand in one answer, so both types are drawn together. The answers of a row lie side by side,
-//! each as wide as its weight and those of a region together: so draws that are even over the row are even for each region.
+//! The A and AAAA records of a region form one answer, so both types are drawn together. In a row, each answer occupies
+//! a range as wide as its weight, and the answers of a region are adjacent. Draws that are evenly spread over the row
+//! are therefore also evenly spread for each region.
 
 use super::answer_bodies::AnswerId;
 use super::sticky::StickyRow;
@@ -16,47 +17,47 @@ use crate::wire::ede::Ede;
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-/// What a drawn answer holds.
+/// The contents of a drawn answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Answers {
-    /// Addresses; a type that the name does not have is `None`.
+    /// Address records. A type that the name does not have is `None`.
     Addresses {
         a: Option<AnswerId>,
         aaaa: Option<AnswerId>,
     },
-    /// One alias for every type.
+    /// A single answer, usually a CNAME, that is returned for every query type.
     Alias(AnswerId),
     /// No records: see [`Names::nodata`](crate::compile::Names::nodata).
     Nodata {
-        /// The TTL that records would have: for no longer may it hold.
+        /// The TTL of the name's normal records, in seconds, which limits the TTL of the negative answer.
         ttl_s: u32,
     },
     Servfail,
 }
 
 impl WeightedAnswer {
-    /// The region of an answer that leads to none; it has no counter of its own.
+    /// The region index of an answer that belongs to no region. It has no counter of its own.
     pub const NO_REGION: u16 = u16::MAX;
 }
 
-/// One of the answers of a row. Several may name the same region (subsets of its endpoints).
+/// An answer in a decision row. Several answers may belong to one region, each with a subset of its endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct WeightedAnswer {
     /// The index of the region in [`Published::regions`](crate::compile::Published::regions).
     pub region: u16,
-    /// The same for AAAA queries: another one where that region does not serve IPv6.
+    /// The region index for AAAA queries. It differs from `region` if that region does not serve IPv6.
     pub aaaa_region: u16,
-    /// Its share, over the sum of the row. If all are 0, all are equal.
+    /// The weight of the answer, relative to the sum of the row. If all weights are 0, the answers are equally likely.
     pub weight: u32,
     pub answers: Answers,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TableFault {
-    /// A row has no answer: a name must never be left without one.
+    /// A row has no answer, although every name must always have one.
     EmptyRow,
     TooLarge,
-    /// More than 2 GiB of bodies, or 2^32 answers.
+    /// The table needs more than 2 GiB of bodies, or more than 2^32 answers.
     Full,
 }
 
@@ -72,20 +73,20 @@ impl std::fmt::Display for TableFault {
 
 impl std::error::Error for TableFault {}
 
-/// The decisions of every class of one map, for one policy and pool.
+/// The decision table of one pool and policy, with a row for each client class.
 #[derive(Debug, Default)]
 pub struct Table {
     rows: Box<[Row]>,
     answers: Box<[Wide]>,
-    /// The same classes again if each client keeps its region and endpoint; else empty.
+    /// The sticky row of each class if the policy is sticky, otherwise empty.
     sticky: Box<[StickyRow]>,
-    /// What all its answers say of themselves.
+    /// The Extended DNS Error that is attached to all answers from this table.
     ede: Option<&'static Ede>,
-    /// Replaces the rows if the region set has no table of its own.
+    /// The per-query ranking, which replaces the rows if the region set has no class table of its own.
     ranked: Option<Box<Ranked>>,
 }
 
-/// Where the answers of a row stand, and how wide they are together.
+/// The range of a row's answers in the table, and the sum of their weights.
 #[derive(Clone, Copy, Debug)]
 struct Row {
     first: u32,
@@ -93,14 +94,14 @@ struct Row {
     width: u64,
 }
 
-/// An answer, and where in its row it ends.
+/// An answer and the cumulative weight at which it ends in its row.
 #[derive(Clone, Copy, Debug)]
 struct Wide {
     end: u64,
     drawn: Drawn,
 }
 
-/// What a query was given.
+/// The answer that was drawn for a query, with its region indexes.
 #[derive(Clone, Copy, Debug)]
 pub struct Drawn {
     pub region: u16,
@@ -109,21 +110,21 @@ pub struct Drawn {
 }
 
 impl Table {
-    /// Whether the row of `class` has more than one answer, so that a draw is needed.
+    /// Returns whether the row of `class` has more than one answer, so that a draw is needed.
     #[inline]
     pub fn is_weighted(&self, class: u16) -> bool {
         self.row(class).is_some_and(|row| row.count > 1)
     }
 
-    /// The answer of `class` if it is the only one.
+    /// Returns the answer of `class`, for a row that has only one.
     #[inline]
     pub fn only(&self, class: u16) -> Option<Drawn> {
         self.answers.get(self.row(class)?.first as usize).map(|of| of.drawn)
     }
 
-    /// The answer of `class` that `draw`, spread evenly over all numbers, falls upon.
+    /// Returns the answer of `class` that the uniformly distributed number `draw` selects.
     ///
-    /// A class past the end gets the last row; `None` only for a table without rows.
+    /// An out-of-range class uses the last row. Returns `None` only for a table without rows.
     #[inline]
     pub fn draw(&self, class: u16, draw: u64) -> Option<Drawn> {
         let row = self.row(class)?;
@@ -133,7 +134,7 @@ impl Table {
         answers.get(position).map(|of| of.drawn)
     }
 
-    /// The likeliest answer of the region that most clients of `class` get; the first of equal ones.
+    /// Returns the most likely answer of the region that most clients of `class` get. Ties go to the first.
     pub fn likeliest(&self, class: u16) -> Option<Drawn> {
         let row = self.row(class)?;
         let answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
@@ -145,7 +146,7 @@ impl Table {
         widest.map(|(_, drawn)| drawn)
     }
 
-    /// What clients of `class` keep, if they do.
+    /// Returns the sticky row of `class`, or `None` if its clients are not sticky.
     #[inline]
     pub fn sticky(&self, class: u16) -> Option<&StickyRow> {
         let row = self.sticky.get(usize::from(class)).or_else(|| self.sticky.last());
@@ -161,25 +162,26 @@ impl Table {
         Self { ranked: Some(Box::new(ranked)), ..self }
     }
 
-    /// Reads what a query will read first. Only that it was read is of use.
+    /// Prefetches the first row and answer into the CPU cache. The returned value has no meaning.
     #[inline]
     pub fn warm(&self) -> u64 {
         let row = self.rows.first().map_or(0, |row| row.width);
         row ^ self.answers.first().map_or(0, |of| of.end)
     }
 
-    /// Why its answers are as they are, if that needs telling.
+    /// Returns the Extended DNS Error that explains the table's answers, if there is one.
     #[inline]
     pub fn ede(&self) -> Option<&'static Ede> {
         self.ede
     }
 
-    /// The number of rows: the classes of its map.
+    /// Returns the number of rows, which equals the number of client classes.
     pub fn classes(&self) -> usize {
         self.rows.len()
     }
 
-    /// The share of each region in the answers to `class`, in parts of the whole: as many AAAA as A queries.
+    /// Returns the fraction of the answers to `class` that each region gets, assuming equal numbers of A and AAAA
+    /// queries.
     pub fn shares(&self, class: u16) -> Vec<(u16, f64)> {
         let Some(row) = self.row(class) else { return Vec::new() };
         let answers = self.answers.get(row.first as usize..).unwrap_or_default();
@@ -203,7 +205,7 @@ impl Table {
     }
 }
 
-/// Builds a [`Table`]: one row per class, in the order of the classes.
+/// Builds a [`Table`] one row at a time, in the order of the client classes.
 #[derive(Debug, Default)]
 pub struct TableBuilder {
     rows: Vec<Row>,
@@ -214,12 +216,12 @@ pub struct TableBuilder {
 }
 
 impl TableBuilder {
-    /// Lets all answers of the table say why they are as they are.
+    /// Attaches an Extended DNS Error to all answers of the table.
     pub fn tell(&mut self, ede: &'static Ede) {
         self.ede = Some(ede);
     }
 
-    /// Adds the row of the next class. Answers of weight 0 are left out unless all are 0.
+    /// Adds the row of the next class. Answers with weight 0 are omitted, unless all weights are 0.
     pub fn push_row(&mut self, answers: &[WeightedAnswer]) -> Result<(), TableFault> {
         let row = match self.known.get(answers) {
             Some(row) => *row,
@@ -233,13 +235,13 @@ impl TableBuilder {
         Ok(())
     }
 
-    /// Gives the next class what an earlier one has, by its number.
+    /// Adds a row for the next class that is a copy of the row of the earlier `class`.
     pub(super) fn repeat(&mut self, class: usize) {
         self.rows.extend(self.rows.get(class).copied());
         self.sticky.extend(self.sticky.get(class).cloned());
     }
 
-    /// Adds what the clients of the next class keep.
+    /// Adds the sticky row of the next class.
     pub(super) fn push_sticky(&mut self, row: StickyRow) {
         self.sticky.push(row);
     }
@@ -335,7 +337,7 @@ mod tests {
         let table = table(&[&row]);
         for start in 0..200_u64 {
             let mut hits = [0_u32; 4];
-            // As many as in an hour.
+            // 50 draws are about the number of queries from one resolver in an hour.
             for n in 0..50_u64 {
                 let draw = start
                     .wrapping_mul(91_823_457_123_456_789)

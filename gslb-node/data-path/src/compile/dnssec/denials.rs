@@ -1,5 +1,5 @@
-//! The names of a signed zone, each with the record that names its types and the next name: in canonical order (RFC 4034
-//! 4), or by their hashes (RFC 5155). They prove what does not exist.
+//! Builds the NSEC (RFC 4034 4) or NSEC3 (RFC 5155) chain of a signed zone. These denial records prove that a name or
+//! type does not exist.
 
 use super::name_hash::{self, NameHash, name_hash};
 use super::signing::Signer;
@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 #[derive(Debug)]
 pub(in crate::compile) struct Denial<'a> {
     name: &'a [u8],
-    /// The name, or its hash below the apex.
+    /// The owner of the record: the name itself for NSEC, or its hash below the apex for NSEC3.
     pub(in crate::compile) owner: Cow<'a, [u8]>,
     pub(in crate::compile) rdata: Vec<u8>,
     pub(in crate::compile) signatures: Vec<Vec<u8>>,
@@ -29,18 +29,19 @@ pub(in crate::compile) struct Denial<'a> {
 #[derive(Debug)]
 pub(in crate::compile) struct Denials<'a> {
     list: Vec<Denial<'a>>,
-    /// The hashes of the names, in the order of the list; none: they stand there themselves.
+    /// The NSEC3 hashes of the names, in the order of `list`. `None` if the zone uses NSEC.
     hashes: Option<Vec<NameHash>>,
     pub(in crate::compile) ttl: u32,
-    /// The places of those that went into answers.
+    /// Indexes of the denial records that were added to answers.
     used: RefCell<Vec<usize>>,
 }
 
-/// A name with its types.
+/// A name and its record types.
 type Typed<'a> = (&'a [u8], Vec<u16>);
 
 impl<'a> Denials<'a> {
-    /// `ttl` is that of negative answers (RFC 9077). Of a part of a zone there are those that cover the `asked` names.
+    /// Builds and signs the denial records with the negative `ttl` (RFC 9077). If `requested` is set, only the records
+    /// that match or cover those names are built.
     pub(in crate::compile) fn new(
         tree: &Tree<'a>,
         signer: &Signer<'_>,
@@ -89,12 +90,12 @@ impl<'a> Denials<'a> {
         Ok(Self { list, hashes: Some(hashes), ttl, used: RefCell::default() })
     }
 
-    /// The hashes of the names, in their order; none, unless these are hidden.
+    /// Returns the sorted NSEC3 hashes of the names, or an empty slice if the zone uses NSEC.
     pub(in crate::compile) fn hashes(&self) -> &[NameHash] {
         self.hashes.as_deref().unwrap_or_default()
     }
 
-    /// The names whose records went into answers since the last call.
+    /// Returns the names whose denial records were added to answers since the last call.
     pub(in crate::compile) fn take_used(&self) -> Vec<&'a [u8]> {
         self.used.take().into_iter().filter_map(|at| Some(self.list.get(at)?.name)).collect()
     }
@@ -103,7 +104,7 @@ impl<'a> Denials<'a> {
         if self.hashes.is_some() { rtype::NSEC3 } else { rtype::NSEC }
     }
 
-    /// The record of a name that exists.
+    /// Returns the denial record of an existing name.
     pub(in crate::compile) fn own(&self, name: &[u8]) -> Option<&Denial<'a>> {
         let at = match &self.hashes {
             Some(hashes) => hashes.binary_search(&name_hash(name)).ok(),
@@ -112,14 +113,14 @@ impl<'a> Denials<'a> {
         self.list.get(at?)
     }
 
-    /// The records which prove that a name does not exist, or has no other types.
+    /// Returns the indexes of the records that prove that a name does not exist, or has no further types.
     pub(in crate::compile) fn proving(&self, asked: &[u8]) -> Vec<usize> {
         let Some(hashes) = &self.hashes else { return self.covering(asked).into_iter().collect() };
         let asked = asked.to_ascii_lowercase();
         let mut below = None;
         for name in name::ancestry(&asked) {
             if let Ok(own) = hashes.binary_search(&name_hash(name)) {
-                // The closest name that exists, and that none right below it leads to the asked one.
+                // Prove that the closest encloser exists and that the next closer name does not.
                 let missing = below.and_then(|below| covering(hashes, &name_hash(below)));
                 return missing.into_iter().chain([own]).collect();
             }
@@ -128,14 +129,15 @@ impl<'a> Denials<'a> {
         Vec::new()
     }
 
-    /// That of the last name that does not come behind this one: its own, or the one that says that it does not exist.
+    /// Returns the index of the NSEC record that matches or covers a name.
     fn covering(&self, asked: &[u8]) -> Option<usize> {
         let is_before =
             |of: &Denial<'_>| name::canonical_cmp(&of.owner, asked) != Ordering::Greater;
         self.list.partition_point(is_before).checked_sub(1)
     }
 
-    /// The RDATA for a steered name that has nothing to give just now.
+    /// Returns the denial RDATA of a steered name without its steered types, for use while the name has no records to
+    /// serve.
     pub(in crate::compile) fn without_addresses<'n>(
         &self,
         tree: &Tree<'n>,
@@ -168,7 +170,8 @@ impl<'a> Denials<'a> {
         self.list.get(at)
     }
 
-    /// Lays those of the names that are due out for queries: each as the answer for its own type.
+    /// Encodes the denial records of the names for which `is_due` holds. Each is stored as the answer to a query for
+    /// its own type.
     pub(in crate::compile) fn lay_out(
         &self,
         apex: &[u8],
@@ -195,7 +198,8 @@ impl<'a> Denials<'a> {
     }
 }
 
-/// All, or those that `cover` the asked names, with their places.
+/// Returns the entries that `cover` the requested names, with their indexes. Returns all entries if `requested` is
+/// `None`.
 fn needed<'l, T>(
     all: &'l [T],
     asked: Option<&BTreeSet<&[u8]>>,
@@ -209,13 +213,14 @@ fn needed<'l, T>(
         .collect()
 }
 
-/// The place of the last hash that is not behind this one; before the first one, the last of all.
+/// Returns the index of the NSEC3 hash that matches or covers `target`. The last hash also covers everything before the
+/// first.
 pub(in crate::compile) fn covering(hashes: &[NameHash], asked: &NameHash) -> Option<usize> {
     let behind = hashes.partition_point(|hash| hash <= asked);
     behind.checked_sub(1).or(hashes.len().checked_sub(1))
 }
 
-/// The types that a name has in its zone; none: it has no record that names them.
+/// Returns the types for the type bitmap of a name, or `None` if the name gets no denial record.
 fn types<'a>(tree: &Tree<'a>, node: &Node<'a>, is_hashed: bool) -> Option<Vec<u16>> {
     if node.occluded && !node.is_child {
         return None;
@@ -234,10 +239,11 @@ fn types<'a>(tree: &Tree<'a>, node: &Node<'a>, is_hashed: bool) -> Option<Vec<u1
         None => own.collect(),
     };
     if types.is_empty() && steered.is_none() {
-        // RFC 5155 7.1: a name that has only others below it counts, too.
+        // An empty non-terminal gets an NSEC3 record, but no NSEC record (RFC 5155 7.1).
         return is_hashed.then_some(types);
     }
-    // An NSEC record is signed and stands at the name itself; an NSEC3 record does not.
+    // An NSEC record and its RRSIG are at the name itself, so they appear in the bitmap. An NSEC3 record has a
+    // different owner.
     if !is_hashed {
         types.extend([rtype::RRSIG, rtype::NSEC]);
     } else if !is_delegation || types.contains(&rtype::DS) {
@@ -249,13 +255,13 @@ fn types<'a>(tree: &Tree<'a>, node: &Node<'a>, is_hashed: bool) -> Option<Vec<u1
 
 pub(in crate::compile) const ADDRESSES: [u16; 2] = [rtype::A, rtype::AAAA];
 
-/// The types of the addresses that a steered name gives out.
+/// Returns the address record types that a steered name serves.
 pub(in crate::compile) fn address_types(kind: Families) -> impl Iterator<Item = u16> {
     let types = [kind.v4, kind.v6].into_iter().zip(ADDRESSES);
     types.filter(|(has, _)| *has).map(|(_, rtype)| rtype)
 }
 
-/// Sorted types as NSEC records have them (RFC 4034 4.1.2).
+/// Encodes sorted types as an NSEC type bitmap (RFC 4034 4.1.2).
 pub(super) fn bitmap(types: &[u16]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for window in types.chunk_by(|a, b| a >> 8 == b >> 8) {
@@ -281,7 +287,7 @@ mod tests {
 
     #[test]
     fn a_bitmap_has_a_bit_for_each_type_in_windows_of_256() {
-        // RFC 4034 4.3.
+        // The example from RFC 4034 4.3.
         let types = [rtype::A, rtype::MX, rtype::RRSIG, rtype::NSEC, 1_234];
         let mut wanted = vec![0, 6, 0x40, 0x01, 0, 0, 0, 0x03, 4, 0x1b];
         wanted.extend([0; 26]);

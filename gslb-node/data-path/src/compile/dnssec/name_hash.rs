@@ -1,13 +1,13 @@
-//! Names by their hashes, so that nobody can list a signed zone (RFC 5155): SHA-1, without salt and more iterations
-//! (RFC 9276).
+//! NSEC3 name hashing, which hinders the enumeration of a signed zone (RFC 5155). It uses SHA-1 with no salt and no
+//! extra iterations (RFC 9276).
 
 use data_encoding::BASE32HEX_NOPAD;
-/// The hash of a lower-case name.
+/// Returns the NSEC3 hash of a lowercase name.
 pub(in crate::compile) use gslb_model::digest::sha1 as name_hash;
 
 pub(in crate::compile) type NameHash = [u8; 20];
 
-/// How names are hashed, as NSEC3PARAM records say it and NSEC3 records begin.
+/// The hash parameters, which form the RDATA of NSEC3PARAM and the start of each NSEC3 RDATA.
 pub(in crate::compile) const PARAMETERS: [u8; 5] = [1, 0, 0, 0, 0];
 
 pub(in crate::compile) fn owner(hash: &NameHash, apex: &[u8]) -> Vec<u8> {
@@ -15,7 +15,7 @@ pub(in crate::compile) fn owner(hash: &NameHash, apex: &[u8]) -> Vec<u8> {
     [&[label.len() as u8], label.as_bytes(), apex].concat()
 }
 
-/// The RDATA of an NSEC3 record before its types.
+/// Returns the RDATA of an NSEC3 record up to its type bitmap.
 pub(super) fn before_types(next: &NameHash) -> Vec<u8> {
     [&PARAMETERS[..], &[next.len() as u8], next].concat()
 }
@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn the_owner_of_a_record_is_the_hash_of_its_name() {
-        // As `ldns-nsec3-hash -t 0 a.example` says it.
+        // The expected hash is the output of `ldns-nsec3-hash -t 0 a.example`.
         let (name, apex) = (name("a.example"), name("example"));
         let owner = owner(&name_hash(&name), &apex);
         assert_eq!(&owner[..33], b"\x206cd522290vma0nr8lqu1ivtcofj94rga");

@@ -1,4 +1,5 @@
-//! The signatures of the answers of one steered name. Names share answers, but a signature covers the name too.
+//! The signatures of one steered name's answers. Names share encoded answers, but not signatures, because a signature
+//! covers the owner name.
 
 use super::signing::{Signer, put_record};
 use super::stand_ins::{StandIn, StandIns};
@@ -12,10 +13,10 @@ use std::sync::Arc;
 /// The RRSIG records that follow each answer of a steered name.
 #[derive(Debug)]
 pub struct SignedAnswers {
-    /// Sorted by answer. Empty while there are stand-ins.
+    /// The signatures, sorted by answer ID. Empty while the name serves stand-ins.
     signatures: Box<[AnswerSignatures]>,
     interim: Option<Box<Interim>>,
-    /// Whether the name is a wildcard, so that an answer has to prove that the queried name does not exist.
+    /// Whether the name is a wildcard, in which case a response must prove that the query name does not exist.
     pub is_wildcard: bool,
 }
 
@@ -77,7 +78,7 @@ impl SignedAnswers {
         }
     }
 
-    /// Returns the existing signatures of exactly this answer from an interim set.
+    /// Returns the signatures that an interim set already has for exactly this answer.
     pub(super) fn reusable(&self, answer: AnswerId) -> Option<AnswerSignatures> {
         let Interim { stand_ins, previous, signed_first } = self.interim.as_deref()?;
         let found = match stand_ins.get(answer)? {

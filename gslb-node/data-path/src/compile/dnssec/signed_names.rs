@@ -8,10 +8,10 @@
 //! ```
 //!
 //! An *outdated* name still serves its previous answers. An *interim* name serves its current answers to queries
-//! without the DO bit, and [stand-ins](super::stand_ins) from the same regions to the others.
+//! without the DO bit, and [stand-ins](super::stand_ins) from the same regions to queries with it.
 //!
-//! Every further failure invalidates more stand-ins. So that they do not run out for all names at once, each interim name
-//! signs one spare answer before any name is completed.
+//! Each further endpoint failure invalidates more stand-ins. To keep all names from running out at once, each interim
+//! name signs one spare answer before any name is completed.
 
 use super::signed_answers::{AnswerSignatures, Interim, SignedAnswer, SignedAnswers};
 use super::signing::{Signer, ZoneKeys};
@@ -28,19 +28,19 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-/// Reusing this many signatures costs about as much as making one.
+/// Number of reused signatures that cost about as much as creating one signature.
 const REUSED_PER_SIGNATURE: usize = 256;
 
-/// How much one call signs.
+/// Limits how much one call signs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SigningLimit {
-    /// Every answer of every name.
+    /// Sign every answer of every name.
     All,
-    /// Just enough that no name is outdated.
+    /// Sign just enough that no name is outdated.
     Outdated,
-    /// About this many signatures, for outdated names only.
+    /// Create about this many signatures, for outdated names only.
     SomeOutdated(usize),
-    /// About this many signatures, for outdated names first.
+    /// Create about this many signatures, for outdated names first.
     Signatures(usize),
 }
 
@@ -58,14 +58,14 @@ pub struct SigningBacklog {
 pub(in crate::compile) struct SignedNames {
     keys: Arc<ZoneKeys>,
     entries: Arc<Vec<Entry>>,
-    /// Indexes into `entries`, in signing order.
+    /// The outdated names, as indexes into `entries`, in signing order.
     outdated: VecDeque<usize>,
     interim: VecDeque<usize>,
     /// The names that may lack a spare answer.
     without_spare: Vec<usize>,
 }
 
-/// A steered name, with the record type unless it is the name's addresses.
+/// A steered name and the type of its per-region records. The type is `None` for the name's addresses.
 type Owner = (DnsName, Option<u16>);
 
 #[derive(Clone, Debug)]
@@ -86,9 +86,9 @@ struct Entry {
 struct Work {
     current: Steered,
     stand_ins: Arc<StandIns>,
-    /// One signed answer for each group in [`StandIns::groups`], as far as there is one.
+    /// One signed answer for each group in [`StandIns::groups`], or `None` where none is signed yet.
     signed_first: Vec<Option<SignedAnswer>>,
-    /// `None` while the name is outdated.
+    /// The interim answers to serve. `None` while the name is outdated.
     interim: Option<Arc<SignedAnswers>>,
     /// The signatures of the first answers in [`StandIns::choices`].
     done: Vec<AnswerSignatures>,
@@ -98,7 +98,8 @@ impl SignedNames {
     /// Adds signatures to newly compiled names, and queues the names whose answers have changed.
     ///
     /// # Errors
-    /// A name that is new, or has a new key, is signed at once, which can fail.
+    /// Fails if a signature is unavailable for a name that is new or has a new key, because such names are signed
+    /// immediately.
     pub(in crate::compile) fn update(
         &mut self,
         state: &State,
@@ -119,7 +120,7 @@ impl SignedNames {
             let (Some(signer), Some(slot)) = (signer(keys, apex), steered.get_mut(id)) else {
                 continue;
             };
-            // The order rarely changes, so the map is rarely built.
+            // Try the same position first. The order rarely changes, so the lookup map is rarely built.
             let old = self.entries.get(entries.len()).filter(|old| old.owner == owner);
             let old = old.or_else(|| known.get(&owner).copied());
             let entry = match old.filter(|old| old.apex == *apex && has_same_key(apex)) {
@@ -179,7 +180,8 @@ impl SignedNames {
     /// Works through the backlog, and writes the results to `steered`.
     ///
     /// # Errors
-    /// A signature was not available. The name moves to the end of its queue, and the others are still signed.
+    /// Fails if a signature is unavailable. The affected name moves to the end of its queue, and the other names are
+    /// still signed.
     pub(in crate::compile) fn sign(
         &mut self,
         steered: &mut [Steered],
@@ -269,7 +271,7 @@ impl Entry {
         Ok(Self { owner, apex: apex.clone(), id, served, bodies, signatures, work: None })
     }
 
-    /// Returns this entry for the `current` answers, without making any signature.
+    /// Returns a copy of this entry for the `current` answers, without creating any signature.
     fn updated<'p>(
         &self,
         id: usize,
@@ -320,7 +322,7 @@ impl Entry {
         with(served, Some(Box::new(work)))
     }
 
-    /// Returns `None` if a group still lacks a signed answer.
+    /// Builds the interim answers of a name. Returns `None` if a group still lacks a signed answer.
     fn interim(
         &self,
         stand_ins: &Arc<StandIns>,
@@ -363,9 +365,11 @@ impl Entry {
     }
 }
 
-// Both methods go on after an error: an observer records each signature that it lacks, and fetches them together.
+// Both methods continue after an error, because an observer records each missing signature and then fetches them
+// together.
 impl Work {
-    /// Signs one answer of each of the first `groups`. Names choose different ones, to spread their traffic.
+    /// Signs one answer from each of the first `groups` groups. Different names pick different answers, which spreads
+    /// their traffic.
     fn sign_first(
         &mut self,
         signer: Signer<'_>,
@@ -426,7 +430,7 @@ fn signer<'k>(keys: &'k ZoneKeys, apex: &'k DnsName) -> Option<Signer<'k>> {
     Some(Signer { apex: apex.wire(), key: keys.get(apex)?.as_ref()? })
 }
 
-/// Lists every steered entry with its index and, for addresses, the declared name that has its pool and policy.
+/// Returns every steered entry with its index and, for addresses, the declared name that defines its pool and policy.
 fn owners<'s>(
     state: &'s State,
     ids: &'s SteeredIds,

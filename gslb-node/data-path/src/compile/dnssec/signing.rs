@@ -1,4 +1,4 @@
-//! Signs RRsets (RFC 4034 3): when a zone or a decision is compiled, never in a query.
+//! Signs RRsets (RFC 4034 3). Signing happens when a zone or decision table is compiled, never at query time.
 
 use crate::compile::names::Slot;
 use crate::compile::zone::build::{ZoneFault, text};
@@ -12,45 +12,45 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// Signs with the key of a zone. What was signed before may come from memory.
+/// A signer for one DNSSEC key. Implementations may return cached signatures.
 pub trait Sign: fmt::Debug + Send + Sync {
-    /// The signature of these bytes, in the form of the key's algorithm; none: the key cannot be used.
+    /// Returns the signature of `data` in the format of the key's algorithm, or `None` if the key cannot be used.
     fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>>;
 }
 
-/// What the parent of a zone is told by CDS and CDNSKEY records.
+/// The request that a zone's CDS and CDNSKEY records make to its parent zone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cds {
-    /// Nothing.
+    /// No CDS or CDNSKEY records are published.
     #[default]
     None,
-    /// To have the DS record of the key (RFC 7344).
+    /// The parent should publish the DS record of the key (RFC 7344).
     Key,
-    /// To have no DS record (RFC 8078 4).
+    /// The parent should remove all DS records (RFC 8078 4).
     Delete,
 }
 
 #[derive(Clone, Debug)]
 pub struct ZoneKey {
-    /// The RDATA of its DNSKEY record.
+    /// The RDATA of the key's DNSKEY record.
     pub dnskey: Arc<[u8]>,
-    /// When signatures begin to hold, s since 1970.
+    /// Start of the signature validity period, in seconds since the Unix epoch.
     pub inception: u32,
     pub expiration: u32,
     pub cds: Cds,
-    /// Whether what does not exist is proved by hashes of names, so that nobody can list them (RFC 5155).
+    /// Whether the zone uses NSEC3, which hinders zone enumeration (RFC 5155).
     pub hashes_names: bool,
     pub signer: Arc<dyn Sign>,
-    /// Another key of the zone while one replaces the other.
+    /// The zone's other key during a key rollover.
     pub second: Option<SecondKey>,
-    /// A key that signs the records in its place; then it signs the keys only.
+    /// The ZSK, if the zone has one. The main key then acts as a KSK and signs only the key RRsets.
     pub for_records: Option<OtherKey>,
-    /// The RDATA of one more DNSKEY record: another key for the records, which signs nothing now.
+    /// The DNSKEY RDATA of a further ZSK that is published but currently signs nothing.
     pub published: Option<Arc<[u8]>>,
 }
 
 impl ZoneKey {
-    /// The RDATAs of all its DNSKEY records.
+    /// Returns the RDATA of all DNSKEY records of the zone.
     pub fn dnskeys(&self) -> impl Iterator<Item = &[u8]> {
         let second = self.second.iter().filter(|of| of.is_published).map(|of| &of.key);
         let others = second.chain(&self.for_records).map(|key| &*key.dnskey);
@@ -58,7 +58,7 @@ impl ZoneKey {
         std::iter::once(&*self.dnskey).chain(others).chain(published)
     }
 
-    /// Equal for keys that give the same records.
+    /// Returns a digest that is equal for key sets that produce the same records.
     pub fn digest(&self) -> [u8; 32] {
         let mut bytes = [self.inception, self.expiration].map(u32::to_be_bytes).concat();
         bytes.extend([self.cds as u8, self.hashes_names.into()]);
@@ -69,32 +69,32 @@ impl ZoneKey {
         sha256(&bytes)
     }
 
-    /// The second key, if it signs all that the first one signs.
+    /// Returns the second key if it signs all RRsets, like the main key.
     pub fn signing_too(&self) -> Option<&OtherKey> {
         self.second.as_ref().filter(|of| of.signs_all).map(|of| &of.key)
     }
 }
 
-/// The other key of a zone while one replaces the other. It signs the keys.
+/// The other key of a zone during a key rollover. It signs the key RRsets.
 #[derive(Clone, Debug)]
 pub struct SecondKey {
     pub key: OtherKey,
-    /// Whether it signs all else, too: it is of another algorithm, and each one that is published has to sign all
-    /// (RFC 4035 2.2).
+    /// Whether the key also signs all other RRsets. An algorithm rollover needs this, because every published algorithm
+    /// must sign the whole zone (RFC 4035 2.2).
     pub signs_all: bool,
     pub is_published: bool,
 }
 
-/// A key of a zone besides the one of the parent's DS record.
+/// A key of a zone other than the key that the parent's DS record refers to.
 #[derive(Clone, Debug)]
 pub struct OtherKey {
-    /// The RDATA of its DNSKEY record.
+    /// The RDATA of the key's DNSKEY record.
     pub dnskey: Arc<[u8]>,
     pub signer: Arc<dyn Sign>,
 }
 
 impl PartialEq for ZoneKey {
-    /// Whether both give the same records.
+    /// Returns whether both key sets produce the same records.
     fn eq(&self, other: &Self) -> bool {
         let told = |of: &Self| (of.inception, of.expiration, of.cds, of.hashes_names);
         let signing = |of: &Self| {
@@ -106,18 +106,18 @@ impl PartialEq for ZoneKey {
     }
 }
 
-/// The signed zones; none: there is no key that can be used, so that the zone cannot be answered.
+/// The keys of the signed zones. `None` means that a zone has no usable key and cannot be served.
 pub type ZoneKeys = BTreeMap<DnsName, Option<ZoneKey>>;
 
-/// How a zone is answered.
+/// Whether a zone is served, and whether it is signed.
 #[derive(Clone, Copy, Debug)]
 pub enum Signing<'a> {
     Unsigned,
-    /// With signatures for who asks for them.
+    /// The zone is served with signatures for queries that have the DO bit.
     Signed(&'a ZoneKey),
-    /// Not at all: it is signed, and there is no key.
+    /// The zone is not served, because it is signed and its key is unavailable.
     NoKey,
-    /// Not at all: it is a secondary zone that was not transferred yet, or has expired.
+    /// The zone is not served, because it is a secondary zone that has not been transferred yet or has expired.
     NoRecords,
 }
 
@@ -126,7 +126,7 @@ impl<'a> Signing<'a> {
         if let Self::Signed(key) = self { Some(key) } else { None }
     }
 
-    /// What the zone answers to everything if it cannot be served.
+    /// Returns the answer to every query if the zone cannot be served.
     pub(in crate::compile) fn failure(self) -> Option<Slot> {
         match self {
             Self::NoKey => Some(Slot::NO_KEY),
@@ -136,10 +136,10 @@ impl<'a> Signing<'a> {
     }
 }
 
-/// The types that tell of keys.
+/// The record types of the key RRsets.
 pub(in crate::compile) const KEYS: [u16; 3] = [rtype::DNSKEY, rtype::CDS, rtype::CDNSKEY];
 
-/// The tag by which signatures name a key (RFC 4034 appendix B).
+/// Computes the key tag, by which signatures refer to a key (RFC 4034 appendix B).
 pub fn key_tag(dnskey: &[u8]) -> u16 {
     let add = |sum: u32, (at, byte): (usize, &u8)| {
         sum + if at % 2 == 0 { u32::from(*byte) << 8 } else { u32::from(*byte) }
@@ -156,7 +156,8 @@ pub(in crate::compile) struct Signer<'a> {
 }
 
 impl<'a> Signer<'a> {
-    /// The RDATAs of the RRSIG records of an RRset; `owner` is as declared: a wildcard where one stands for the name.
+    /// Signs an RRset and returns the RDATA of its RRSIG records. `owner` is the declared owner, which is the wildcard
+    /// name if a wildcard matched.
     pub(in crate::compile) fn sign<D: AsRef<[u8]>>(
         &self,
         owner: &[u8],
@@ -210,7 +211,7 @@ impl<'a> Signer<'a> {
     }
 }
 
-/// Appends a record; the owner is a whole name or a pointer to one.
+/// Appends a record in wire format. `owner` is an uncompressed name or a compression pointer.
 pub(super) fn put_record(bytes: &mut Vec<u8>, owner: &[u8], rtype: u16, ttl: u32, rdata: &[u8]) {
     bytes.extend(owner);
     bytes.extend(rtype.to_be_bytes());
@@ -226,7 +227,7 @@ mod tests {
 
     #[test]
     fn the_tag_of_a_key_is_that_of_the_standard() {
-        // RFC 8080 6.1, the first example.
+        // The first example from RFC 8080 6.1.
         let key = "l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=";
         let mut dnskey = vec![1, 1, 3, 15];
         dnskey.extend(data_encoding::BASE64.decode(key.as_bytes()).unwrap());

@@ -17,9 +17,9 @@ use std::sync::Arc;
 pub(in crate::compile) struct StandIns {
     pub(in crate::compile) previous: Arc<AnswerBodies>,
     pub(super) current: Arc<AnswerBodies>,
-    /// Sorted by the ID of the current answer.
+    /// The stand-in for each current answer, sorted by answer ID.
     pub(super) choices: Box<[(AnswerId, StandIn)]>,
-    /// Groups of interchangeable current answers, of which each name signs one answer before the others.
+    /// Groups of interchangeable current answers. Each name signs one answer per group before its remaining answers.
     pub(in crate::compile) groups: Vec<Vec<AnswerId>>,
     /// The number of leading groups that no previous answer can replace. The signed answer of any other group is a
     /// *spare*, for the time when further failures have left no usable previous answer.
@@ -36,13 +36,13 @@ pub(in crate::compile) enum StandIn {
     Unsigned(usize),
 }
 
-/// The stand-ins for one change, with the means to find more for a single name.
+/// The stand-ins for one change, with the data needed to find further stand-ins for an individual name.
 pub(in crate::compile) struct Plan {
     pub(in crate::compile) stand_ins: Arc<StandIns>,
     roles: Roles,
-    /// Indexes into [`StandIns::groups`].
+    /// The index into [`StandIns::groups`] for each kind of answer.
     groups: BTreeMap<Kind, usize>,
-    /// The results of [`Self::group_for`], by the address of the bodies.
+    /// Cached results of [`Self::group_for`], keyed by the memory address of the bodies and the answer ID.
     fits: HashMap<(usize, AnswerId), Option<usize>>,
 }
 
@@ -51,18 +51,19 @@ pub(in crate::compile) struct Plan {
 struct Role {
     region: RegionId,
     state: EndpointState,
-    /// Endpoints of weight 0 are answered only if there are no others.
+    /// Whether the endpoint has a nonzero weight. Endpoints with weight 0 are served only if there are no others.
     is_weighted: bool,
 }
 
-/// The roles of the endpoints behind each RDATA. Several endpoints may share an address.
+/// The roles of the endpoints that have each RDATA. Several endpoints may share an address.
 type Roles = HashMap<Vec<u8>, Vec<Role>>;
 
 /// Answers are interchangeable if they have the same record type and endpoint roles.
 type Kind = (u16, BTreeSet<Role>);
 
 impl Plan {
-    /// Compares two sets of answers. Without a `source`, only answers with the same records replace each other.
+    /// Plans the stand-ins for a change from `previous` to `current` answers. Without a `source`, only answers with the
+    /// same records replace each other.
     pub(in crate::compile) fn new(
         previous: &Arc<AnswerBodies>,
         current: &Arc<AnswerBodies>,
@@ -125,7 +126,7 @@ impl Plan {
         Self { stand_ins, roles, groups, fits: HashMap::new() }
     }
 
-    /// Returns the group of [`StandIns::groups`] for which an answer of any earlier `bodies` can stand in.
+    /// Returns the group in [`StandIns::groups`] for which `answer`, from any earlier `bodies`, can stand in.
     pub(super) fn group_for(
         &mut self,
         bodies: &Arc<AnswerBodies>,
@@ -165,7 +166,7 @@ fn roles(source: &AnswerSource) -> Roles {
     roles
 }
 
-/// Returns `None` if a record does not belong to an endpoint of the pool.
+/// Returns the kind of an answer, or `None` if one of its records does not belong to an endpoint of the pool.
 fn kind(roles: &Roles, rtype: u16, rdatas: &[&[u8]]) -> Option<Kind> {
     let mut all = BTreeSet::new();
     for rdata in rdatas {

@@ -1,21 +1,25 @@
-//! The limits on own tables. They are constants and count no time, so they have the same effect on every node.
+//! Limits on the class tables that are built for individual region sets. The limits are constants and measure no time,
+//! so they have the same effect on every node.
 
 use super::needed::RegionSetUse;
 use crate::steer::Ranks;
 use geo::PlaceTable;
 use gslb_model::Filter;
 
-/// The most decision rows of all own tables. A health change can recompute all of them.
+/// Maximum total number of decision rows for region sets with their own table. A health change may recompute all of
+/// them.
 pub(super) const ROWS_MAX: u16 = 32_768;
 
-/// The number of tables that are built and found too large before no further one is tried.
+/// Number of built tables that may turn out too large before the compiler stops building more.
 const MISSES_MAX: usize = 2;
 
-/// The work of ranking one region by distance or RTT, and of applying one other filter, in address ranges visited.
+/// The cost of ranking one region by distance or RTT, and of applying any other filter, in units of one address range
+/// visited.
 const DISTANCE_WORK: usize = 4;
 const RULES_WORK: usize = 16;
 
-/// With more locations than this, as in a city database, each range costs a cache miss and ends a run of the table.
+/// With more locations than this, as in a city database, each address range causes a cache miss and ends a run in the
+/// table.
 const CACHED_LOCATIONS: usize = 65_536;
 const UNCACHED_RANGE_WORK: usize = 6;
 
@@ -24,7 +28,7 @@ pub(in crate::compile) struct TableLimits {
     pub(in crate::compile) tables: usize,
     pub(in crate::compile) bytes: usize,
     pub(in crate::compile) rows: usize,
-    /// Bounds the CPU time of building the tables, in address ranges visited.
+    /// Limit on the CPU time for building the tables, in units of one address range visited.
     pub(in crate::compile) work: usize,
 }
 
@@ -36,7 +40,7 @@ impl Default for TableLimits {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Size {
-    /// Of the address table.
+    /// Size of the table that maps addresses to classes, in bytes.
     pub(super) bytes: usize,
     pub(super) classes: usize,
 }
@@ -44,14 +48,14 @@ pub(super) struct Size {
 impl Size {
     pub(super) const TOO_LARGE: Self = Self { bytes: usize::MAX, classes: usize::MAX };
 
-    /// Returns a size that the table of a set is unlikely to exceed.
+    /// Returns a size that the table of a region set is unlikely to exceed.
     pub(super) fn guess(set: &RegionSetUse, places: &PlaceTable) -> Self {
         let bytes = 2 * places.memory_bytes() + 64 * set.networks;
         Self { bytes, classes: places.places().len() + set.networks }
     }
 }
 
-/// What is left of the limits.
+/// The unused part of the table limits.
 pub(super) struct Budget {
     left: TableLimits,
     misses: usize,
@@ -63,13 +67,14 @@ impl Budget {
         Self { left, misses: 0, is_first: true }
     }
 
-    /// Returns whether the table of a set may be built, and charges the work. The first one may take any amount of work.
+    /// Returns whether the table of a region set may be built, and charges its work to the budget. The first table is
+    /// exempt from the work limit.
     pub(super) fn admit(&mut self, set: &RegionSetUse, places: &PlaceTable) -> bool {
         if self.left.tables == 0 || self.misses == MISSES_MAX {
             return false;
         }
         let work = |filter: &Filter| match filter {
-            // It ranks once more to find second choices.
+            // The latency filter ranks twice, in order to find second choices.
             Filter::Latency(_) => 2 * DISTANCE_WORK * set.classifier.regions().len(),
             Filter::Proximity => DISTANCE_WORK * set.classifier.regions().len(),
             _ => RULES_WORK,
@@ -87,7 +92,7 @@ impl Budget {
         true
     }
 
-    /// Charges the size of a table if it fits, and returns whether it does.
+    /// Charges the size of a table to the budget if it fits, and returns whether it fits.
     pub(super) fn take(&mut self, size: Size, set: &RegionSetUse) -> bool {
         let rows = size.classes.saturating_mul(set.decision_tables);
         let rank_rows = set.classifier.filters().count() + 1;

@@ -5,8 +5,9 @@
 //!                                                                    `-> [ranker]: address -> location, ranked per query
 //! ```
 //!
-//! An own table is faster and gives wider ECS scopes, but its size grows with the GeoIP database. The other sets share
-//! the GeoIP table itself. The result depends only on the state and the GeoIP data, so all nodes choose alike.
+//! A region set's own table is faster and gives wider ECS scopes, but its size grows with the GeoIP database. The other
+//! sets share the GeoIP table itself. The choice depends only on the state and the GeoIP data, so it is the same on all
+//! nodes.
 
 mod limits;
 mod needed;
@@ -24,12 +25,13 @@ use needed::NeededMaps;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The own table of a region set, as it was built.
+/// The result of building the class table of a region set.
 #[derive(Clone, Debug)]
 pub struct Map {
     key: MapKey,
     size: Size,
-    /// `None` if it does not fit into the limits. The size is kept, so that it is not built again to find that out.
+    /// The table, or `None` if it exceeds the limits. The size is remembered, so that an oversized table is not built
+    /// again.
     own: Option<OwnTable>,
 }
 
@@ -39,7 +41,8 @@ pub(super) struct OwnTable {
     pub(super) table: Arc<ClassTable>,
 }
 
-/// A map that is still to be built: each goes over all GeoIP data, and can be built beside others.
+/// A class table that still has to be built. Each build scans the whole GeoIP database and can run in parallel with
+/// others.
 #[derive(Debug)]
 pub struct MissingMap {
     key: MapKey,
@@ -59,7 +62,8 @@ impl MissingMap {
 }
 
 impl OwnTable {
-    /// Returns `None` if the table has more classes than all tables together may have rows.
+    /// Builds the class table of a region set. Returns `None` if its classes exceed the row limit for all tables
+    /// together.
     pub(super) fn build(classifier: &Classifier, places: &PlaceTable) -> Option<Self> {
         let (table, classes) = classifier.build(places, limits::ROWS_MAX)?;
         Some(Self { classes: classes.into(), table: Arc::new(table) })
@@ -69,7 +73,8 @@ impl OwnTable {
 /// How the clients of a name are classified.
 #[derive(Clone, Debug)]
 pub(super) enum Classes {
-    /// By a table that was built for the region set; `map` is its index in the serving set, or `None` for a single class.
+    /// Clients are classified by the region set's own table. `map` is its index in the serving set, or `None` for a
+    /// single class.
     Listed {
         map: Option<u16>,
         classes: Arc<[Ranks]>,
@@ -85,7 +90,7 @@ impl Classes {
         }
     }
 
-    /// Returns whether decisions for one hold for the other.
+    /// Returns whether a decision table built for these classes is also valid for `other`.
     pub(super) fn are_like(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Listed { classes, .. }, Self::Listed { classes: other, .. }) => {
@@ -97,22 +102,22 @@ impl Classes {
     }
 }
 
-/// The maps of one GeoIP table. A clone shares them.
+/// The class tables built from one GeoIP database. Clones share the tables.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Maps {
     active: Arc<Assigned>,
-    /// Those of a state that was tried and may come next.
+    /// The tables that a trial has built for a state that may be committed next.
     tried: Arc<Assigned>,
-    /// The region sets of a new state, while their maps are being built.
+    /// The region sets of a new state while their tables are being built.
     pending: Option<Arc<NeededMaps>>,
     added: HashMap<MapKey, Map>,
 }
 
-/// The result for one state.
+/// The classification of every region set of one state.
 #[derive(Debug, Default)]
 struct Assigned {
     needed: Arc<NeededMaps>,
-    /// For each of the needed sets.
+    /// The client classes of each region set, in the order of `needed`.
     classes: Vec<Classes>,
     tables: Vec<Arc<ClassTable>>,
     maps: HashMap<MapKey, Map>,
@@ -120,7 +125,8 @@ struct Assigned {
 }
 
 impl Maps {
-    /// Moves towards a state. Returns the maps to [add](Self::add) before the next call, or none once the state is reached.
+    /// Advances towards the tables for `state`. Returns the maps to build and [add](Self::add) before the next call, or
+    /// an empty list when done.
     pub(super) fn follow(
         &mut self,
         state: &State,
@@ -150,12 +156,12 @@ impl Maps {
         self.added.extend(maps.into_iter().map(|map| (map.key, map)));
     }
 
-    /// Takes over what was built for a configuration that may come next.
+    /// Adopts the tables that a trial has built for a configuration that may be committed next.
     pub(super) fn take_over(&mut self, tried: Self) {
         self.tried = tried.active;
     }
 
-    /// Returns how the clients of a name are classified, or `None` if locations play no part.
+    /// Returns how the clients of a name are classified, or `None` if its policy does not depend on location.
     pub(super) fn of(&self, name: &SteeredName) -> Option<&Classes> {
         self.active.classes.get(self.active.needed.number(name)?)
     }
@@ -164,7 +170,8 @@ impl Maps {
         &self.active.tables
     }
 
-    /// Gives own tables to the sets in order, within the limits. Fails with the maps whose size has to be known first.
+    /// Assigns own tables to the region sets in priority order, within the limits. Returns `Err` with the maps that
+    /// must be built first to learn their size.
     fn select(
         &self,
         needed: &NeededMaps,
@@ -179,7 +186,8 @@ impl Maps {
             let sources = [&self.added, &self.active.maps, &self.tried.maps];
             let known = || sources.iter().filter_map(|maps| maps.get(&set.key));
             let known = known().find(|map| map.own.is_some()).or_else(|| known().next());
-            // After a missing map, the budget is a guess. It only batches builds that are very likely to be needed.
+            // After the first missing map, the budget is an estimate. It is used only to batch builds that are very
+            // likely to be needed.
             let size = known.map_or_else(|| Size::guess(set, places), |map| map.size);
             let fits = budget.take(size, set);
             if !fits && !missing.is_empty() {

@@ -1,4 +1,4 @@
-//! The region sets of a state, in the order in which they get own tables.
+//! Lists the region sets of a state, in order of priority for getting their own class table.
 
 use crate::compile::decision::answer_source::names_by_group;
 use crate::steer::{Classifier, Digest, MapKey, MapKeys};
@@ -9,14 +9,14 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// A region set, and how much it is used.
+/// A region set and its usage statistics.
 #[derive(Debug)]
 pub(super) struct RegionSetUse {
     pub(super) key: MapKey,
     pub(super) classifier: Classifier,
-    /// The number of named and measured client networks.
+    /// The number of client networks that filters name or that have measured RTTs.
     pub(super) networks: usize,
-    /// The number of decision tables over its classes while all endpoints are up.
+    /// The number of decision tables that use the set's classes while all endpoints are up.
     pub(super) decision_tables: usize,
     names: usize,
 }
@@ -26,11 +26,11 @@ pub(super) struct NeededMaps {
     config: Arc<Config>,
     measured: Arc<Measured>,
     pub(super) sets: Vec<RegionSetUse>,
-    /// Indexes into `sets`.
+    /// The index into `sets` for each pool and policy.
     numbers: HashMap<PoolId, HashMap<PolicyId, usize>>,
 }
 
-/// Pools of one policy share a decision table if this is equal.
+/// The shape of a pool. Pools with the same policy and layout share a decision table.
 #[derive(PartialEq, Eq, Hash)]
 enum Layout<'s> {
     Shared { endpoints: Vec<(&'s RegionId, Option<bool>)>, weights: Vec<u16> },
@@ -82,7 +82,8 @@ impl NeededMaps {
             set.names += names.len();
             groups.push((&pool.id, &policy.id, key));
         }
-        // Only an own table lists every combination of regions that `all` can answer with. The sort is stable.
+        // Sets with the `all` filter come first, because only an own table lists every combination of regions that
+        // `all` can return. The sort is stable.
         sets.sort_by_key(|set| Reverse((set.classifier.answers_all(), set.names)));
         numbers.extend(sets.iter().map(|set| set.key).zip(0..));
         let mut by_pool: HashMap<PoolId, HashMap<PolicyId, usize>> = HashMap::new();
@@ -99,7 +100,7 @@ impl NeededMaps {
             && Arc::ptr_eq(&self.measured, &state.latency.measured)
     }
 
-    /// Returns the index of the set of a name, or `None` if locations play no part.
+    /// Returns the index of a name's region set, or `None` if its policy does not depend on location.
     pub(super) fn number(&self, name: &SteeredName) -> Option<usize> {
         self.numbers.get(&name.pool)?.get(name.policy.as_ref()?).copied()
     }

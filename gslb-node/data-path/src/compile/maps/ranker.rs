@@ -1,4 +1,4 @@
-//! Ranks the regions of a set for one client, from tables that all sets share.
+//! Ranks the regions of a region set for one client at query time, using tables that all sets share.
 
 use crate::steer::{Classifier, Digest, MapKey, RankBuffer, Ranks};
 use geo::{Located, Locator, NetworkTable, Place, PlaceTable, Prefix, Selector};
@@ -9,15 +9,15 @@ use std::hash::{Hash, Hasher};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The number of locations, and of networks, that are sampled as example clients.
+/// Maximum number of locations, and of networks, that are sampled as example clients.
 const SAMPLED: usize = 256;
 
-/// Takes the place of the own table of a region set. Its size does not depend on the GeoIP data.
+/// Classifies clients for a region set that has no table of its own. Its size does not depend on the GeoIP database.
 #[derive(Debug)]
 pub(in crate::compile) struct Ranker {
     pub(in crate::compile) classifier: Classifier,
     locator: Arc<Locator>,
-    /// For a policy with `all`: the ranks of example clients, whose answers are encoded in advance.
+    /// For a policy with the `all` filter, the ranks of example clients, whose answers are encoded in advance.
     pub(in crate::compile) examples: Vec<Ranks>,
 }
 
@@ -37,7 +37,7 @@ impl Ranker {
         scope
     }
 
-    /// Returns a number that is equal for clients with equal ranks.
+    /// Returns a hash of a client's ranks, which serves as its class.
     #[cold]
     fn class(&self, located: Located<'_>) -> u64 {
         let (mut ranks, mut hasher) = (RankBuffer::default(), SipHasher13::new());
@@ -55,12 +55,13 @@ fn client(Located { place, network }: Located<'_>) -> Client<'_> {
 #[derive(Debug, Default)]
 pub(in crate::compile) struct Rankers {
     rankers: HashMap<MapKey, Arc<Ranker>>,
-    /// By the digest of the filters that name the networks, or of the measured RTTs; `None` for no measured RTTs.
+    /// Network tables, keyed by the digest of the filters that name the networks or of the measured RTTs. The key is
+    /// `None` without measured RTTs.
     networks: HashMap<Option<Digest>, Arc<NetworkTable>>,
     shared: HashMap<(Digest, Option<Digest>), Shared>,
 }
 
-/// The parts that do not depend on the regions.
+/// The parts of a ranker that do not depend on its regions.
 #[derive(Clone, Debug)]
 struct Shared {
     locator: Arc<Locator>,
@@ -74,7 +75,8 @@ struct Example {
 }
 
 impl Rankers {
-    /// Adds and returns the ranker of a set. Reuses what `earlier` states have built from the same GeoIP table.
+    /// Adds and returns the ranker of a region set. Reuses the parts that `earlier` states have built from the same
+    /// GeoIP table.
     pub(in crate::compile) fn get(
         &mut self,
         key: MapKey,
@@ -142,12 +144,12 @@ impl Shared {
     }
 }
 
-/// Returns at most [`SAMPLED`] evenly spaced items, including the first.
+/// Returns at most [`SAMPLES_MAX`] evenly spaced items, including the first.
 fn sample<T>(items: &[T]) -> impl Iterator<Item = &T> {
     items.iter().step_by(items.len().div_ceil(SAMPLED).max(1))
 }
 
-/// Returns a location for each rule of a filter that a whole country does not match.
+/// Returns an example location for each filter rule that names an ASN, a subdivision or a city.
 fn named_places(filter: &Filter, countries: &[Place]) -> Vec<Place> {
     if let Filter::Asn(asn) = filter {
         let numbers = asn.rules.iter().map(|rule| rule.asn.first().copied());

@@ -1,4 +1,4 @@
-//! Which region sets get own tables, and what is built and kept for them.
+//! Tests which region sets get their own class table, and when tables are built or reused.
 
 use super::*;
 use crate::compile::{Compiler, Published};
@@ -7,7 +7,8 @@ use gslb_state::OverrideKind;
 
 const NEAR: &str = r#"{ kind = "proximity" }"#;
 
-/// A name and a pool for each of the first `count` pairs of 12 regions; `filters` gives the policy of each.
+/// Returns a state with a name and a pool for each of the first `count` pairs out of 12 regions. `filters` gives the
+/// policy of each pair.
 fn pairs(count: usize, filters: impl Fn(usize) -> String, more_names: &str) -> State {
     let region =
         |n| format!("{{ id = \"r{n}\", location = {{ lat = 10.0, lon = {}.0 }} }},", n * 12);
@@ -45,7 +46,7 @@ fn own(published: &Published) -> Vec<bool> {
     published.steered.iter().map(|steered| steered.map.is_some()).collect()
 }
 
-/// Builds the missing maps of a state and returns their number.
+/// Builds the missing class tables of a state and returns how many were built.
 fn build(compiler: &mut Compiler, state: &State, places: &Arc<PlaceTable>) -> usize {
     let mut built = 0;
     loop {
@@ -62,7 +63,7 @@ fn build(compiler: &mut Compiler, state: &State, places: &Arc<PlaceTable>) -> us
 fn sixty_four_sets_have_own_tables_with_country_data_and_the_next_is_ranked() {
     let published = Compiler::new(1).compile(&near(65), &Arc::new(PlaceTable::builtin())).unwrap();
     assert_eq!(own(&published), [vec![true; 64], vec![false]].concat());
-    // No table of the built-in data is larger than the one in which every location is a class.
+    // The largest possible table for the built-in GeoIP data has a separate class for every location.
     let mut classes = 0..;
     let largest = ClassTable::build(&PlaceTable::builtin(), |_| classes.next().unwrap());
     assert!(64 * largest.memory_bytes() < TableLimits::default().bytes);
@@ -78,7 +79,7 @@ fn each_limit_holds_what_fits_and_no_more() {
     for (limits, tables) in [
         (TableLimits { rows, ..usual }, 6),
         (TableLimits { rows: rows - 1, ..usual }, 5),
-        // The ranks of the classes count too.
+        // The ranks of the classes also count towards the byte limit.
         (TableLimits { bytes: bytes + 10_000, ..usual }, 6),
         (TableLimits { bytes, ..usual }, 5),
         (TableLimits { work: 0, ..usual }, 1),

@@ -1,4 +1,4 @@
-//! Lays out names as they come: all of them, or some in the place of those that were laid out before.
+//! Builds the name table, either from scratch or as an overlay that replaces some names of an earlier table.
 
 use super::denial_order::DenialOrder;
 use super::lookup::{Base, EMPTY, HashSlot, Names, Negative};
@@ -11,43 +11,43 @@ use gslb_model::DnsName;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Lays out names as they come; [`Names::build`] drives it.
+/// Builds a name table one name at a time. It is used by [`Names::build`].
 #[derive(Debug, Default)]
 pub struct NamesBuilder {
-    /// Where the bodies go: those of a name right before the name.
+    /// The arena for encoded bodies. The bodies of a name are stored directly before its record.
     pub bodies: BodyArenaBuilder,
     first_zone: u32,
     zones: Vec<Negative>,
     nodata: Vec<u32>,
     first_redirect: u32,
     redirects: Vec<Redirect>,
-    /// Hash and record of every name.
+    /// The hash and the record offset of every name.
     entries: Vec<(u64, u32)>,
-    /// What proves that names do not exist, by zone.
+    /// The NSEC or NSEC3 records of each zone, by zone number.
     denials: Arc<Vec<DenialOrder>>,
     wildcards: Vec<u32>,
     readers: Vec<(u32, u32)>,
-    /// The names of the earlier set that were removed and not added again.
+    /// The names of the earlier table that were removed and not added again.
     gone: BTreeSet<Vec<u8>>,
-    /// By apex; `None`: the bodies have the current serial.
+    /// SOA updates by zone apex. `None` means that the zone's bodies already have the current serial.
     soas: Vec<(Arc<[u8]>, Option<Soa>)>,
     deepest: usize,
     seed: u64,
 }
 
 impl NamesBuilder {
-    /// Room for about so many names. `seed` should not be known to those who ask.
+    /// Creates a builder with capacity for about `names` names. The hash `seed` should be kept secret from clients.
     pub fn new(seed: u64, names: usize) -> Self {
         Self { entries: Vec::with_capacity(names), seed, ..Self::default() }
     }
 
-    /// One for changes to these names, to be [finished over them](Self::finish_over).
+    /// Creates a builder for an overlay on `names`. Complete it with [`finish_over`](Self::finish_over).
     pub(in crate::compile) fn over(names: &Names) -> Self {
         let overlay = names.overlay.as_deref();
         let bodies = match overlay.and_then(|of| of.pieces.last()) {
             Some(last) if last.is_full() => BodyArenaBuilder::at(last.end(), &[]),
             Some(last) => BodyArenaBuilder::at(last.start as usize, last.arena.bytes()),
-            // One further: the base takes its own end for a place in it.
+            // Skip one byte, because the end offset of the base arena still passes its bounds check.
             None => BodyArenaBuilder::at(names.base.arena.bytes().len() + 1, &[]),
         };
         let redirects = names.base.redirects.len() + overlay.map_or(0, |of| of.redirects.len());
@@ -64,7 +64,7 @@ impl NamesBuilder {
         }
     }
 
-    /// Adds a zone by its negative answers, and if it is signed, its NSEC records.
+    /// Adds a zone with its negative answers and, if it is signed, its denial records. Returns the zone number.
     pub fn add_zone(&mut self, negative: Negative, denials: DenialOrder) -> u32 {
         let number = self.first_zone + self.zones.len() as u32;
         self.zones.push(negative);
@@ -76,12 +76,12 @@ impl NamesBuilder {
         number
     }
 
-    /// The NSEC records of a zone that was added before.
+    /// Returns the denial records of a zone that has already been added.
     pub(in crate::compile) fn denials(&mut self, zone: u32) -> Option<&mut DenialOrder> {
         Arc::make_mut(&mut self.denials).get_mut(zone as usize)
     }
 
-    /// Tells what a steered name answers when it has no records to give.
+    /// Sets the NODATA answer that a steered name gives when it has no records to serve.
     pub fn set_nodata(&mut self, SteeredId(id): SteeredId, body: BodyId) {
         let at = id as usize;
         if self.nodata.len() <= at {
@@ -92,13 +92,13 @@ impl NamesBuilder {
         }
     }
 
-    /// Adds what leads elsewhere; a DNAME record is the answer of a wildcard below its owner.
+    /// Adds a redirect and returns its slot. A DNAME redirect is stored as the answer of a wildcard below its owner.
     pub fn add_redirect(&mut self, redirect: Redirect) -> Slot {
         self.redirects.push(redirect);
         Slot::Redirect(RedirectId(self.first_redirect + self.redirects.len() as u32 - 1))
     }
 
-    /// Adds a name; each only once.
+    /// Adds a name. Each name must be added only once.
     pub fn add(&mut self, draft: &NameDraft<'_>) -> Result<(), ArenaFull> {
         let at = self.bodies.end()?;
         draft.write(self.bodies.lay()).ok_or(ArenaFull)?;
@@ -111,13 +111,14 @@ impl NamesBuilder {
         Ok(())
     }
 
-    /// Notes that the answers of the name that was added last follow from what another has, or from its absence.
+    /// Records that the answers of the most recently added name depend on the records or the absence of the name
+    /// `other`.
     pub(in crate::compile) fn has_read(&mut self, other: &[u8]) {
         let record = self.entries.last().map(|(_, record)| *record);
         self.readers.extend(record.map(|record| (name::hash(other, self.seed) as u32, record)));
     }
 
-    /// Takes a name out of the earlier set, unless it is added again.
+    /// Removes a name of the earlier table, unless the name is added again.
     pub(in crate::compile) fn remove(&mut self, name: &[u8]) {
         self.gone.insert(name.to_vec());
     }
@@ -126,7 +127,7 @@ impl NamesBuilder {
         self.soas.push((apex.into(), Some(soa)));
     }
 
-    /// Removes the serial that was set for a zone whose bodies are all replaced.
+    /// Removes the SOA update of a zone whose bodies are all being replaced.
     pub(in crate::compile) fn remove_soa(&mut self, apex: &[u8]) {
         self.soas.push((apex.into(), None));
     }
@@ -161,8 +162,8 @@ impl NamesBuilder {
         names
     }
 
-    /// The set that it was begun [over](Self::over), with the changes. The name above a wildcard that was added or removed
-    /// must have been added, too.
+    /// Returns the table that was passed to [`over`](Self::over), with the changes applied. The parent of each added or
+    /// removed wildcard must have been added too.
     pub(in crate::compile) fn finish_over(mut self, earlier: &Names) -> Result<Names, ArenaFull> {
         for name in std::mem::take(&mut self.gone) {
             if earlier.place_of(&name).is_some() {
@@ -216,7 +217,7 @@ impl NamesBuilder {
     }
 }
 
-/// Tells the record at a place of the wildcard below its name.
+/// Stores the offset of a wildcard's record in the record of its parent, which is at offset `above`.
 fn link(arena: &mut BodyArena, above: u32, wildcard: u32) {
     let field = arena.bytes_mut().get_mut(above as usize + WILDCARD..);
     if let Some(field) = field.and_then(|rest| rest.first_chunk_mut::<4>()) {
@@ -224,7 +225,7 @@ fn link(arena: &mut BodyArena, above: u32, wildcard: u32) {
     }
 }
 
-/// Places the records by hash, at most half full, so that a miss ends soon.
+/// Builds the hash table of the records. It is at most half full, so that failed lookups end quickly.
 fn hash_slots(entries: &[(u64, u32)]) -> Box<[HashSlot]> {
     let mut slots = vec![EMPTY; (entries.len() * 2).next_power_of_two().max(2)];
     for (hash, record) in entries {

@@ -1,7 +1,8 @@
-//! The NSEC or NSEC3 records of a zone, in their order.
+//! The NSEC or NSEC3 records of a zone, in chain order.
 //!
-//! A record names the next one, so it is laid out again when that comes or goes. One of the base that is not retired
-//! therefore still covers what it did, and what a retired one covered is covered by one of the later ones.
+//! Each record contains the next name, so it is re-encoded when that name is added or removed. A base record that is
+//! not retired therefore still covers its original range, and the range of a retired record is covered by a record that
+//! was added later.
 
 use crate::compile::BodyId;
 use crate::compile::dnssec::name_hash::{NameHash, name_hash};
@@ -9,24 +10,24 @@ use crate::wire::name::{SORT_KEY, sort_key};
 use gslb_state::SharedMap;
 use std::sync::Arc;
 
-/// The records that prove what does not exist in a zone; none: it is not signed.
+/// The ordered NSEC or NSEC3 records of a zone. Empty if the zone is unsigned.
 #[derive(Clone, Debug, Default)]
 pub struct DenialOrder {
     base: Arc<Base>,
-    /// The places in the base of those that were replaced, or are gone.
+    /// Indexes of the base records that were replaced or removed.
     retired: SharedMap<usize, ()>,
-    /// Those that were laid out later, by key.
+    /// The records added since the last full compilation, by sort key.
     later: SharedMap<Arc<[u8]>, Later>,
 }
 
-/// Those that were laid out when all names were.
+/// The denial records from the last full compilation.
 #[derive(Debug, Default)]
 struct Base {
     ids: Box<[BodyId]>,
     names: Packed,
-    /// They compare byte by byte as the names do in canonical order.
+    /// Sort keys whose byte order equals the canonical order of the names.
     keys: Packed,
-    /// The hashes of the names, if these are hidden; then there are no keys.
+    /// The NSEC3 hashes of the names. An NSEC3 zone has these instead of `keys`.
     hashes: Box<[NameHash]>,
 }
 
@@ -36,10 +37,10 @@ struct Later {
     id: BodyId,
 }
 
-/// Strings of bytes, one behind the other.
+/// Byte strings stored contiguously in one buffer.
 #[derive(Debug, Default)]
 struct Packed {
-    /// Where each begins and ends.
+    /// The start and end offset of each string.
     places: Vec<(u32, u32)>,
     bytes: Vec<u8>,
 }
@@ -58,7 +59,8 @@ impl Packed {
 }
 
 impl DenialOrder {
-    /// Those of these names, which are in the order of their hashes, or without any in canonical order.
+    /// Creates the order from names and their encoded records. They must be sorted by `hashes`, or canonically if
+    /// `hashes` is empty.
     pub fn new(denials: &[(&[u8], BodyId)], hashes: &[NameHash]) -> Self {
         let ids = denials.iter().map(|(_, id)| *id).collect();
         let mut base = Base { ids, hashes: hashes.into(), ..Base::default() };
@@ -76,12 +78,12 @@ impl DenialOrder {
         self.base.ids.is_empty()
     }
 
-    /// Whether the names are hidden by their hashes.
+    /// Returns whether the zone uses NSEC3.
     pub(super) fn is_hashed(&self) -> bool {
         !self.base.hashes.is_empty()
     }
 
-    /// That of the last name, in the order of the records, that does not come behind this one.
+    /// Returns the denial record that matches or covers a name.
     pub(super) fn covering(&self, asked: &[u8]) -> Option<BodyId> {
         self.with_key(asked, |key| {
             let at = self.base.before(self.base.count(|of| of <= key))?;
@@ -92,7 +94,7 @@ impl DenialOrder {
         })
     }
 
-    /// The last name before this one; before the first one, the last of all.
+    /// Returns the name that precedes `name` in the chain. The chain wraps around, so the last name precedes the first.
     pub(in crate::compile) fn previous(&self, name: &[u8]) -> Option<&[u8]> {
         self.with_key(name, |key| {
             let at = self.base.before(self.base.count(|of| of < key))?;
@@ -103,7 +105,7 @@ impl DenialOrder {
         })
     }
 
-    /// Two names at most, of which one is the first behind this one; behind the last one, the first of all.
+    /// Returns up to two candidates, one of which is the name that follows `name` in the chain. The chain wraps around.
     pub(in crate::compile) fn following(&self, name: &[u8]) -> [Option<&[u8]>; 2] {
         self.with_key(name, |key| {
             let behind = self.base.count(|of| of <= key);
@@ -114,7 +116,7 @@ impl DenialOrder {
         })
     }
 
-    /// Takes the record of a name out, if it has one.
+    /// Removes the denial record of a name, if there is one.
     pub(in crate::compile) fn remove(&mut self, name: &[u8]) {
         let key = self.with_key(name, <[u8]>::to_vec);
         let at = self.base.count(|of| of < key.as_slice());
@@ -124,7 +126,7 @@ impl DenialOrder {
         self.later.remove(key.as_slice());
     }
 
-    /// Adds the record of a name that has none.
+    /// Adds the denial record of a name that does not have one yet.
     pub(in crate::compile) fn insert(&mut self, name: &[u8], id: BodyId) {
         let key = self.with_key(name, |key| Arc::from(key));
         self.later.insert(key, Later { name: name.into(), id });
@@ -155,7 +157,7 @@ impl DenialOrder {
 }
 
 impl Base {
-    /// How many have a key that `is_before`.
+    /// Returns the number of records whose key satisfies `is_before`.
     #[inline]
     fn count(&self, is_before: impl Fn(&[u8]) -> bool) -> usize {
         if self.hashes.is_empty() {
@@ -164,7 +166,7 @@ impl Base {
         self.hashes.partition_point(|hash| is_before(hash))
     }
 
-    /// The place before another; the records form a ring.
+    /// Returns the index before `at`, wrapping around to the last record.
     #[inline]
     fn before(&self, at: usize) -> Option<usize> {
         at.checked_sub(1).or(self.ids.len().checked_sub(1))

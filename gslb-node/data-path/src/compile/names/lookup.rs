@@ -1,4 +1,4 @@
-//! A query finds its name: by its hash, or by the closest name above it.
+//! Looks up a query name by its hash, or else by its closest encloser.
 
 use super::denial_order::DenialOrder;
 use super::overlay::{Overlay, Soa};
@@ -9,41 +9,41 @@ use crate::wire::name::{self, NameBuffer};
 use crate::wire::question::Question;
 use std::sync::Arc;
 
-/// Every name that is served, with the bodies of the static answers.
+/// The name table: every served name, with the encoded bodies of its static answers.
 #[derive(Debug)]
 pub struct Names {
-    /// The seed under which queries must hash their names.
+    /// The seed with which query names must be hashed.
     pub seed: u64,
     pub(super) base: Arc<Base>,
     pub(super) overlay: Option<Box<Overlay>>,
-    /// The NSEC records of each zone in canonical order, by zone number, up to the last signed zone.
+    /// The ordered denial records of each zone, by zone number. The list ends at the last signed zone.
     pub(super) denials: Arc<Vec<DenialOrder>>,
     pub has_signatures: bool,
-    /// The NODATA answer of each steered name, by id; [`Names::NOWHERE`] where there is none.
+    /// The body ID of each steered name's NODATA answer, by steered ID. [`Names::NOWHERE`] marks a missing answer.
     pub(super) nodata: Box<[u32]>,
     pub(super) deepest: u8,
 }
 
-/// The names as they were when all were compiled together.
+/// The names from the last full compilation.
 #[derive(Debug)]
 pub(super) struct Base {
     pub(super) slots: Box<[HashSlot]>,
     pub(super) arena: BodyArena,
     pub(super) zones: Box<[Negative]>,
     pub(super) redirects: Box<[Redirect]>,
-    /// In order: a part of the hash of a name, and the record of another whose answers follow from it.
+    /// Sorted dependencies: the truncated hash of a name, and the record offset of a name whose answers depend on it.
     pub(super) readers: Box<[(u32, u32)]>,
     pub(super) names: usize,
 }
 
-/// The negative answers of a zone.
+/// The NODATA and NXDOMAIN answers of a zone.
 #[derive(Clone, Copy, Debug)]
 pub struct Negative {
     pub nodata: BodyId,
     pub nxdomain: BodyId,
 }
 
-/// One place of the open-addressing table.
+/// A slot of the open-addressing hash table.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HashSlot {
     pub(super) hash: u32,
@@ -53,7 +53,7 @@ pub(super) struct HashSlot {
 pub(super) const EMPTY: HashSlot = HashSlot { hash: 0, record: NONE };
 
 impl HashSlot {
-    /// Takes the first empty place from its home on.
+    /// Stores this entry in the first empty slot at or after `home` (linear probing).
     pub(super) fn put(self, slots: &mut [Self], home: usize) {
         let mask = slots.len() - 1;
         let mut at = home & mask;
@@ -68,7 +68,7 @@ impl HashSlot {
 }
 
 impl Names {
-    /// The home of no name.
+    /// An offset that refers to no record or body.
     pub const NOWHERE: u32 = NONE;
 
     #[inline]
@@ -76,7 +76,7 @@ impl Names {
         StoredBody::at(self.bytes_from(id.0)?)
     }
 
-    /// The NODATA answer of a steered name, which its zone gives.
+    /// Returns the zone's NODATA answer for a steered name.
     pub fn nodata(&self, id: SteeredId) -> Option<StoredBody<'_>> {
         let body = self.nodata.get(id.0 as usize).filter(|body| **body != Self::NOWHERE)?;
         self.body(BodyId(*body))
@@ -92,19 +92,19 @@ impl Names {
         self.overlay.as_ref()?.redirects.get(&id)
     }
 
-    /// Whether anything changed since all names were compiled together.
+    /// Returns whether any name or serial has changed since the last full compilation.
     #[inline]
     pub fn has_overlay(&self) -> bool {
         self.overlay.is_some()
     }
 
-    /// What the SOA record of a zone has now; none: what the bodies have.
+    /// Returns the current serial and SOA signatures of a zone, or `None` if the encoded bodies are up to date.
     pub fn soa(&self, apex: &[u8]) -> Option<&Soa> {
         self.overlay.as_ref()?.soas.get(apex).map(Arc::as_ref)
     }
 
-    /// What answers the question, whose lower-cased name stands in `name`; `None` outside of the
-    /// zones. The question must be hashed under its `seed`.
+    /// Looks up the answer to a question, or returns `None` if the name is outside all zones. `name` holds the
+    /// lowercase query name, and the question must have been hashed with this table's `seed`.
     #[inline]
     pub fn find(&self, name: &NameBuffer, question: &Question) -> Option<Slot> {
         match self.probe(name, question) {
@@ -113,17 +113,17 @@ impl Names {
         }
     }
 
-    /// Where a name of that hash may be; for [`warm`](Self::warm).
+    /// Returns the likely record offset of a name with this hash, to be passed to [`warm`](Self::warm).
     ///
-    /// The first of two steps that wait for memory. Done for a whole batch one after the other,
-    /// the waits of all overlap; within one query each would be waited for in full.
+    /// This is the first of two lookup steps that can miss the cache. Running each step for a whole batch overlaps the
+    /// misses, whereas a single query would wait for each miss in turn.
     #[inline]
     pub fn home(&self, hash: u64) -> u32 {
         let mask = self.base.slots.len() - 1;
         self.base.slots.get(hash as usize & mask).map_or(NONE, |slot| slot.record)
     }
 
-    /// Reads what a query at this place will read. Only that it was read is of use.
+    /// Prefetches the memory around a record offset into the CPU cache. The returned value has no meaning.
     #[inline]
     pub fn warm(&self, home: u32) -> u8 {
         const LINE: usize = 64;
@@ -132,8 +132,8 @@ impl Names {
         read(at.wrapping_sub(LINE / 2)) ^ read(at.wrapping_add(LINE / 2))
     }
 
-    /// Whose answer a question gets: of the asked name, of the wildcard that stands for it, or of what is
-    /// closest above it. For who counts names; an answer needs it not.
+    /// Returns the name that provides the answer to a question: the query name, a matching wildcard, or the closest
+    /// encloser. This is needed only for per-name statistics, not for answering.
     pub fn owner(&self, name: &NameBuffer, question: &Question) -> Option<&[u8]> {
         if let Some(record) = self.probe(name, question) {
             return record.name();
@@ -152,17 +152,16 @@ impl Names {
         }
     }
 
-    /// The number of the zone that answers a question.
+    /// Returns the number of the zone that answers a question.
     pub fn zone(&self, name: &NameBuffer, question: &Question) -> Option<u32> {
         Some(self.probe(name, question).or_else(|| self.encloser(name, question))?.zone)
     }
 
-    /// The record of the closest name above one that does not exist.
+    /// Returns the record of the closest encloser of a nonexistent name.
     #[inline]
     pub(super) fn encloser(&self, name: &NameBuffer, question: &Question) -> Option<Record<'_>> {
         let name = name.get(..question.name_length.into())?;
-        // Ancestors with more labels than any name here cannot exist: a long random name costs no
-        // more.
+        // Skip ancestors with more labels than any name in the table, so that long random names cost nothing extra.
         let skip = question.labels.saturating_sub(self.deepest).max(1);
         if self.has_overlay() {
             return self.record(self.first_place(name, skip)?);
@@ -173,14 +172,14 @@ impl Names {
         })
     }
 
-    /// Where the record of the first name stands that exists, from so many labels above this one on.
+    /// Returns the record offset of the closest existing ancestor of `name`, starting `skip` labels above it.
     #[cold]
     #[inline(never)]
     fn first_place(&self, name: &[u8], skip: u8) -> Option<u32> {
         name::ancestry(name).skip(skip.into()).find_map(|ancestor| self.place_of(ancestor))
     }
 
-    /// The answer for a name that does not exist: by its closest encloser (RFC 4592).
+    /// Returns the answer for a nonexistent name, based on its closest encloser (RFC 4592).
     fn find_by_encloser(&self, name: &NameBuffer, question: &Question) -> Option<Slot> {
         let encloser = self.encloser(name, question)?;
         if encloser.kind == Kind::Cut {
@@ -215,7 +214,7 @@ impl Names {
         self.find_slot(question.hash, fits).map(|(_, record)| record)
     }
 
-    /// Where the record of a name stands that is not in a buffer of its own.
+    /// Returns the record offset of a name that is given as a plain slice instead of a zero-padded buffer.
     #[inline]
     pub(super) fn place_of(&self, name: &[u8]) -> Option<u32> {
         let hash = name::hash(name, self.seed);
@@ -225,7 +224,7 @@ impl Names {
         }
     }
 
-    /// The first record of the base with that hash that `fits`, and where it stands.
+    /// Returns the offset and the record of the first base entry that has this hash and satisfies `fits`.
     #[inline]
     fn find_slot(
         &self,
@@ -255,7 +254,8 @@ impl Names {
         Record::at(self.bytes_from(at)?)
     }
 
-    /// The bytes from a place on. Those of the overlay stand behind the base, so that the check of bounds tells them apart.
+    /// Returns the bytes from offset `at` on. Overlay offsets lie beyond the base arena, so the bounds check
+    /// distinguishes the two.
     #[inline]
     fn bytes_from(&self, at: u32) -> Option<&[u8]> {
         match self.base.arena.bytes().get(at as usize..) {

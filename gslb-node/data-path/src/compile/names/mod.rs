@@ -1,4 +1,4 @@
-//! All names of all zones in one hash table: a query finds its answer with one probe.
+//! One hash table for the names of all zones, in which a query finds its answer with a single probe.
 //!
 //! ```text
 //! hash -> slot -> record: zone, default, wildcard child, kind | name | (type, answer) ...
@@ -6,12 +6,11 @@
 //!           cut -> referral; has a wildcard child -> the wildcard's answer; else NXDOMAIN
 //! ```
 //!
-//! Empty non-terminals are records too, so the first ancestor that is found is the right one (RFC
-//! 4592 3.3.1). A record lies right behind the bodies of its name: one or two cache lines hold all
-//! that a query reads, and [`home`](Names::home) and [`warm`](Names::warm) fetch them for a whole
-//! batch of queries before the first of them is answered.
+//! Empty non-terminals have records too, so the first ancestor found is the closest encloser (RFC 4592 3.3.1). A record
+//! is stored directly after the bodies of its name, so a query reads only one or two cache lines. [`home`](Names::home)
+//! and [`warm`](Names::warm) prefetch those lines for a whole batch before its first query is answered.
 //!
-//! That table is the *base*. Names that changed since it was built stand in a small *overlay*, which is asked first.
+//! This table is the *base*. Names that changed after it was built are in a small *overlay*, which lookups check first.
 
 mod builder;
 mod compiled;

@@ -1,4 +1,4 @@
-//! The names that were compiled again since all were compiled together: a query looks here first.
+//! The overlay of names that were recompiled since the last full compilation. Lookups check it before the base table.
 
 use super::lookup::{EMPTY, HashSlot, Negative};
 use super::record::{NONE, Record};
@@ -8,27 +8,27 @@ use gslb_model::DnsName;
 use gslb_state::SharedMap;
 use std::sync::Arc;
 
-/// The next overlay copies the last piece and adds to it, unless that has so many bytes.
+/// Size in bytes at which an overlay piece is full. A new overlay copies and extends the last piece unless it is full.
 const PIECE_BYTES: usize = 32 << 10;
 
-/// So many bytes of answers count as one name.
+/// Bytes of encoded answers that count as one name in the size of the overlay.
 const BYTES_OF_NAME: usize = 4 << 10;
 
-/// The next one shares all with this one but the slots and the last piece.
+/// The recompiled names. Successive overlays share everything except the slots and the last piece.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Overlay {
-    /// Placed by the part of the hash that they keep, and at most half full.
+    /// The hash table, indexed by the stored part of each hash. It is at most half full.
     slots: Vec<HashSlot>,
     names: usize,
-    /// Bodies and records; their places go on where those of the base end.
+    /// The bodies and records. Their offsets continue after the end of the base arena.
     pub(super) pieces: Vec<Piece>,
-    /// The zones that were compiled again as a whole; their numbers continue those of the base.
+    /// The zones that were recompiled as a whole. Their numbers continue after those of the base.
     pub(super) zones: SharedMap<u32, Negative>,
     pub(super) redirects: SharedMap<u32, Redirect>,
     pub(super) readers: SharedMap<(u32, DnsName), ()>,
-    /// By apex, of the zones whose serial is not the one in their bodies.
+    /// The current SOA data, by apex, of each zone whose encoded bodies have an outdated serial.
     pub(super) soas: SharedMap<Arc<[u8]>, Arc<Soa>>,
-    /// How often a name or a serial was compiled again.
+    /// Number of times that a name or a serial was recompiled.
     pub(super) compiled: usize,
 }
 
@@ -38,11 +38,11 @@ pub(super) struct Piece {
     pub(super) arena: Arc<BodyArena>,
 }
 
-/// What changes in a SOA record with each change of its zone.
+/// The parts of a SOA record that change with every change to its zone.
 #[derive(Debug)]
 pub struct Soa {
     pub serial: u32,
-    /// The RDATAs of its RRSIG records, for its own TTL and for that of negative answers.
+    /// The RDATA of the SOA's RRSIG records, both for its own TTL and for the negative TTL.
     pub signatures: Vec<Vec<u8>>,
 }
 
@@ -57,7 +57,7 @@ impl Piece {
 }
 
 impl Overlay {
-    /// How much it holds, in names.
+    /// Returns the size of the overlay, measured in names.
     pub(super) fn size(&self) -> usize {
         let bytes: usize = self.pieces.iter().map(|piece| piece.arena.bytes().len()).sum();
         self.compiled + bytes / BYTES_OF_NAME
@@ -71,7 +71,8 @@ impl Overlay {
         arena.bytes().get((at - start) as usize..)
     }
 
-    /// Where the record of a name stands, or [`NONE`] if the name is gone; none: the base tells.
+    /// Returns the record offset of a name, or [`NONE`] if the name was removed. Returns `None` if the name is not in
+    /// the overlay.
     #[inline]
     pub(super) fn find(&self, name: &[u8], hash: u64) -> Option<u32> {
         let short = (hash >> 32) as u32;
@@ -87,7 +88,7 @@ impl Overlay {
         Some(if record.is_gone() { NONE } else { at })
     }
 
-    /// The slot of a name, or the empty one that it would get.
+    /// Returns the index of a name's slot, or of the empty slot where the name would be inserted.
     #[inline]
     fn place(&self, name: &[u8], short: u32) -> Option<usize> {
         let mask = self.slots.len().wrapping_sub(1);
@@ -102,7 +103,8 @@ impl Overlay {
         }
     }
 
-    /// Has a record in one of its pieces stand for the name that it has.
+    /// Makes the record at offset `record`, which must be in one of the overlay's pieces, the current record of its
+    /// name.
     pub(super) fn put(&mut self, hash: u64, record: u32) -> Option<()> {
         if 2 * (self.names + 1) > self.slots.len() {
             self.grow();

@@ -1,18 +1,18 @@
-//! What a signed answer has to prove of a name that does not exist (RFC 4035 3.1.3, RFC 5155 7.2).
+//! Selects the denial-of-existence proofs for a signed response (RFC 4035 3.1.3, RFC 5155 7.2).
 
 use super::Names;
 use crate::compile::bodies::{BodyId, Proof, StoredBody};
 use crate::wire::name::{self, NameBuffer};
 use crate::wire::question::Question;
 
-/// Records as they stand in an answer.
+/// Encoded records, ready to be copied into a response.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RecordBytes<'a> {
     pub bytes: &'a [u8],
     pub count: u16,
 }
 
-/// The records that a signed answer lacks: for each proof an NSEC or NSEC3 record and its signatures.
+/// The proofs to append to a signed response. Each is an NSEC or NSEC3 record with its signatures.
 pub type Proofs = [Option<BodyId>; 3];
 
 impl Names {
@@ -22,7 +22,7 @@ impl Names {
             return [None; 3];
         }
         if let Some(own) = self.probe(name, question) {
-            // It exists, so that only its types are denied.
+            // The name exists, so only the query type needs to be denied.
             let denial =
                 if proof == Proof::Negative { self.covering(own.zone, asked) } else { None };
             return [denial, None, None];
@@ -48,8 +48,8 @@ impl Names {
         each_once([denial, other, None])
     }
 
-    /// The same by hashes: that the closest name above exists, that nothing right below it leads to the asked name, and
-    /// what the wildcard has or that there is none.
+    /// Selects NSEC3 proofs: that the closest encloser exists, that the next closer name does not, and that the
+    /// wildcard is absent or lacks the type.
     #[inline(never)]
     fn hashed_proofs(
         &self,
@@ -62,7 +62,7 @@ impl Names {
         let below = name::ancestry(asked).take_while(|name| name.len() > above.len()).last();
         let missing = self.covering(zone, below.unwrap_or(asked));
         match proof {
-            // The signature tells the closest name above.
+            // No closest encloser proof is needed, because the label count in the RRSIG identifies that name.
             Proof::Wildcard | Proof::Whole => [missing, None, None],
             Proof::OtherThanWildcard => {
                 let is_own = missing == self.covering(zone, wildcard);
@@ -75,19 +75,19 @@ impl Names {
         }
     }
 
-    /// The record of the last name of a zone that does not come behind this one.
+    /// Returns the denial record of a zone that matches or covers a name.
     fn covering(&self, zone: u32, asked: &[u8]) -> Option<BodyId> {
         self.denials.get(zone as usize)?.covering(asked)
     }
 
-    /// The record of a proof, with its signatures.
+    /// Returns the encoded denial record of a proof, with its signatures.
     #[inline]
     pub fn proof(&self, id: BodyId) -> Option<StoredBody<'_>> {
         Some(self.body(id)?.signed()?.1)
     }
 }
 
-/// One record may prove several things.
+/// Removes duplicate proofs, because one record can prove several facts.
 fn each_once([one, two, three]: Proofs) -> Proofs {
     [one, two.filter(|_| two != one), three.filter(|_| three != one && three != two)]
 }

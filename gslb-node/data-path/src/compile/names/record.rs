@@ -1,21 +1,21 @@
-//! How a name lies in memory: what it answers to each type.
+//! The memory layout of a name's record, which maps each query type to an answer.
 
 use super::slot::Slot;
 use crate::wire::name::NameBuffer;
 
 const HEAD: usize = 16;
-/// Where in a record its wildcard child is told.
+/// Offset within a record of the field that points to its wildcard child.
 pub(super) const WILDCARD: usize = 8;
-/// A type and its answer.
+/// Length of one entry in a record's type list: the type and its answer slot.
 const TYPE: usize = 6;
 pub(super) const NONE: u32 = u32::MAX;
 
-/// What a record is, as far as its descendants depend on it.
+/// The kind of a name's record, which determines how its descendants are answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A name with data, or an empty non-terminal.
     Name,
-    /// It and all below have one answer: the referral of a zone cut, or what a DNAME record leads to.
+    /// The name and all its descendants have one answer: a referral at a zone cut, or a DNAME redirect.
     Cut,
 }
 
@@ -27,7 +27,7 @@ pub(super) struct Record<'a> {
     pub(super) kind: Kind,
     name_length: u8,
     types: u16,
-    /// The name, filled up with zeroes to a multiple of eight bytes, then the types.
+    /// The name, zero-padded to a multiple of eight bytes, followed by the type list.
     rest: &'a [u8],
 }
 
@@ -47,19 +47,19 @@ impl<'a> Record<'a> {
         })
     }
 
-    /// Whether it is of the name at the start of `name`, both filled up with zeroes.
+    /// Returns whether this record's name equals the name in the buffer. Both are zero-padded.
     #[inline]
     pub(super) fn has_name(&self, name: &NameBuffer, length: u8) -> bool {
         let words = usize::from(length).div_ceil(8);
         let (own, _) = self.rest.as_chunks::<8>();
         let (asked, _) = name.as_chunks::<8>();
         let (Some(own), Some(asked)) = (own.get(..words), asked.get(..words)) else { return false };
-        // Word by word: names are short, and a call to compare them costs more than they do.
+        // Compare eight bytes at a time. Names are short, so a call to `memcmp` would cost more than the comparison.
         let equal = |(a, b): (&[u8; 8], &[u8; 8])| u64::from_le_bytes(*a) == u64::from_le_bytes(*b);
         self.name_length == length && own.iter().zip(asked).all(equal)
     }
 
-    /// Whether it only says that the name is no more.
+    /// Returns whether this record is a tombstone for a removed name.
     pub(super) fn is_gone(&self) -> bool {
         self.zone == NONE
     }
@@ -84,14 +84,14 @@ impl<'a> Record<'a> {
 
 #[derive(Debug)]
 pub struct NameDraft<'a> {
-    /// The owner name, lower-cased wire form.
+    /// The owner name, in lowercase wire format.
     pub owner: &'a [u8],
     pub kind: Kind,
-    /// The zone it is in, as [`NamesBuilder::add_zone`](super::NamesBuilder::add_zone) said.
+    /// The number of the name's zone, as returned by [`NamesBuilder::add_zone`](super::NamesBuilder::add_zone).
     pub zone: u32,
-    /// The answer to each type that it has.
+    /// The answer for each record type that the name has.
     pub types: Vec<(u16, Slot)>,
-    /// The answer to any other type.
+    /// The answer for all other types.
     pub default: Slot,
 }
 
@@ -100,7 +100,7 @@ impl<'a> NameDraft<'a> {
         Self { owner, kind: Kind::Name, zone: NONE, types: Vec::new(), default: Slot::NO_KEY }
     }
 
-    /// Appends its record; none: it has more than one can hold.
+    /// Appends the encoded record to `records`. Returns `None` if the name is too long or has too many types.
     pub(super) fn write(&self, records: &mut Vec<u8>) -> Option<()> {
         records.extend(self.zone.to_le_bytes());
         records.extend(self.default.number().to_le_bytes());

@@ -1,62 +1,62 @@
-//! What a name answers to a type, in one number.
+//! The answer for a name and query type, packed into 32 bits.
 
 use crate::compile::bodies::BodyId;
 
-/// A steered name: its index in [`Published::steered`](crate::compile::Published::steered).
+/// The index of a steered name in [`Published::steered`](crate::compile::Published::steered).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SteeredId(pub u32);
 
-/// What a name answers to a type.
+/// The answer for a name and query type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Slot {
     /// A static body: see [`Names::body`](super::Names::body).
     Body(BodyId),
-    /// A decision per client.
+    /// A steered answer, which is chosen for each client.
     Steered(SteeredId),
-    /// Something that leads elsewhere: see [`Names::redirect`](super::Names::redirect).
+    /// A redirect that is resolved at query time: see [`Names::redirect`](super::Names::redirect).
     Redirect(RedirectId),
 }
 
-/// A [`Redirect`] among those of all zones.
+/// The index of a [`Redirect`] among the redirects of all zones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RedirectId(pub(super) u32);
 
-/// What leads elsewhere, where that cannot be told before a query comes.
+/// A redirection to another name whose answer is known only at query time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Redirect {
     Below(Dname),
     Alias(SteeredAlias),
 }
 
-/// An alias (CNAME) that ends, perhaps by others, at a steered name.
+/// A CNAME chain that ends at a steered name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SteeredAlias {
     pub aliases: BodyId,
-    /// The answer while the steered name has nothing to give.
+    /// The NODATA answer, used while the steered name has no records to serve.
     pub nodata: BodyId,
     pub to: SteeredId,
 }
 
-/// A DNAME record, by which the names below its owner are answered (RFC 6672).
+/// A DNAME record, which redirects the names below its owner (RFC 6672).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dname {
-    /// Length of its owner name on the wire.
+    /// Length of the owner name in wire format.
     pub owner_length: u8,
     pub ttl: u32,
-    /// What takes the place of its owner, wire form.
+    /// The name that replaces the owner, in wire format.
     pub target: Box<[u8]>,
-    /// The RDATAs of its signatures, in a signed zone.
+    /// The RDATA of the record's RRSIGs. Empty in an unsigned zone.
     pub signatures: Box<[Box<[u8]>]>,
 }
 
 const STEERED: u32 = BodyId::LIMIT;
-/// With [`STEERED`]: no steered name, but a [`Redirect`].
+/// Tag bit that, together with [`STEERED`], marks a [`Redirect`] instead of a steered name.
 const REDIRECT: u32 = 1 << 30;
 
 impl Slot {
-    /// What is asked below the apex of a signed zone without a key: no [`Redirect`] has this number.
+    /// The answer for every name in a signed zone whose key is unavailable. No real [`Redirect`] has this ID.
     pub(in crate::compile) const NO_KEY: Self = Self::Redirect(RedirectId(REDIRECT - 2));
-    /// The same of a secondary zone without records.
+    /// The answer for every name in a secondary zone that has no records.
     pub(crate) const NO_RECORDS: Self = Self::Redirect(RedirectId(REDIRECT - 3));
 
     pub(crate) fn number(self) -> u32 {

@@ -1,4 +1,4 @@
-//! Names as queries find them.
+//! Tests of name lookup.
 
 use super::*;
 use crate::compile::BodyId;

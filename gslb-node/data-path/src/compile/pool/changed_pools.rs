@@ -1,13 +1,13 @@
-//! Finds the pools that a change of the traffic state affects, so that the others need not be looked at.
+//! Finds the pools that a change of the traffic state affects, so that the compiler can skip the other pools.
 
 use gslb_model::{PoolId, RegionId, differing};
 use gslb_state::{OverrideTarget, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Returns the pools whose view may differ between two states, or `None` if that is all of them.
+/// Returns the pools whose view may differ between two states, or `None` if any pool may be affected.
 ///
-/// It must cover every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
+/// This function must compare every part of the state that [`PoolView`](super::pool_view::PoolView) reads.
 pub(in crate::compile) fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let has_weights =
         |state: &State| !(state.weights.regions.is_empty() && state.weights.pools.is_empty());
@@ -44,7 +44,7 @@ pub(in crate::compile) fn changed_pools(old: &State, new: &State) -> Option<BTre
     }
     let config = &new.config;
     pools.extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
-    // The first runtime weight changes the unit of the shares that pools declare.
+    // Setting the first runtime weight, or clearing the last, changes the scale of the weights that pools declare.
     let is_rescaled = has_weights(old) != has_weights(new);
     if is_rescaled || !regions.is_empty() {
         let touched = config.pools.values().filter(|pool| {
@@ -94,7 +94,7 @@ mod tests {
         endpoints = [{ id = "e3", region = "r2", address = "192.0.2.4" }]
     "#;
 
-    /// Makes the change with this number; the others choose its target and value.
+    /// Applies one kind of change, selected by `change`. `target` and `is_on` select its object and value.
     fn changed(before: &State, (change, target, is_on): (u8, u8, bool)) -> State {
         let mut state = before.clone();
         let endpoint = format!("e{}", target % 4);

@@ -17,7 +17,7 @@ use gslb_state::State;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// The decision tables of the last update.
+/// Cache of the decision tables from the last update.
 #[derive(Clone, Debug, Default)]
 pub(in crate::compile) struct DeclaredNames {
     tables: Tables,
@@ -41,16 +41,18 @@ struct BuiltTable {
     decided: Decided,
 }
 
-/// The pool, policy and TTL, and whether aliases are resolved. Names that agree in these share a table.
+/// The pool, policy and TTL of a name, and whether its aliases are resolved. Names with equal keys share a decision
+/// table.
 type TableKey = (PoolId, Option<PolicyId>, u32, bool);
 
 type Tables = HashMap<TableKey, BuiltTable>;
 
-/// Tables of records that names have by region, with what they were built of.
+/// The decision tables of per-region records, keyed by name and record type, with the declaration that each was built
+/// from.
 type RecordTables = HashMap<(DnsName, u16), (Arc<SteeredName>, BuiltTable)>;
 
 impl DeclaredNames {
-    /// Decides the answers of the declared names and of their records by region.
+    /// Builds or reuses the decision tables for the declared names and their per-region records.
     pub(in crate::compile) fn update(
         &mut self,
         state: &State,
@@ -88,7 +90,7 @@ impl DeclaredNames {
                 }
             }
             let Build { tables, records, .. } = build;
-            // A new table may have the other one of a name's two TTLs.
+            // Remove the entries for both possible TTLs, because the new table of a name may use the other TTL.
             let entries = positions.iter().filter_map(|position| index.entries.get(*position));
             for key in entries.flat_map(|entry| table_keys(&entry.name, &index)) {
                 self.tables.remove(&key);
@@ -117,13 +119,13 @@ impl DeclaredNames {
     }
 }
 
-/// Returns the keys that the table of a name can have.
+/// Returns the two keys that the table of a name can have, one for the normal TTL and one for the minimum TTL.
 fn table_keys(name: &SteeredName, index: &NameIndex) -> [TableKey; 2] {
     let is_resolved = index.resolved.contains(&name.name);
     [name.ttl, name.ttl_min()].map(|ttl| (name.pool.clone(), name.policy.clone(), ttl, is_resolved))
 }
 
-/// One compilation: what is there already, and what is being collected.
+/// The state of one compilation: the previous tables, and the tables collected so far.
 struct Build<'a> {
     state: &'a State,
     regions: HashMap<&'a RegionId, u16>,
@@ -133,14 +135,14 @@ struct Build<'a> {
     old_records: &'a RecordTables,
     records: RecordTables,
     views: HashMap<(PoolId, bool), Arc<PoolView>>,
-    /// The names that are answered with the addresses behind aliases.
+    /// The names whose alias endpoints are resolved to addresses.
     resolved: &'a HashSet<DnsName>,
-    /// What is decided for names by pool, policy and TTLs: there may be very many names, and few of these.
+    /// Cache of results by pool, policy and TTLs. A configuration may have very many names, but few such combinations.
     answered: HashMap<AnsweredBy<'a>, Answered>,
     known_tables: KnownTables,
 }
 
-/// With both TTLs, and whether aliases are resolved.
+/// Cache key of a name's decisions: pool and policy, normal and minimum TTL, and whether aliases are resolved.
 type AnsweredBy<'a> = (Group<'a>, (u32, u32), bool);
 
 type Source = (Option<u16>, Classes, AnswerSource);
@@ -149,7 +151,7 @@ fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
     if answer_source.view.is_unsettled { name.ttl_min() } else { name.ttl }
 }
 
-/// The map of names, and what is decided by it.
+/// The index of a name's class map, and the decision table and encoded answers for its classes.
 type Answered = (Option<u16>, Decided);
 
 impl<'a> Build<'a> {
@@ -174,7 +176,7 @@ impl<'a> Build<'a> {
         Ok(Steered { map, table, bodies, key, signed: None })
     }
 
-    /// The records of one type that a name has by region.
+    /// Builds or reuses the decision table for a name's per-region records of one type.
     fn records(
         &mut self,
         name: &Arc<SteeredName>,
@@ -197,7 +199,7 @@ impl<'a> Build<'a> {
         };
         let (table, bodies) = decided.clone();
         let built = BuiltTable { answer_source, classes, decided };
-        // Clients are counted by the addresses that they ask for.
+        // Use a separate key, so that only address queries count as demand for the name.
         let key = Steered::key_of(name.name.wire()) ^ u64::from(records.rtype);
         self.records.insert(by, (Arc::clone(name), built));
         Ok(Steered { map, table, bodies, key, signed: None })
@@ -210,7 +212,7 @@ impl<'a> Build<'a> {
         Ok((map, decided))
     }
 
-    /// The number of the map by which clients of a name are told apart, its classes, and what the name is answered from.
+    /// Returns the index of a name's class map, its client classes, and its answer source.
     fn source(&mut self, name: &SteeredName) -> Result<Source, CompileFault> {
         crate::compile::cost::begin_answers(&name.pool, name.policy.as_ref());
         let empty = || CompileFault::Table(name.name.clone(), TableFault::EmptyRow);
@@ -229,7 +231,8 @@ impl<'a> Build<'a> {
         Ok((classes.map(), classes, answer_source))
     }
 
-    /// What is decided by an answer source: in this compilation already, in the last one if that holds, or now.
+    /// Returns the decision table of an answer source. Reuses a table from this compilation or a still valid one from
+    /// the previous compilation, and otherwise builds it.
     fn decided(
         &mut self,
         name: &SteeredName,

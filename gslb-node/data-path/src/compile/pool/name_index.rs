@@ -10,13 +10,13 @@ use std::sync::Arc;
 pub(in crate::compile) struct NameIndex {
     /// In the order of [`Published::steered`](crate::compile::Published::steered).
     pub(in crate::compile) entries: Vec<Entry>,
-    /// The names that are answered with the addresses behind aliases.
+    /// The names whose alias endpoints are resolved to addresses.
     pub(in crate::compile) resolved: HashSet<DnsName>,
     /// The positions of the entries that a pool serves, directly or as their fallback.
     by_pool: HashMap<PoolId, Vec<usize>>,
 }
 
-/// The addresses of a name, or its per-region records of one type.
+/// A steered entry: either the addresses of a name, or its per-region records of one type.
 #[derive(Debug)]
 pub(in crate::compile) struct Entry {
     pub(in crate::compile) name: Arc<SteeredName>,

@@ -1,4 +1,4 @@
-//! A pool at one revision: the effective weights of its regions and states of its endpoints.
+//! The view of a pool at one revision: the effective weights of its regions and the states of its endpoints.
 
 use crate::steer::classifier::regions_of;
 use crate::steer::{Basis, RegionStatus, Serving};
@@ -7,7 +7,7 @@ use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What counts of a pool at one revision. Equal views are decided alike.
+/// The steering-relevant state of a pool at one revision. Equal views give equal decisions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PoolView {
     pub pool: Arc<Pool>,
@@ -17,11 +17,11 @@ pub struct PoolView {
     pub states: Vec<EndpointState>,
     /// For each of `regions`, the indexes of its endpoints in the pool.
     members: Vec<Vec<usize>>,
-    /// Whether it is answered with the addresses behind aliases, and never with a CNAME.
+    /// Whether alias endpoints are resolved to addresses, so that the answer is never a CNAME.
     is_resolved: bool,
-    /// Whether what is answered may change soon, so that answers are given for a shorter time.
+    /// Whether the answers may change soon, in which case they get the minimum TTL.
     pub is_unsettled: bool,
-    /// While no region is up: the pool when one last was.
+    /// While no region is up, the view of the pool from the last time that a region was up.
     pub last_good: Option<Arc<Self>>,
 }
 
@@ -30,7 +30,7 @@ impl PoolView {
         Self::of(state, pool, false)
     }
 
-    /// The same, with the addresses behind aliases if it `is_resolved`.
+    /// Like `new`, but replaces alias endpoints with their addresses if `is_resolved` is set.
     pub fn of(state: &State, pool: &Arc<Pool>, is_resolved: bool) -> Self {
         let resolved = is_resolved.then(|| state.with_addresses(pool));
         let pool = resolved.as_ref().unwrap_or(pool);
@@ -63,7 +63,7 @@ impl PoolView {
                 left: of.awaits_failback,
             })
         };
-        // Each has an endpoint here.
+        // No region is filtered out here, because each region has an endpoint in this pool.
         let status = regions.iter().zip(&members).filter_map(status).collect();
         let (pool, is_unsettled) = (Arc::clone(pool), state.unsettled(pool).is_some());
         Self {
@@ -91,16 +91,17 @@ impl PoolView {
         self.status.iter().any(|region| region.up) && !self.lacks_addresses()
     }
 
-    /// Whether no address is known to answer with.
+    /// Returns whether the pool's aliases must be resolved but no address is known yet.
     pub fn lacks_addresses(&self) -> bool {
         let is_alias = |endpoint: &Endpoint| matches!(endpoint.target, Target::Alias(_));
         self.is_resolved && self.pool.endpoints.iter().all(is_alias)
     }
 
-    /// The regions that answer queries of one kind, and what counts of them for it; none: those that answer all of them.
+    /// Returns the regions that serve queries of one address family, with their status for that family. Returns `None`
+    /// if the family needs no restriction.
     ///
-    /// These are the ones that are up and have an endpoint of that kind which is. If there is none, others that have
-    /// such an endpoint stand in: the types of a name do not vary.
+    /// A region serves a family if it is up and has an endpoint of that family that is up. If no region qualifies,
+    /// other regions with an endpoint of that family are used, because the types of a name must not depend on health.
     pub fn serving(&self, kind: Kind) -> Option<Serving> {
         let best_state = |region| {
             let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.holds(&e.target));
@@ -113,13 +114,14 @@ impl PoolView {
         };
         let serving: Vec<bool> = of_all.clone().map(serves).collect();
         let mut like_all = of_all.clone().zip(&serving);
-        // A kind that the pool has nowhere is answered by nobody.
+        // No restriction is needed if every region that is up serves the family, or if the pool has no endpoint of that
+        // family.
         if like_all.all(|((region, best), serves)| best.is_some() && region.up == *serves)
             || best.iter().all(Option::is_none)
         {
             return None;
         }
-        // The next best are regions that are up by endpoints of another kind.
+        // The second choice is regions that are up only because of endpoints of the other family.
         let is_up = of_all.clone().map(|(region, best)| region.up && best.is_some()).collect();
         for regions in [serving, is_up] {
             if regions.contains(&true) {
@@ -137,14 +139,15 @@ impl PoolView {
         })
     }
 
-    /// The regions without their counters, as the filters take them.
+    /// Returns plain references to the regions, as the filters expect them.
     pub fn regions(&self) -> Vec<&Region> {
         self.regions.iter().map(AsRef::as_ref).collect()
     }
 
-    /// The endpoints of a region that are given out on that basis and are of that kind; never none if it has any.
+    /// Returns the endpoints of one kind that a region serves when it is chosen on `basis`. If none qualifies, sick and
+    /// then forced-down endpoints are used.
     ///
-    /// Endpoints of weight 0 are given only if there are no others.
+    /// Endpoints with weight 0 are returned only if there are no others.
     pub fn given(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
         if kind == Kind::Alias && self.is_resolved {
             return Vec::new();
@@ -156,8 +159,8 @@ impl PoolView {
             Basis::AllSick => EndpointState::Sick,
             Basis::AllOut => EndpointState::Drained,
         };
-        // Where no region has a healthy endpoint of this family the next best stand in: the types of a name do
-        // not vary.
+        // If no endpoint of this family is healthy, use the next best ones, because the types of a name must not depend
+        // on health.
         for limit in [worst, EndpointState::Sick, EndpointState::ForcedDown] {
             let kept: Vec<&Endpoint> =
                 of_kind.iter().filter(|(_, s)| *s <= limit).map(|(e, _)| *e).collect();
@@ -193,15 +196,18 @@ fn endpoints_at<'p>(
         .filter_map(move |index| Some((pool.endpoints.get(*index)?, *states.get(*index)?)))
 }
 
-/// The weight of a region by the share of its endpoints that are up, taken by their own weights and by the servers that they
-/// have up themselves, and never nothing; with none up it stays, for then it counts only if every region is down.
+/// Scales the weight of a region by the share of its endpoints that are up. Each endpoint counts by its own weight and
+/// by the share of its servers that are up.
+///
+/// A nonzero weight never drops to 0. With no endpoint up, the weight is unchanged, because it then matters only if
+/// every region is down.
 fn partial(
     whole: u16,
     endpoints: &[(&Endpoint, EndpointState)],
     server_shares: &BTreeMap<EndpointId, u8>,
 ) -> u16 {
     let here = || endpoints.iter().copied();
-    // Where all have weight 0 each counts as one.
+    // If all endpoints have weight 0, they count equally.
     let weighted = here().any(|(endpoint, _)| endpoint.weight > 0);
     let of = |(endpoint, _): (&Endpoint, _)| if weighted { u64::from(endpoint.weight) } else { 1 };
     let all: u64 = here().map(of).sum::<u64>() * 100;
@@ -214,7 +220,7 @@ fn partial(
         return whole;
     }
     let part = (u64::from(whole) * up.iter().sum::<u64>()).div_ceil(all.max(1));
-    // Only what has no weight itself may be left.
+    // The result can be 0 if only endpoints with weight 0 are up. Keep a weight of at least 1 in that case.
     u16::try_from(part).unwrap_or(whole).max(whole.min(1))
 }
 
@@ -256,7 +262,7 @@ mod tests {
         ]
     "#;
 
-    /// Whether `fra` is up while some endpoints are down, and its weight.
+    /// Returns whether `fra` is up, and its weight, while the endpoints in `down` are down.
     fn seen(pool: &str, down: &[&str]) -> (bool, u16) {
         let mut state = state(&format!("{CONFIG}{pool}"));
         agree(&mut state, down, false);
@@ -327,7 +333,7 @@ mod tests {
             (&["f3"], 7),
             (&["f1", "f2"], 5),
             (&["f1", "f2", "f3"], 2),
-            // Nothing is up: it counts only if nothing is anywhere, and then as declared.
+            // With no endpoint up, the region keeps its declared weight, which matters only if all regions are down.
             (&["f1", "f2", "f3", "f4"], 10),
         ] {
             assert_eq!(seen(partial, down).1, weight, "{down:?}");

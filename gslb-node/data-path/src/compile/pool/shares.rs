@@ -1,4 +1,4 @@
-//! How the answers of all names fall to the regions, by what is decided.
+//! Estimates each region's share of all answers from the decision tables.
 
 use crate::compile::decision::table::Table;
 use crate::compile::published::Published;
@@ -6,22 +6,23 @@ use geo::Place;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// One in so many countries stands for a class of a region set without its own table.
+/// For a region set without its own table, one in this many countries is used as a sample client class.
 const COUNTRY_STEP: usize = 16;
 
 impl Published {
-    /// The share of each region in the answers of all names, per mille.
+    /// Returns the share of each region in the answers of all names, in per mille.
     ///
-    /// Of what is decided, not of what was asked: every class of a name counts alike.
+    /// The shares come from the decision tables, not from measured queries, so every client class of a name counts
+    /// equally.
     pub fn shares(&self) -> BTreeMap<String, u16> {
-        // Names that agree in pool and policy share a table.
+        // Count the names per table, because names with the same pool and policy share a table.
         let mut tables: HashMap<*const Table, (&Arc<Table>, u64)> = HashMap::new();
         for steered in &self.steered {
             tables.entry(Arc::as_ptr(&steered.table)).or_insert((&steered.table, 0)).1 += 1;
         }
         let mut of_regions = vec![0.0; self.regions.len()];
         let mut whole = 0.0;
-        // The unknown location, and countries in all parts of the world.
+        // The sample clients are the unknown location and countries from all parts of the world.
         let countries = geo::country::all().into_iter().step_by(COUNTRY_STEP);
         let examples: Vec<Place> = countries.chain([Place::default()]).collect();
         for (table, names) in tables.into_values() {

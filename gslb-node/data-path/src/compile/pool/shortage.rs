@@ -1,4 +1,4 @@
-//! What a state lacks: pools of which no region is up, and failover tiers of which too little is.
+//! Finds capacity shortages: pools with no region up, and failover tiers with too few endpoints up.
 
 use super::pool_view::PoolView;
 use crate::compile::decision::all_down_answer::AllDownAnswer;
@@ -8,32 +8,32 @@ use gslb_model::{Policy, PolicyId, PoolId, RegionId, SteeredName};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Names of one pool and policy while no region of the pool is up.
+/// The names that share a pool and policy, while no region of that pool is up.
 #[derive(Clone, Debug)]
 pub struct AllDownNames<'s> {
     pub pool: &'s PoolId,
-    /// The policy; none: by weight.
+    /// The policy, or `None` if the names are steered by weight.
     pub policy: Option<&'s Policy>,
-    /// The names, one at least.
+    /// The affected names. Never empty.
     pub names: Vec<&'s SteeredName>,
     pub all_down_answer: AllDownAnswer,
 }
 
-/// A failover tier that hands over a part or all of what comes to it, though some of it is up.
+/// A failover tier that still has endpoints up, but too few, and so passes some or all of its traffic to the next tier.
 #[derive(Clone, Debug)]
 pub struct ShortTier<'s> {
     pub policy: &'s PolicyId,
     pub pool: &'s PoolId,
-    /// Its regions that the pool has.
+    /// The regions of the tier that are in the pool.
     pub regions: Vec<RegionId>,
     pub up: usize,
     pub needs: usize,
-    /// What it keeps of what comes to it, per mille.
+    /// The share of its traffic that the tier keeps, in per mille.
     pub kept: u16,
 }
 
-/// The names of whose pool no region is up, but for those that go on being served by the only one, which an operator has
-/// taken out in good health.
+/// Returns the names whose pool has no region up. Excludes a pool whose only region is healthy and still served
+/// although an operator took it out of service.
 pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     let mut are_up: BTreeMap<&PoolId, bool> = BTreeMap::new();
     let groups = names_by_group(&state.config).into_iter();
@@ -56,7 +56,7 @@ pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     down.collect()
 }
 
-/// The tiers of which some is up, and too little.
+/// Returns the failover tiers that have some endpoints up, but too few.
 pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
     let config = &state.config;
     let names = config.names.values();

@@ -1,4 +1,4 @@
-//! What steered names answer to one client, as records: for secondary servers, which do not steer.
+//! Converts the steered answers for one client into plain records, for secondary servers, which cannot steer.
 
 use crate::compile::decision::table::Answers;
 use crate::compile::names::Slot;
@@ -11,11 +11,12 @@ use gslb_model::{Config, DnsName, RecordRef};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// By zone.
+/// The records of the steered names, by zone apex.
 pub type SteeredRecords = BTreeMap<DnsName, Records>;
 
 impl Published {
-    /// `config` is the one that it serves. Where weights decide, the answer is the likeliest one.
+    /// Returns the records that `client` gets for each steered name, using the most likely answer where weights apply.
+    /// `config` must be the configuration of this serving set.
     pub fn steered_records(&self, config: &Config, client: IpAddr) -> SteeredRecords {
         let mut zones: BTreeMap<&DnsName, RecordsBuilder> = BTreeMap::new();
         for name in config.names.values() {
@@ -24,7 +25,7 @@ impl Published {
             let by_region = name.records.keys().filter_map(|word| type_number(word));
             for asked in [rtype::A, rtype::AAAA].into_iter().chain(by_region) {
                 for record in self.likeliest(&name.name, asked, client).unwrap_or_default() {
-                    // It was part of an answer, so it fits.
+                    // Adding the record cannot fail, because it already fitted in a response.
                     let _ = records.push(record);
                 }
             }

@@ -1,43 +1,45 @@
-//! The endpoints that a cut-off node removes because its own probes fail.
+//! Determines the endpoints that a node removes from its answers, based on its own probes, while it is cut off from the
+//! cluster.
 //!
 //! ```text
 //! agreed: up, own probes: down --+-- a sound region stays in the pool --> counts as down
 //!                                +-- none does ------------------------> stays up, with all of its pool
 //! ```
 //!
-//! One node that is cut off is a poor witness: its own network may be at fault. So its probes only ever
-//! take away, and a pool loses all that they call down or nothing. A region is **sound** if without that
-//! it is still up, its weight is not 0 and it was not left, the node finds an endpoint of it up, and no
-//! more of it falls than the `brake` of the pool lets pass.
+//! The probes of a single cut-off node are unreliable, because its own network may be broken. They can therefore only
+//! remove endpoints, and a pool loses either all locally failed endpoints or none. A region is **sound** if it is still
+//! up without those endpoints, has a nonzero weight, is not awaiting failback, has an endpoint that the node finds up,
+//! and loses no more endpoints than the pool's `brake` allows.
 
 use gslb_model::{EndpointId, Pool, RegionId};
 use gslb_state::{EndpointState, Health, State, Why};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a node's own probes hold of endpoints: up or down; one without a verdict is not there.
+/// The node's own probe verdicts: `true` for up and `false` for down. Endpoints without a verdict are absent.
 pub type OwnVerdicts = BTreeMap<EndpointId, bool>;
 
-/// What is seen of the endpoints of a region that are given out by the agreed state.
+/// Local probe results for the endpoints of a region that are up in the committed state.
 #[derive(Default)]
 struct Seen {
-    /// Those that own probes call down.
+    /// Number of endpoints that the node's own probes find down.
     fall: usize,
-    /// Those that own probes find up.
+    /// Number of endpoints that the node's own probes find up.
     found: usize,
-    /// Those that would still be given out.
+    /// Number of endpoints that would remain in the answers.
     stay: usize,
 }
 
-/// Endpoints that are left out, and since when, ms since 1970.
+/// The locally removed endpoints, each with the time of its removal in ms since the Unix epoch.
 pub type Subtracted = BTreeMap<EndpointId, u64>;
 
-/// The endpoints that own probes take out of what is given by a state, since the time of that state.
+/// Returns the endpoints that the node's own probes remove from the answers of `state`, each with the time of that
+/// state.
 pub fn subtracted(state: &State, own: &OwnVerdicts) -> Subtracted {
     if own.values().all(|up| *up) {
         return Subtracted::new();
     }
-    // What a brake holds up is in doubt already, and the nodes have agreed to follow nobody.
+    // Skip pools whose mass-failure brake is engaged. The cluster already distrusts their probe results.
     let followed =
         |pool: &&Arc<Pool>| pool.monitor.is_some() && state.brakes.since(&pool.id).is_none();
     let pools = state.config.pools.values().filter(followed);
@@ -45,7 +47,7 @@ pub fn subtracted(state: &State, own: &OwnVerdicts) -> Subtracted {
     endpoints.map(|id| (id.clone(), state.time_ms)).collect()
 }
 
-/// The state with these endpoints down by its probes; what operators say of them goes before that.
+/// Returns `state` with these endpoints marked as down by probes. Operator overrides still take precedence.
 pub fn without(state: &Arc<State>, endpoints: &Subtracted) -> Arc<State> {
     if endpoints.is_empty() {
         return Arc::clone(state);
@@ -67,7 +69,7 @@ fn of_pool<'p>(state: &State, pool: &'p Pool, own: &OwnVerdicts) -> Vec<&'p Endp
         let own = own.get(&endpoint.id);
         seen.found += usize::from(own == Some(&true));
         seen.fall += usize::from(own == Some(&false));
-        // What an operator forces up stays.
+        // An endpoint that an operator forced up is never removed.
         if own == Some(&false) && matches!(why, Why::Probes | Why::NoVerdictYet) {
             fall.push(&endpoint.id);
         } else {
@@ -115,7 +117,7 @@ mod tests {
         Arc::make_mut(&mut state.overrides).insert(target, said);
     }
 
-    /// What is taken out when own probes hold that of endpoints, as `f1- i1+`.
+    /// Returns the endpoints that are removed for the local verdicts in `own`, written as `f1- i1+`.
     fn taken(state: &State, own: &str) -> String {
         let own = own.split_whitespace().map(|held| {
             let (id, up) = held.split_at(2);
@@ -135,15 +137,15 @@ mod tests {
             (MONITORED, "f1+ f2+ i1+ i2+ s1+", ""),
             (MONITORED, "f1- f2+ i1+ i2+ s1+", "f1"),
             (MONITORED, "f1- f2- i1+ i2+ s1+", "f1 f2"),
-            // Half of iad falls: it is still up. More would be beyond the brake.
+            // Half of iad fails, so iad is still up. More failures would exceed the brake.
             (MONITORED, "f1- f2- i1- i2+ s1+", "f1 f2 i1"),
-            // It needs both, so nothing would be left but a region that should get nothing.
+            // iad needs both endpoints, so only the region with weight 0 would remain.
             (half, "f1- f2- i1- i2+ s1+", ""),
             (half, "f1- f2- i1+ i2+ s1-", "f1 f2 s1"),
-            // All is down, or all but what has weight 0.
+            // All endpoints are down, or all except the one in the region with weight 0.
             (MONITORED, "f1- f2- i1- i2- s1-", ""),
             (MONITORED, "f1- f2- i1- i2- s1+", ""),
-            // Nothing was found up: the node may reach nobody.
+            // No endpoint was found up, so the node may have lost all connectivity.
             (MONITORED, "f1-", ""),
             (MONITORED, "f1- f2-", ""),
             (MONITORED, "f1- f2- i1+", "f1 f2"),

@@ -1,4 +1,4 @@
-//! Encodes every answer that a pool can give at one revision, without looking at a location or a network.
+//! Encodes every answer that a pool can give at one revision, without iterating over locations or networks.
 
 use super::{Combined, Given, Ranked, RegionEntry};
 use crate::compile::decision::answer_source::Decider;
@@ -12,10 +12,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Builds the decisions of a pool; `rows` encodes the answers.
+/// Builds the per-query ranking data of a pool. `rows` encodes the answers.
 ///
 /// # Errors
-/// An answer that fits no message.
+/// Fails if an answer does not fit in a DNS message.
 pub(in crate::compile) fn build(
     decider: Decider<'_>,
     policy: &Arc<Policy>,
@@ -76,7 +76,7 @@ fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
             serving.as_ref().is_none_or(|serving| serving.regions.get(*region) == Some(&true))
         };
         let regions = status.iter().map(basis).enumerate().filter(serves);
-        // Only a fence keeps a client from the regions with the best basis.
+        // Without a fence, every client gets regions with the best basis, so the other regions need no answers.
         let best = regions.clone().map(|(_, basis)| basis).min();
         selectable.extend(regions.filter(|(_, basis)| has_fence || Some(*basis) == best));
     }
@@ -86,7 +86,7 @@ fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
     selectable
 }
 
-/// Returns the combinations of several regions that the example clients get from `all`, largest first.
+/// Returns the combinations of several regions that the `all` filter gives to the example clients, largest first.
 fn combinations(
     decider: &Decider<'_>,
     ranker: &Ranker,

@@ -5,7 +5,7 @@
 //! query:   address --[Ranker]--> ranks --[Steering]--> portions --draw--> region --draw--> one of its answers
 //! ```
 //!
-//! Ranking and steering are the code that fills the rows of own tables, so both paths give the same shares.
+//! The same ranking and steering code fills the rows of own tables, so both paths give the same shares.
 
 mod build;
 
@@ -25,7 +25,7 @@ use gslb_model::{Policy, Region};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The decisions of one pool and policy at one revision. Its size depends only on the pool.
+/// The data for ranking the regions of one pool and policy at query time. Its size depends only on the pool.
 #[derive(Debug)]
 pub struct Ranked {
     ranker: Arc<Ranker>,
@@ -34,11 +34,12 @@ pub struct Ranked {
     status: Vec<RegionStatus>,
     stages: Option<Stages>,
     serving: [Option<Serving>; 2],
-    /// By position in the pool.
+    /// The encoded answers of each region, by the region's position in the pool.
     answers: Vec<RegionEntry>,
-    /// For a policy with `all`: the answers of several regions together, largest combination first.
+    /// For a policy with the `all` filter, the answers that combine several regions, largest combination first.
     combined: Vec<Combined>,
-    /// What fenced clients get instead of regions, by the basis of their best region (`None`: they have no region).
+    /// The substitute answers for fenced clients, by the basis of their best region. The basis is `None` if they have
+    /// no region.
     fenced: Vec<(Option<Basis>, RegionAnswers)>,
 }
 
@@ -46,7 +47,7 @@ pub struct Ranked {
 struct RegionEntry {
     /// The index of the region's counter.
     index: u16,
-    /// One for each basis on which the region can be chosen.
+    /// The region's answers for each basis on which it can be chosen.
     given: Vec<Given>,
 }
 
@@ -54,7 +55,7 @@ struct RegionEntry {
 struct Given {
     basis: Basis,
     answers: RegionAnswers,
-    /// For a sticky policy: each IPv4 endpoint alone, and each IPv6 endpoint.
+    /// For a sticky policy, the single-endpoint answers for IPv4 and for IPv6.
     endpoints: [Box<[Candidate<Answers>]>; 2],
 }
 
@@ -71,7 +72,7 @@ pub struct RankedQuery {
     pub subnet: Option<Prefix>,
     pub source: IpAddr,
     pub qtype: u16,
-    /// For the weighted draw; spread evenly over all numbers.
+    /// The random number for the weighted draw, uniformly distributed over `u64`.
     pub draw: u64,
     /// The hash of the client, for a sticky policy.
     pub sticky_client: u64,
@@ -85,14 +86,14 @@ pub struct RankedAnswer {
     pub is_sticky: bool,
 }
 
-/// The totals of a [`Decision`].
+/// A summary of the portions of a [`Decision`].
 #[derive(Default)]
 struct Totals {
     parts: u64,
     portions: usize,
     first: Option<Selection>,
     regions: RegionSet,
-    /// The basis of the regions, which all portions have in common; `None` without a region.
+    /// The basis of the chosen regions, which is the same in all portions. `None` if no region is chosen.
     basis: Option<Basis>,
 }
 
@@ -113,7 +114,7 @@ impl Totals {
 }
 
 impl Ranked {
-    /// Chooses the answer to a query. Never allocates or waits.
+    /// Chooses the answer to a query. Never allocates or blocks.
     pub fn answer(&self, query: &RankedQuery) -> Option<RankedAnswer> {
         let mut ranks = RankBuffer::default();
         let scope = self.ranker.rank(query.subnet, query.source, &mut ranks);
@@ -136,7 +137,7 @@ impl Ranked {
         Some(answer(self.draw(&self.decide(&ranks, kind), query.draw)?, false))
     }
 
-    /// Returns the likeliest answer of the region that a source address gets most often; the first of equal ones.
+    /// Returns the most likely answer of the region that a source address gets most often. Ties go to the first.
     pub(super) fn likeliest(&self, source: IpAddr, qtype: u16) -> Option<Drawn> {
         let mut ranks = RankBuffer::default();
         self.ranker.rank(None, source, &mut ranks);
@@ -161,7 +162,8 @@ impl Ranked {
         ))
     }
 
-    /// Calls `each` with the counter index and the share of every region, for as many A as AAAA queries of a client.
+    /// Calls `each` with the counter index and share of every region for a client, assuming equal numbers of A and AAAA
+    /// queries.
     pub(super) fn shares(&self, client: gslb_model::Client<'_>, mut each: impl FnMut(u16, f64)) {
         let mut ranks = RankBuffer::default();
         self.ranker.classifier.rank(client, &mut ranks);
@@ -223,7 +225,8 @@ impl Ranked {
 
     /// Returns the answers for a region that was drawn from a selection.
     ///
-    /// With `all`, they hold the largest encoded combination of the selected regions, which is usually all of them.
+    /// With the `all` filter, the answers contain the largest pre-encoded combination of the selected regions, which is
+    /// usually all of them.
     fn answers_of(&self, selection: Selection, region: usize) -> Option<&RegionAnswers> {
         let combined = self.combined.iter().find(|combined| {
             combined.basis == selection.basis
@@ -239,7 +242,8 @@ impl Ranked {
         self.answers.get(region)?.given.iter().find(|given| given.basis == basis)
     }
 
-    /// Returns whether a client can get more than one answer. As with an own table, `sticky` has no effect otherwise.
+    /// Returns whether a client can get more than one answer. If not, `sticky` has no effect, just as with an own
+    /// table.
     fn has_several(&self, ranks: &RankBuffer, kind: Kind) -> bool {
         let Totals { regions, first, .. } = Totals::of(&self.decide(ranks, kind));
         let answers =
@@ -247,7 +251,7 @@ impl Ranked {
         regions.len() > 1 || answers.is_some_and(|answers| answers.len() > 1)
     }
 
-    /// Returns the region and the endpoint that a client keeps.
+    /// Returns the region and endpoint that a sticky client is pinned to.
     fn keep(&self, ranks: &RankBuffer, kind: Kind, client: u64) -> Option<Drawn> {
         let decision = self.decide(ranks, kind);
         let (basis, shares) = (Totals::of(&decision).basis?, decision.shares());
@@ -263,7 +267,7 @@ impl Ranked {
     }
 }
 
-/// Returns the address family that answers a query type, and the other one.
+/// Returns the address family of a query type, followed by the other family.
 fn families(qtype: u16) -> [Kind; 2] {
     if qtype == rtype::AAAA { [Kind::V6, Kind::V4] } else { [Kind::V4, Kind::V6] }
 }
@@ -277,7 +281,8 @@ fn pick(answers: &RegionAnswers, draw: u64) -> Option<Answers> {
     answers.iter().find_map(|(answers, weight)| line.pass((*weight).into()).map(|_| *answers))
 }
 
-/// A point on a line of weighted items, as a 64.64 fixed-point distance from the next item.
+/// A random point on a line of weighted items, stored as its 64.64 fixed-point distance from the start of the next
+/// item.
 struct Line(Option<u128>);
 
 impl Line {
@@ -285,7 +290,7 @@ impl Line {
         Self(Some(u128::from(draw) * u128::from(length)))
     }
 
-    /// Passes the next item. If the point lies in it, returns its position within the item as a new draw.
+    /// Advances past the next item. If the point lies in that item, returns its position within the item as a new draw.
     fn pass(&mut self, weight: u64) -> Option<u64> {
         let point = self.0?;
         self.0 = point.checked_sub(u128::from(weight) << 64);

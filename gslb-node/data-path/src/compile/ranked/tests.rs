@@ -1,4 +1,4 @@
-//! Compares ranking per query with own tables, over seeded random pools, policies and health.
+//! Compares per-query ranking with precomputed class tables, on seeded random pools, policies and health states.
 
 use super::RankedQuery;
 use crate::compile::decision::table::{Answers, Drawn};
@@ -19,7 +19,7 @@ const REGIONS: usize = 6;
 const COUNTRIES: [&str; 4] = ["DE", "US", "JP", "BR"];
 const DRAWS: u64 = 64;
 
-/// splitmix64
+/// A deterministic pseudo-random number generator (splitmix64).
 struct Dice(u64);
 
 impl Dice {
@@ -170,7 +170,7 @@ fn content(steered: &Steered, drawn: Drawn, qtype: u16) -> (u16, String) {
     (region, format!("{:?}", answer.map(|id| steered.bodies.get(id).unwrap().records())))
 }
 
-/// Compares the answers to one client, and returns whether they were sticky.
+/// Asserts that both paths give one client the same answers, and returns whether the answers were sticky.
 fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u16) -> bool {
     let source: IpAddr = "10.3.9.9".parse().unwrap();
     let (class, scope) = own.maps[0].class_of_client(subnet.address(), subnet.length(), source);
@@ -199,7 +199,7 @@ fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u
         *surplus.entry(got).or_default() += 1;
         *surplus.entry(content(own, own.table.draw(class, draw).unwrap(), qtype)).or_default() -= 1;
     }
-    // The paths lay their answers out in different orders, so that draws are rounded differently.
+    // Allow a small difference. The two paths order their answers differently, so draws are rounded differently.
     assert!(surplus.values().all(|draws| draws.abs() <= 4), "{subnet} {qtype}: {surplus:?}");
     for (region, records) in surplus.keys().filter(|(_, records)| records.starts_with("Some")) {
         let mut bodies =
@@ -209,7 +209,7 @@ fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u
     sticky.is_some()
 }
 
-/// Compares the exact shares of the regions, and the explanations.
+/// Asserts that both paths give the same region shares and explanations.
 fn compare_shares(
     state: &State,
     places: &Arc<PlaceTable>,

@@ -1,5 +1,5 @@
-//! How the aliases (CNAME) of a zone are answered: followed as far as the zone reaches, for each type that their end
-//! has.
+//! Compiles the answers for CNAME records. A chain is followed as far as it stays in the zone, and gets an answer for
+//! each type at its last name.
 
 use super::build::ZoneFault;
 use super::cname_chain::{self, Chain, End, Link};
@@ -32,7 +32,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
             Slot::Body(self.links(&alias, &[])?.store_own(builder, owner, rcode::NOERROR)?);
         draft.types.extend([(rtype::CNAME, only), (rtype::ANY, only)]);
         let mut rest = self.links(&alias, &chain.links)?;
-        // RFC 6604 3: the response code is that of the last name.
+        // The RCODE comes from the last name of the chain (RFC 6604 3).
         let code = match chain.end {
             End::AskAgain => {
                 chain.prove(&mut rest);
@@ -45,7 +45,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
                 rest.prove(&[b"\x01*", self.tree.closest(&chain.last)].concat());
                 rcode::NXDOMAIN
             }
-            // Its proofs would have to stand behind what is known only when a query comes.
+            // Let the resolver query the target. The wildcard proofs would have to follow records that are chosen only
+            // at query time.
             End::Steered(node)
                 if self.signing.is_some()
                     && (owner.starts_with(b"\x01*") || chain.has_wildcard(node)) =>
@@ -69,7 +70,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(draft)
     }
 
-    /// The alias itself and those that follow it.
+    /// Returns an answer with the alias's own CNAME record, followed by the CNAME records of `links`.
     fn links<'b>(
         &self,
         Alias { owner, ttl, target, .. }: &Alias<'_, 'b>,
@@ -87,7 +88,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(answer)
     }
 
-    /// Adds the answer to each type of which the name at the end has static records.
+    /// Adds an answer for each type of static record at the last name of the chain.
     fn records(
         &self,
         alias: &Alias<'t, 'a>,
@@ -113,7 +114,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(())
     }
 
-    /// Adds what depends on the client, if the name at the end is steered; true if that is all of it.
+    /// Adds the client-dependent answers if the chain ends at a steered name. Returns `true` if those answers cover all
+    /// query types.
     fn steered(
         &self,
         alias: &Alias<'t, 'a>,
@@ -143,13 +145,14 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
 }
 
 impl Chain<'_, '_> {
-    /// Adds what proves that wildcards stood for names: behind all answers.
+    /// Adds the denial proofs for the names of the chain that matched a wildcard. Call this after adding all answer
+    /// records.
     fn prove(&self, answer: &mut ZoneAnswer<'_>) {
         let wild = self.links.iter().filter(|link| link.declared != link.owner.as_slice());
         wild.for_each(|link| answer.prove(&link.owner));
     }
 
-    /// Whether a wildcard stood for a name on the way, or does for the last one.
+    /// Returns whether any name of the chain, including the last, matched a wildcard.
     fn has_wildcard(&self, end: &Node<'_>) -> bool {
         let is_wild = |link: &Link<'_>| link.declared != link.owner.as_slice();
         self.links.iter().any(is_wild) || end.owner != self.last.as_slice()

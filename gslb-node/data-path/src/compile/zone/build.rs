@@ -1,4 +1,4 @@
-//! Zones and steered names -> [`Names`].
+//! Compiles zones and steered names into the name table, [`Names`].
 
 use super::tree::Tree;
 use super::zone_compiler::{ZoneCompiler, add_failing};
@@ -13,49 +13,49 @@ use gslb_model::{DnsName, RecordRef};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// A steered name; its first label may be `*`.
+/// A steered name as input to the zone compiler. Its first label may be `*`.
 #[derive(Clone, Copy, Debug)]
 pub struct SteeredSource<'a> {
-    /// Owner name, lower-cased wire form.
+    /// The owner name, in lowercase wire format.
     pub owner: &'a [u8],
-    /// The types that it gives out; the same for every client, always.
+    /// The record types that the name serves. They are the same for every client and never depend on health.
     pub kind: Families,
     /// Its index in [`Published::steered`](crate::compile::Published::steered).
     pub id: SteeredId,
-    /// The types that it has beside, each by an index of its own.
+    /// The types of the name's per-region records, each with its own steered ID.
     pub records: &'a [(u16, SteeredId)],
 }
 
 #[derive(Clone, Debug)]
 pub struct ZoneSource<'a> {
-    /// The apex, lower-cased wire form.
+    /// The zone apex, in lowercase wire format.
     pub apex: &'a [u8],
-    /// The static records, in any order; SOA and NS at the apex among them.
+    /// The static records, in any order. They include the SOA and NS records of the apex.
     pub records: Vec<RecordRef<'a>>,
-    /// The steered names in this zone and in no zone below it.
+    /// The steered names of this zone, excluding those in child zones.
     pub steered: Vec<SteeredSource<'a>>,
     pub signing: Signing<'a>,
 }
 
-/// A zone that is answered, as it is given to the compiler.
+/// A servable zone as input to the compiler.
 pub(in crate::compile) struct Job<'a> {
     pub(in crate::compile) source: &'a ZoneSource<'a>,
-    /// The apexes of the zones next below that are served.
+    /// The apexes of the locally served child zones.
     pub(super) children: Vec<&'a [u8]>,
-    /// None: the source is the whole zone.
+    /// The names to recompile, or `None` if `source` is the whole zone.
     pub(in crate::compile) part: Option<Part<'a>>,
 }
 
-/// Which names of a zone that was compiled before are compiled again.
+/// The subset of a previously compiled zone that is recompiled.
 pub(in crate::compile) struct Part<'a> {
     pub(in crate::compile) number: u32,
     pub(in crate::compile) nodata: BodyId,
     pub(super) due: BTreeSet<&'a [u8]>,
-    /// The names that are in the source as they are in the whole zone, and have their neighbours there.
+    /// The names for which the partial source has the same records and NSEC or NSEC3 neighbours as the whole zone.
     pub(in crate::compile) asked: BTreeSet<&'a [u8]>,
 }
 
-/// Why zones cannot be compiled. What the model's checks let through must not end here.
+/// An error in compiling zones. Zones that passed model validation must not cause one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ZoneFault {
     NoSoa(String),
@@ -90,7 +90,7 @@ impl From<ArenaFull> for ZoneFault {
 }
 
 impl Names {
-    /// Compiles all zones; `seed` should not be known to those who ask.
+    /// Compiles all zones. The hash `seed` should be kept secret from clients.
     pub fn build(seed: u64, zones: &[ZoneSource<'_>]) -> Result<Self, ZoneFault> {
         let mut below = BTreeMap::new();
         for zone in zones {
@@ -122,7 +122,8 @@ impl Names {
     }
 }
 
-/// With a zone whose apex is compiled, the next one above must be among the jobs.
+/// Compiles the zones of `jobs` into `builder`. If the apex of a zone is compiled, its parent zone must also be among
+/// the jobs.
 pub(in crate::compile) fn compile(
     jobs: &[Job<'_>],
     builder: &mut NamesBuilder,
@@ -150,7 +151,7 @@ pub(in crate::compile) fn compile(
     Ok(())
 }
 
-/// Formats a name in wire form only when it is displayed.
+/// Formats a wire-format name lazily, only when it is displayed.
 struct Apex<'a>(&'a [u8]);
 
 impl fmt::Display for Apex<'_> {
@@ -159,7 +160,7 @@ impl fmt::Display for Apex<'_> {
     }
 }
 
-/// A name in wire form as it is told in faults.
+/// Formats a wire-format name for error messages.
 pub(in crate::compile) fn text(name: &[u8]) -> String {
     DnsName::from_wire(name).map_or_else(|fault| fault.to_string(), String::from)
 }

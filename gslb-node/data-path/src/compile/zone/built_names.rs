@@ -1,4 +1,4 @@
-//! The names of a state: all compiled together, or those of an earlier state with what changed since.
+//! The compiled names of a state: either a full compilation, or an earlier one plus an overlay with the changes since.
 
 use super::build::{SteeredSource, ZoneFault};
 use super::changes;
@@ -45,7 +45,8 @@ impl BuiltNames {
         Ok(Self { inputs, ids, names })
     }
 
-    /// These with what differs in other inputs; none: that is too much, or not only records.
+    /// Compiles the differences to `inputs` incrementally. Returns `None` if too much changed, or if more than records
+    /// changed.
     pub(in crate::compile) fn changed(&self, inputs: &Inputs) -> Option<Self> {
         if !self.inputs.are_like(inputs) {
             return None;
@@ -67,7 +68,7 @@ fn copied_records<'b>(zone: ServedZone<'b>, beside: &'b Beside<'b>) -> Vec<Recor
     copied
 }
 
-/// The DS record of a key, as the parent should have it: with SHA-256 (RFC 4034 5, RFC 4509).
+/// Returns the RDATA of the SHA-256 DS record for a DNSKEY, to be published in the parent zone (RFC 4034 5, RFC 4509).
 pub fn ds_rdata(apex: &[u8], dnskey: &[u8]) -> Vec<u8> {
     const SHA256: u8 = 2;
     let algorithm = dnskey.get(3).copied().unwrap_or_default();

@@ -1,38 +1,38 @@
-//! Follows CNAMEs within a zone, when the zone is compiled (RFC 1034 4.3.2, step 3a).
+//! Follows CNAME chains within a zone at compile time (RFC 1034 4.3.2, step 3a).
 
 use super::tree::{Lookup, Node, Tree};
 
-/// Aliases that are followed after the first; a longer chain is left to the resolver.
+/// Maximum number of CNAME records followed after the first. The resolver follows the rest of a longer chain.
 const DEPTH: usize = 8;
 
 pub(in crate::compile) struct Link<'a> {
     pub(in crate::compile) owner: Vec<u8>,
-    /// Its owner as it is declared: a wildcard, where one stands for the name.
+    /// The owner as declared in the zone. This is the wildcard name if a wildcard matched.
     pub(in crate::compile) declared: &'a [u8],
     pub(in crate::compile) ttl: u32,
     pub(in crate::compile) target: &'a [u8],
 }
 
 pub(in crate::compile) struct Chain<'t, 'a> {
-    /// The aliases after the one that was asked.
+    /// The CNAME records that follow the CNAME at the query name.
     pub(super) links: Vec<Link<'a>>,
-    /// The last target, lower-cased.
+    /// The last target of the chain, in lowercase.
     pub(in crate::compile) last: Vec<u8>,
     pub(in crate::compile) end: End<'t, 'a>,
 }
 
 pub(in crate::compile) enum End<'t, 'a> {
     Node(&'t Node<'a>),
-    /// A name that would be in the zone and does not exist.
+    /// The last target belongs to the zone but does not exist.
     Missing,
     Steered(&'t Node<'a>),
-    /// The resolver must ask again: another zone, a cut, or too many aliases.
+    /// The resolver must continue the chain, because it leaves the zone, reaches a zone cut, or is too long.
     AskAgain,
 }
 
-/// Follows the alias whose target is `target`.
+/// Follows the CNAME chain that starts with `target`.
 pub(in crate::compile) fn follow<'t, 'a>(tree: &'t Tree<'a>, target: &[u8]) -> Chain<'t, 'a> {
-    // Lower-casing leaves length bytes as they are: they are below `A`.
+    // Lowercasing leaves label lengths unchanged, because they are smaller than ASCII `A`.
     let last = target.to_ascii_lowercase();
     let mut chain = Chain { links: Vec::new(), last, end: End::AskAgain };
     loop {
@@ -52,7 +52,7 @@ pub(in crate::compile) fn follow<'t, 'a>(tree: &'t Tree<'a>, target: &[u8]) -> C
             chain.end = End::Node(node);
             return chain;
         };
-        // An alias that leads to where the chain began would be told twice.
+        // Stop at a loop, which would otherwise put the same CNAME record in the answer twice.
         let seen = next.eq_ignore_ascii_case(target)
             || chain.links.iter().any(|link| link.owner == chain.last);
         if seen || chain.links.len() == DEPTH {

@@ -1,4 +1,4 @@
-//! All that the names of the zones are compiled from.
+//! The inputs from which the names of all zones are compiled.
 
 use super::build::{SteeredSource, ZoneSource};
 use super::built_names::ds_rdata;
@@ -20,27 +20,28 @@ static NO_DYNAMIC_RECORDS: LazyLock<SingleRecords> = LazyLock::new(SingleRecords
 
 #[derive(Clone, Debug)]
 pub(in crate::compile) struct Inputs {
-    /// Has an entry for each served zone, but not the records of secondary zones: use [`Self::records`].
+    /// The configuration, with an entry for each served zone. It lacks the records of secondary zones, so use
+    /// [`Self::records`].
     pub(in crate::compile) config: Arc<Config>,
-    /// The secondary zones as they are served. They are kept apart so that a transfer does not copy `config`.
+    /// The secondary zones as they are served. They are stored separately, so that a transfer does not copy `config`.
     secondary: SharedMap<DnsName, Arc<Zone>>,
-    /// The sources of both.
+    /// The declared configuration. `config` and `secondary` are derived from it and from `transferred`.
     declared: Arc<Config>,
     transferred: Arc<SecondaryZones>,
     pub(super) single: Arc<SingleRecords>,
     pub(in crate::compile) serials: Arc<SharedMap<DnsName, u32>>,
     keys: Arc<ZoneKeys>,
-    /// The types of the names that are answered with the addresses behind aliases.
+    /// The address families of each name whose alias endpoints are resolved to addresses.
     pub(in crate::compile) resolved: BTreeMap<DnsName, Families>,
 }
 
-/// One zone of them.
+/// The compiler inputs of one zone.
 pub(in crate::compile) struct ZoneInputs<'i> {
     pub(in crate::compile) served: ServedZone<'i>,
     pub(in crate::compile) signing: Signing<'i>,
-    /// The RDATA of its SOA record with the serial that is served: the agreed one, not the file's.
+    /// The RDATA of the zone's SOA record, with the committed serial instead of the serial from the zone file.
     pub(in crate::compile) soa: Option<Vec<u8>>,
-    /// The keys of a signed zone are the cluster's.
+    /// The key records for the apex of a signed zone. They come from the cluster's keys, not from the zone file.
     keys: Records,
 }
 
@@ -70,8 +71,8 @@ impl Inputs {
         }
     }
 
-    /// Returns the secondary zones with the transfers since these inputs, or `None` if the configuration or the set of
-    /// zones has changed.
+    /// Returns the secondary zones, updated with the transfers since these inputs were made. Returns `None` if the
+    /// configuration or the set of zones has changed.
     fn updated_secondary_zones(&self, state: &State) -> Option<SharedMap<DnsName, Arc<Zone>>> {
         let mut secondary =
             Arc::ptr_eq(&self.declared, &state.config).then(|| self.secondary.clone())?;
@@ -104,7 +105,8 @@ impl Inputs {
         changed
     }
 
-    /// Whether nothing differs but records and serials. By which pool and policy names are answered plays no part.
+    /// Returns whether two inputs differ only in records and serials. The pools and policies of names are not compared,
+    /// only their record types.
     pub(in crate::compile) fn are_like(&self, other: &Self) -> bool {
         let (old, new) = (&self.config, &other.config);
         let is_like_config = Arc::ptr_eq(old, new) || {
@@ -179,7 +181,8 @@ impl<'i> ZoneInputs<'i> {
         Self { served, signing, soa, keys }
     }
 
-    /// The zone with these of its records and steered names; those of the apex must be among them.
+    /// Returns the zone's source for the compiler, limited to these records and steered names. They must include those
+    /// of the apex.
     pub(in crate::compile) fn source<'a>(
         &'a self,
         records: impl Iterator<Item = RecordRef<'a>>,
@@ -187,8 +190,8 @@ impl<'i> ZoneInputs<'i> {
     ) -> ZoneSource<'a> {
         let (zone, signing) = (self.served.zone, self.signing);
         let (apex, is_signed) = (zone.name.wire(), !matches!(signing, Signing::Unsigned));
-        // What the file has of keys does not count, but for the zone-signing keys of other signers (RFC 8901 2.1.2); DS
-        // at the apex is the parent's.
+        // In a signed zone, ignore the key records from the zone file, except for the ZSKs of other signers (RFC 8901
+        // 2.1.2). Also ignore DS at the apex, which belongs to the parent zone.
         let is_served = |r: &RecordRef<'_>| {
             let is_replaced =
                 r.rtype == rtype::DS || (KEYS.contains(&r.rtype) && !signs_elsewhere(r));
@@ -212,7 +215,7 @@ impl<'i> ZoneInputs<'i> {
     }
 }
 
-/// Returns the configuration with the members of catalogs instead of the catalogs, and the served secondary zones.
+/// Returns the configuration with each catalog zone replaced by its members, and the served secondary zones.
 fn served_zones(state: &State) -> (Arc<Config>, SharedMap<DnsName, Arc<Zone>>) {
     let (mut config, mut secondary) = (Arc::clone(&state.config), SharedMap::default());
     for apex in state.secondary_zones.keys() {
@@ -229,10 +232,10 @@ fn served_zones(state: &State) -> (Arc<Config>, SharedMap<DnsName, Arc<Zone>>) {
     (config, secondary)
 }
 
-/// Types and RDATAs.
+/// Records as pairs of type and RDATA.
 type Records = Vec<(u16, Vec<u8>)>;
 
-/// The records at the apex that tell of the keys.
+/// Returns the DNSKEY, CDS, CDNSKEY and NSEC3PARAM records for the apex of a signed zone.
 fn records_of(zone: &DnsName, key: &ZoneKey) -> Records {
     let dnskey = key.dnskey.to_vec();
     let mut records: Records = key.dnskeys().map(|of| (rtype::DNSKEY, of.to_vec())).collect();
@@ -253,12 +256,13 @@ fn records_of(zone: &DnsName, key: &ZoneKey) -> Records {
     records
 }
 
-/// Whether a record is the zone-signing key of another signer: its flags have no secure entry point.
+/// Returns whether a record is the ZSK of another signer, which is a DNSKEY without the SEP flag.
 fn signs_elsewhere(record: &RecordRef<'_>) -> bool {
     record.rtype == rtype::DNSKEY && record.rdata.get(1).is_some_and(|flags| flags & 1 == 0)
 }
 
-/// The types that the addresses behind aliases give names; both, while none is known.
+/// Returns the address families of each name whose aliases are resolved. A name gets both families while no address is
+/// known.
 fn resolved(state: &State) -> BTreeMap<DnsName, Families> {
     let of = |name: &SteeredName| {
         let Families { v4, v6, .. } =

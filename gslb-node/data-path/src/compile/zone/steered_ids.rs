@@ -4,7 +4,8 @@
 //! | declared names | their records by region | copies of wildcards, each with its records by region |
 //! ```
 //!
-//! Copies come and go with single records. They stand last, and one that goes leaves a gap: no other number changes.
+//! Wildcard copies are added and removed with dynamic records. They come last, and a removed copy leaves a gap, so no
+//! other index changes.
 
 use super::build::SteeredSource;
 use crate::compile::names::SteeredId;
@@ -16,11 +17,11 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug)]
 pub(in crate::compile) struct SteeredIds {
-    /// By name, and by number.
+    /// The declared names, sorted by name. This is also the order of their IDs.
     declared: Arc<[Entry]>,
-    /// Each with the number of its wildcard.
+    /// The wildcard copies, each with the ID of its wildcard.
     copies: SharedMap<DnsName, (Entry, SteeredId)>,
-    /// How many numbers were given.
+    /// Number of IDs assigned so far.
     pub(in crate::compile) count: u32,
 }
 
@@ -32,16 +33,17 @@ struct Entry {
     records: Box<[(u16, SteeredId)]>,
 }
 
-/// What a name between a steered wildcard and a single record answers to addresses, or to another type.
+/// A copy of a steered wildcard's addresses or per-region records, for a name between the wildcard and a dynamic
+/// record.
 pub(in crate::compile) struct WildcardCopy<'i> {
     pub(in crate::compile) name: &'i DnsName,
-    /// None: addresses.
+    /// The type of the per-region records, or `None` for addresses.
     pub(in crate::compile) rtype: Option<u16>,
     pub(in crate::compile) id: SteeredId,
     pub(in crate::compile) of: SteeredId,
 }
 
-/// The types of the names of each pool.
+/// Returns the record types (A, AAAA or CNAME) that the names of each pool have.
 pub(in crate::compile) fn kinds(config: &Config) -> HashMap<&PoolId, Families> {
     config.pools.iter().map(|(id, pool)| (id, pool.families(None))).collect()
 }
@@ -54,7 +56,7 @@ impl Entry {
 }
 
 impl SteeredIds {
-    /// Those of the declared names; `resolved` has the types of those that are answered with the addresses behind aliases.
+    /// Assigns IDs to the declared names. `resolved` has the address families of the names whose aliases are resolved.
     pub(in crate::compile) fn new(config: &Config, resolved: &BTreeMap<DnsName, Families>) -> Self {
         let mut count = config.names.len() as u32;
         let mut records: HashMap<&DnsName, Vec<(u16, SteeredId)>> = HashMap::new();
@@ -65,7 +67,7 @@ impl SteeredIds {
         let kinds = kinds(config);
         let declared = config.names.values().zip(0..).map(|(of, id)| {
             let kind = resolved.get(&of.name).or_else(|| kinds.get(&of.pool)).copied();
-            // A name without a pool is refused when its table is built.
+            // A name without a pool causes an error later, when its table is built.
             let kind = kind.unwrap_or(Families { v4: false, v6: false, alias: false });
             let records = records.remove(&of.name).unwrap_or_default().into();
             Entry { name: of.name.clone(), kind, id: SteeredId(id), records }
@@ -92,7 +94,7 @@ impl SteeredIds {
         self.declared.get(self.declared.binary_search_by(|of| of.name.cmp(name)).ok()?)
     }
 
-    /// Has a name be a copy of a declared wildcard, or of none.
+    /// Makes `name` a copy of the declared `wildcard`, or removes the copy if `wildcard` is `None`.
     pub(super) fn set_copy(&mut self, name: &DnsName, wildcard: Option<&DnsName>) {
         let Some(of) = wildcard.and_then(|wildcard| self.declared(wildcard)).cloned() else {
             self.copies.remove(name);

@@ -1,4 +1,4 @@
-//! One zone while it is compiled: its names in canonical order, by the rules of RFC 1034 4.3.2.
+//! The names of one zone in canonical order, used during compilation to apply the lookup rules of RFC 1034 4.3.2.
 
 use super::build::{SteeredSource, ZoneFault, ZoneSource, text};
 use crate::wire::code::rtype;
@@ -9,23 +9,23 @@ use std::cell::RefCell;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-/// The records of one type at one name, sorted.
+/// The sorted records of one type at one name.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::compile) struct Rrset<'t, 'a>(&'t [RecordRef<'a>]);
 
-/// What is at one name; nothing at all for an empty non-terminal.
+/// A name in the zone and its records. An empty non-terminal has no records.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::compile) struct Node<'a> {
     pub(in crate::compile) owner: &'a [u8],
     first: u32,
     count: u32,
-    /// Its place in the tree's list of steered names.
+    /// The name's index in the tree's list of steered names, or `NOT_STEERED`.
     steered: u32,
-    /// Below a cut, or in another zone that is served here: glue at most.
+    /// Whether the name is below a zone cut or in another locally served zone. Its records can then only be glue.
     pub(in crate::compile) occluded: bool,
-    /// Delegated to other servers, or to another zone here.
+    /// Whether the name is a zone cut, delegated to other servers or to another locally served zone.
     pub(in crate::compile) is_cut: bool,
-    /// The apex of another zone that is served here, right below this one.
+    /// Whether the name is the apex of a locally served child zone.
     pub(in crate::compile) is_child: bool,
 }
 
@@ -34,19 +34,20 @@ const NOT_STEERED: u32 = u32::MAX;
 #[derive(Debug)]
 pub(in crate::compile) struct Tree<'a> {
     pub(in crate::compile) apex: &'a [u8],
-    /// In canonical order, each behind all its ancestors.
+    /// The names in canonical order, so that each follows all its ancestors.
     pub(in crate::compile) nodes: Vec<Node<'a>>,
     records: Cow<'a, [RecordRef<'a>]>,
     steered: &'a [SteeredSource<'a>],
     looked_up: RefCell<Vec<Box<[u8]>>>,
 }
 
-/// What a name comes down to within a zone.
+/// The result of looking up a name in a zone.
 pub(in crate::compile) enum Lookup<'t, 'a> {
-    /// It exists, or a wildcard stands for it.
+    /// The name exists or matches a wildcard.
     Node(&'t Node<'a>),
     Missing,
-    /// Not answered from this zone alone: outside of it, below a cut or a DNAME record, or in a zone below.
+    /// This zone alone cannot answer for the name, which is outside the zone, below a cut or DNAME record, or in a
+    /// child zone.
     Elsewhere,
 }
 
@@ -55,25 +56,25 @@ impl<'t, 'a> Rrset<'t, 'a> {
         self.0.first().map_or(0, |record| record.rtype)
     }
 
-    /// The smallest TTL of its records (RFC 2181 5.2 wants them equal).
+    /// Returns the smallest TTL of the records. RFC 2181 5.2 requires them to be equal.
     pub(in crate::compile) fn ttl(self) -> u32 {
         self.0.iter().map(|record| record.ttl).min().unwrap_or(0)
     }
 
-    /// The RDATA of each record, equal ones once.
+    /// Returns the RDATA of the records, without duplicates.
     pub(in crate::compile) fn rdatas(self) -> Vec<&'a [u8]> {
         let once = self.0.chunk_by(|a, b| a.rdata == b.rdata);
         once.filter_map(|equal| equal.first()).map(|record| record.rdata).collect()
     }
 
-    /// The TTL and the first RDATA, for types of which a name has one record.
+    /// Returns the TTL and the first RDATA, for types that allow only one record per name.
     fn one(self) -> Option<(u32, &'a [u8])> {
         Some((self.ttl(), self.0.first()?.rdata))
     }
 }
 
 impl<'a> Tree<'a> {
-    /// Sorts a zone's names; `children` are the apexes of the zones next below that are served.
+    /// Builds the sorted tree of a zone's names. `children` are the apexes of its locally served child zones.
     pub(in crate::compile) fn new(
         zone: &'a ZoneSource<'a>,
         children: &[&'a [u8]],
@@ -89,7 +90,7 @@ impl<'a> Tree<'a> {
         Ok(tree)
     }
 
-    /// Every name that is given: by its records, as steered, or as the apex of a zone below.
+    /// Returns a node for each explicit name: record owners, steered names and the apexes of child zones.
     fn owners(&self, children: &[&'a [u8]]) -> Result<Vec<Node<'a>>, ZoneFault> {
         let mut nodes: Vec<Node<'a>> = Vec::with_capacity(self.records.len() + 1);
         for (at, record) in self.records.iter().enumerate() {
@@ -119,8 +120,8 @@ impl<'a> Tree<'a> {
             add(child, NOT_STEERED);
         }
         if nodes.len() > with_records {
-            // Two sorted runs at most are long: this is a merge. A steered name goes before a bare
-            // one of the same owner.
+            // The list has at most two long sorted runs, so this sort is a merge. For equal owners, the steered node
+            // sorts first and survives deduplication.
             nodes.sort_by(|a, b| {
                 name::canonical_cmp(a.owner, b.owner).then(a.steered.cmp(&b.steered))
             });
@@ -132,11 +133,11 @@ impl<'a> Tree<'a> {
         }
     }
 
-    /// Adds the empty non-terminals, and marks cuts, what lies below them, and what lies at or below
-    /// the apex of another zone that is served here.
+    /// Adds the empty non-terminals and marks zone cuts. Names below a cut, or at or below the apex of a locally served
+    /// child zone, are marked as occluded.
     fn connect(&self, owners: Vec<Node<'a>>, children: &[&'a [u8]]) -> Vec<Node<'a>> {
         let mut nodes: Vec<Node<'a>> = Vec::with_capacity(owners.len() + owners.len() / 16);
-        // The present name's ancestors from the apex on: place in `nodes`.
+        // The indexes in `nodes` of the current name's ancestors, starting at the apex.
         let mut path: Vec<usize> = Vec::new();
         let children: BTreeSet<&[u8]> = children.iter().copied().collect();
         for owner in owners {
@@ -163,9 +164,9 @@ impl<'a> Tree<'a> {
         nodes
     }
 
-    /// Whether NS records say that other servers answer for the name and all below it.
+    /// Returns whether NS records delegate the name and its descendants to other servers.
     fn is_delegated(&self, node: &Node<'a>) -> bool {
-        // NS at a wildcard means nothing that resolvers agree on (RFC 4592 4.2): no cut.
+        // NS at a wildcard has no well-defined meaning (RFC 4592 4.2), so do not treat it as a cut.
         node.owner != self.apex
             && !node.owner.starts_with(b"\x01*")
             && self.records(node).iter().any(|record| record.rtype == rtype::NS)
@@ -187,24 +188,25 @@ impl<'a> Tree<'a> {
         self.rrsets(node).find(|rrset| rrset.rtype() == rtype)
     }
 
-    /// TTL and target, if the name is an alias.
+    /// Returns the TTL and target of the name's CNAME record, if it has one.
     pub(super) fn cname(&self, node: &Node<'a>) -> Option<(u32, &'a [u8])> {
         self.rrset(node, rtype::CNAME)?.one()
     }
 
-    /// TTL and target, if names below this one lead elsewhere (RFC 6672).
+    /// Returns the TTL and target of the name's DNAME record, if it has one that is in effect (RFC 6672).
     pub(super) fn dname(&self, node: &Node<'a>) -> Option<(u32, &'a [u8])> {
-        // At a wildcard it means nothing that resolvers agree on (RFC 4592 4.4).
+        // A DNAME at a wildcard has no well-defined meaning (RFC 4592 4.4), so ignore it.
         let is_one = !(node.is_cut || node.occluded || node.owner.starts_with(b"\x01*"));
         self.rrset(node, rtype::DNAME).filter(|_| is_one)?.one()
     }
 
-    /// How the name is steered, if it is.
+    /// Returns the steering data of the name, or `None` if it is not steered.
     pub(in crate::compile) fn steered(&self, node: &Node<'a>) -> Option<&'a SteeredSource<'a>> {
         self.steered.get(node.steered as usize)
     }
 
-    /// The RDATA of the SOA, and the TTL of negative answers: the smaller of its TTL and its MINIMUM (RFC 2308 3).
+    /// Returns the SOA RDATA and the negative TTL, which is the smaller of the SOA's TTL and its MINIMUM field (RFC
+    /// 2308 3).
     pub(in crate::compile) fn soa(&self) -> Result<(&'a [u8], u32), ZoneFault> {
         let soa = self.node(self.apex).and_then(|node| self.rrset(node, rtype::SOA)?.one());
         let with_minimum = soa.and_then(|(ttl, soa)| Some((soa, ttl, soa.last_chunk::<4>()?)));
@@ -212,18 +214,19 @@ impl<'a> Tree<'a> {
         Ok((soa, ttl.min(u32::from_be_bytes(*minimum))))
     }
 
-    /// The closest name above one that does not exist.
+    /// Returns the closest encloser of a nonexistent name.
     pub(super) fn closest<'n>(&self, name: &'n [u8]) -> &'n [u8] {
         let mut above = name::ancestry(name).skip(1);
         above.find(|above| self.node(above).is_some()).unwrap_or_default()
     }
 
-    /// The names that were looked up since the last call, found or not.
+    /// Returns the names that were looked up since the last call, including those that were not found.
     pub(super) fn take_looked_up(&self) -> Vec<Box<[u8]>> {
         self.looked_up.take()
     }
 
-    /// The only way from one name to another: so it is known what an answer follows from.
+    /// Looks up a name and records the lookup. All lookups must use this method, so that the dependencies of each
+    /// answer are known.
     pub(in crate::compile) fn node(&self, owner: &[u8]) -> Option<&Node<'a>> {
         self.looked_up.borrow_mut().push(owner.into());
         let at = self.nodes.binary_search_by(|node| name::canonical_cmp(node.owner, owner));
@@ -273,7 +276,7 @@ mod tests {
     use crate::tests::name;
     use gslb_model::pool::Families;
 
-    /// Every node as text: its name, then `+` with records, `s` if steered, `c` for a cut, `o` if
+    /// Formats each node as its name followed by flags: `+` if it has records, `s` if steered, `c` if a cut, and `o` if
     /// occluded.
     fn shown(tree: &Tree<'_>) -> Vec<String> {
         let mark = |on: bool, mark: &'static str| if on { mark } else { "" };

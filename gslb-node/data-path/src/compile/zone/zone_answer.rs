@@ -1,4 +1,4 @@
-//! An answer of a zone while it is written: as it is, and with signatures for who asks for them.
+//! Builds a static answer of a zone in two versions: unsigned, and signed for queries with the DO bit.
 
 use super::build::{ZoneFault, text};
 use crate::compile::bodies::{BodyId, Proof};
@@ -10,13 +10,13 @@ use crate::wire::code::rtype;
 use crate::wire::header;
 use std::collections::BTreeSet;
 
-/// What an answer says, and of whom.
+/// The section, owner, type and TTL of an RRset in an answer.
 #[derive(Clone, Copy)]
 pub(in crate::compile) struct Set<'r> {
     pub(super) section: Section,
-    /// The owner as it is written.
+    /// The owner name that appears in the response.
     pub(in crate::compile) owner: Owner<'r>,
-    /// The owner as it is declared: a wildcard where one stands for the name.
+    /// The owner name as declared in the zone, which is the wildcard name if a wildcard matched.
     pub(in crate::compile) declared: &'r [u8],
     pub(in crate::compile) rtype: u16,
     pub(in crate::compile) ttl: u32,
@@ -31,12 +31,12 @@ struct Signed<'z> {
     encoder: BodyEncoder<'z>,
     signer: Signer<'z>,
     denials: &'z Denials<'z>,
-    /// Which of these are in it.
+    /// Indexes of the denial records that the answer already contains.
     proofs: BTreeSet<usize>,
 }
 
 impl<'z> ZoneAnswer<'z> {
-    /// One to questions that are `base` or end in it.
+    /// Creates an answer for queries whose name is `base` or ends in `base`.
     pub(in crate::compile) fn new(
         base: &'z [u8],
         signing: Option<(Signer<'z>, &'z Denials<'z>)>,
@@ -50,7 +50,7 @@ impl<'z> ZoneAnswer<'z> {
         Self { plain: BodyEncoder::new(base), signed }
     }
 
-    /// Adds an RRset that the zone answers for.
+    /// Adds an authoritative RRset, with its signatures in the signed version.
     pub(in crate::compile) fn add(
         &mut self,
         set: Set<'_>,
@@ -60,7 +60,7 @@ impl<'z> ZoneAnswer<'z> {
         self.add_to_signed(set, rdatas)
     }
 
-    /// Adds an RRset that only who asks for signatures gets.
+    /// Adds an RRset and its signatures to the signed version only.
     pub(super) fn add_to_signed(
         &mut self,
         set: Set<'_>,
@@ -76,7 +76,7 @@ impl<'z> ZoneAnswer<'z> {
         Ok(())
     }
 
-    /// Adds a denial, for who asks for signatures.
+    /// Adds a denial record and its signatures to the signed version only.
     pub(super) fn add_denial(
         &mut self,
         owner: &[u8],
@@ -94,7 +94,7 @@ impl<'z> ZoneAnswer<'z> {
         }
     }
 
-    /// Adds an RRset that has no signatures: a delegation, and glue (RFC 4035 2.2).
+    /// Adds an RRset that is never signed, such as delegation NS records or glue (RFC 4035 2.2).
     pub(super) fn add_unsigned(&mut self, set: Set<'_>, rdatas: &[&[u8]]) {
         let Set { section, owner, rtype, ttl, .. } = set;
         self.plain.rrset(section, owner, rtype, ttl, rdatas);
@@ -103,7 +103,7 @@ impl<'z> ZoneAnswer<'z> {
         }
     }
 
-    /// Adds the proof that `asked` does not exist, or has no other types.
+    /// Adds the proof that `name` does not exist or has no further types.
     pub(super) fn prove(&mut self, asked: &[u8]) {
         let Some(Signed { denials, proofs, .. }) = &mut self.signed else { return };
         let denials = *denials;
@@ -114,8 +114,8 @@ impl<'z> ZoneAnswer<'z> {
         }
     }
 
-    /// Stores an answer to a name that exists, or that a wildcard stands for: then that there is no such name has to be
-    /// proved.
+    /// Stores an authoritative answer for an existing name or a wildcard. A wildcard answer is marked as needing a
+    /// proof that the query name does not exist.
     pub(super) fn store_own(
         self,
         builder: &mut NamesBuilder,
@@ -126,7 +126,7 @@ impl<'z> ZoneAnswer<'z> {
         self.store(builder, header::AA, code, owner, proof)
     }
 
-    /// Stores the answer; `proof` is what the signed one lacks.
+    /// Stores the answer. `proof` is the denial proof that must be added to the signed version at query time.
     pub(super) fn store(
         self,
         builder: &mut NamesBuilder,

@@ -15,24 +15,24 @@ use crate::wire::{header, name};
 use std::iter::Peekable;
 use std::slice;
 
-/// What signs a zone, and what proves that names do not exist in it.
+/// The signer and the denial records of a signed zone.
 type Signed<'t> = (Signer<'t>, &'t Denials<'t>);
 
-/// Most addresses in a referral. DNS updates limit each set of them, and not how many servers there are: more could
-/// overflow a message, and then the zone could not be served at all.
+/// Maximum number of glue addresses in a referral. DNS updates limit the size of each address RRset but not the number
+/// of name servers. Without this limit, a referral could overflow a message and make the whole zone unservable.
 const GLUE_MAX: usize = 500;
 
-/// One zone, with the answers that all its names share.
+/// Compiles one zone, and holds the answers that all its names share.
 pub(in crate::compile) struct ZoneCompiler<'t, 'a> {
     pub(in crate::compile) tree: &'t Tree<'a>,
     pub(in crate::compile) signing: Option<Signed<'t>>,
-    /// None: all names are compiled.
+    /// The names to recompile, or `None` to compile all names.
     part: Option<&'t Part<'t>>,
     number: u32,
     soa: &'a [u8],
     negative_ttl: u32,
     nodata: BodyId,
-    /// The answers to NSEC, each with its owner.
+    /// The encoded answers to NSEC queries, each with its owner name.
     denials: Vec<(&'t [u8], BodyId)>,
 }
 
@@ -82,12 +82,12 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         self.part.is_none_or(|part| part.due.contains(name))
     }
 
-    /// The names that are to be compiled: not those that are hidden below a cut.
+    /// Returns the names to compile, excluding names that are occluded by a cut.
     fn due(&self) -> impl Iterator<Item = &'t Node<'a>> {
         self.tree.nodes.iter().filter(|node| !node.occluded && self.is_due(node.owner))
     }
 
-    /// The names that were looked up or whose denials were used since the last call.
+    /// Returns the names that were looked up, or whose denial records were used, since the last call.
     fn take_read(&self) -> Vec<Box<[u8]>> {
         let mut read = self.tree.take_looked_up();
         let used = self.signing.into_iter().flat_map(|(_, denials)| denials.take_used());
@@ -102,14 +102,14 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         ZoneAnswer::new(base, self.signing)
     }
 
-    /// Adds the SOA that a negative answer carries (RFC 2308 2).
+    /// Adds the SOA record that every negative answer carries (RFC 2308 2).
     pub(super) fn deny(&self, answer: &mut ZoneAnswer<'_>) -> Result<(), ZoneFault> {
         let (section, declared) = (Section::Authority, self.tree.apex);
         let (owner, ttl) = (Owner::Name(declared), self.negative_ttl);
         answer.add(Set { section, owner, declared, rtype: rtype::SOA, ttl }, &[self.soa])
     }
 
-    /// The answer to DS at `owner`, given by this zone as the parent.
+    /// Builds the answer to a DS query for `owner`, with this zone as the parent.
     fn ds(&self, owner: &[u8], builder: &mut NamesBuilder) -> Result<Slot, ZoneFault> {
         let node = self.tree.node(owner);
         if let Some(rrset) = node.and_then(|node| self.tree.rrset(node, rtype::DS)) {
@@ -118,14 +118,15 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         if self.signing.is_none() {
             return Ok(Slot::Body(self.nodata));
         }
-        // The name may be the apex of another zone, by which a query would look for the proof.
+        // Include the proof now. The name may be the apex of a child zone, and a query would search that zone for the
+        // proof.
         let mut answer = self.answer(owner);
         self.deny(&mut answer)?;
         answer.prove(owner);
         Ok(Slot::Body(answer.store(builder, header::AA, rcode::NOERROR, owner, Proof::Whole)?))
     }
 
-    /// Looks up what compiling its names does.
+    /// Compiles the due names into a scratch builder, only to record which names they look up.
     pub(super) fn try_names(&self, scrap: &mut NamesBuilder) -> Result<(), ZoneFault> {
         self.due().try_for_each(|node| self.answers(node, scrap).map(drop))
     }
@@ -144,7 +145,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         }
     }
 
-    /// Adds its names; `above` is the next zone above that is answered here.
+    /// Compiles the zone's names into `builder`. `above` is the closest locally served ancestor zone.
     pub(in crate::compile) fn compile(
         &self,
         above: Option<&Self>,
@@ -156,7 +157,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
             self.take_read();
             let mut draft = self.answers(node, builder)?;
             let mut read = self.take_read();
-            // RFC 4035 3.1.4.1: DS at a cut is the parent's, also if both zones are served here.
+            // The DS records at a cut belong to the parent zone, even if both zones are served locally (RFC 4035
+            // 3.1.4.1).
             if let Some(above) = above.filter(|_| node.owner == self.tree.apex) {
                 above.take_read();
                 draft.types.retain(|(rtype, _)| *rtype != rtype::DS);
@@ -180,7 +182,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(())
     }
 
-    /// The answers to NSEC, and to RRSIG: one signature is enough, as one RRset is to ANY.
+    /// Builds the answers to NSEC and RRSIG queries. For RRSIG, the signatures of one RRset suffice, just as one RRset
+    /// does for ANY.
     fn denial_types(
         &self,
         owner: &'a [u8],
@@ -189,7 +192,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     ) -> Result<Vec<(u16, Slot)>, ZoneFault> {
         let own = self.signing.and_then(|(_, all)| all.own(owner).zip(Some(all.ttl)));
         let Some((denial, ttl)) = own else { return Ok(Vec::new()) };
-        // The names that a wildcard stands for have its record under their own name.
+        // A name that matches a wildcard gets the wildcard's NSEC record, with the query name as its owner.
         let nsec = if owner.starts_with(b"\x01*") {
             let mut answer = self.answer(base(owner));
             answer.add(asked(owner, rtype::NSEC, ttl), &[&denial.rdata])?;
@@ -201,13 +204,14 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(vec![(rtype::NSEC, Slot::Body(nsec)), (rtype::RRSIG, signature)])
     }
 
-    /// The answer to RRSIG of a name whose own denial stands elsewhere; none: it has no static records.
+    /// Builds the answer to an RRSIG query for a name without an NSEC record, as in an NSEC3 zone. Returns `None` if
+    /// the name has no signed static records.
     fn one_signature(
         &self,
         node: &Node<'a>,
         builder: &mut NamesBuilder,
     ) -> Result<Option<Slot>, ZoneFault> {
-        // That of the SOA record changes with each serial.
+        // Skip the SOA record, because its signature changes with every serial.
         let first = self.tree.rrsets(node).find(|rrset| rrset.rtype() != rtype::SOA);
         let (Some((signer, _)), Some(rrset)) = (self.signing, first) else { return Ok(None) };
         let signatures = signer.sign(node.owner, rrset.rtype(), rrset.ttl(), &rrset.rdatas())?;
@@ -227,8 +231,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(Slot::Body(answer.store_own(builder, owner, rcode::NOERROR)?))
     }
 
-    /// Adds what answers for all below a DNAME record, as a wildcard would. Names that are declared there all the same
-    /// keep their own answers.
+    /// Adds a wildcard-like entry that answers for all names below a DNAME record. Names that are nevertheless declared
+    /// below the DNAME keep their own answers.
     fn redirect(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<(), ZoneFault> {
         let Some((ttl, target)) = self.tree.dname(node) else { return Ok(()) };
         let below = [b"\x01*", node.owner].concat();
@@ -241,7 +245,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         let signatures = signatures.into_iter().map(Vec::into_boxed_slice).collect();
         let dname = Dname { owner_length, ttl, target: target.into(), signatures };
         let default = builder.add_redirect(Redirect::Below(dname));
-        // As a cut it answers for the names below the star itself, too.
+        // Mark the entry as a cut, so that it also answers for names below the literal `*` label.
         let (kind, zone, types) = (Kind::Cut, self.number, Vec::new());
         Ok(builder.add(&NameDraft { owner: &below, kind, zone, types, default })?)
     }
@@ -251,7 +255,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         NameDraft { owner, kind: Kind::Name, zone: self.number, types: Vec::new(), default }
     }
 
-    /// A name with its own records, an empty non-terminal, or a steered name.
+    /// Builds the answers for a name with its own records, an empty non-terminal, or a steered name.
     fn data(
         &self,
         node: &Node<'a>,
@@ -277,15 +281,15 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
                 }
             }
         }
-        // RFC 8482 4.1: one RRset is answer enough to ANY.
+        // One RRset is a sufficient answer to ANY (RFC 8482 4.1).
         if let Some((_, first)) = draft.types.first().copied() {
             draft.types.push((rtype::ANY, first));
         }
         Ok(draft)
     }
 
-    /// What a steered name answers while it has nothing to give. Its own denial names the types that it has at other
-    /// times, so a signed one has a second.
+    /// Builds the NODATA answer that a steered name gives while it has no records to serve. Its normal denial record
+    /// lists the steered types, so a signed zone needs a second denial record without them.
     fn steered_nodata(
         &self,
         node: &Node<'a>,
@@ -301,7 +305,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         answer.store(builder, header::AA, rcode::NOERROR, node.owner, proof)
     }
 
-    /// Adds that a steered name has no addresses to give.
+    /// Adds the SOA and the denial record which state that a steered name currently has no steered records.
     pub(super) fn deny_steered(
         &self,
         answer: &mut ZoneAnswer<'_>,
@@ -328,7 +332,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         answer.store_own(builder, owner, rcode::NOERROR)
     }
 
-    /// A cut: a referral to all but DS (RFC 1034 4.3.2 step 3b), with all glue (RFC 9471).
+    /// Builds the answers at a zone cut: a referral for every type except DS (RFC 1034 4.3.2 step 3b), with all glue
+    /// (RFC 9471).
     fn cut(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<NameDraft<'a>, ZoneFault> {
         let owner = node.owner;
         let mut draft = self.draft(owner);
@@ -340,7 +345,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
             let set = Set { section, rtype: rtype::NS, ttl: servers.ttl(), ..linked(owner, owner) };
             let names = servers.rdatas();
             answer.add_unsigned(set, &names);
-            // RFC 4035 3.1.4: the DS records, or the proof that there are none.
+            // A signed referral includes the DS records, or a proof that there are none (RFC 4035 3.1.4).
             match self.tree.rrset(node, rtype::DS) {
                 Some(ds) => {
                     let set = Set { rtype: rtype::DS, ttl: ds.ttl(), ..set };
@@ -368,13 +373,13 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     }
 }
 
-/// Adds a zone that cannot be served: whatever is asked at or below its apex gets SERVFAIL.
+/// Adds a zone that cannot be served. Every query at or below its apex gets SERVFAIL.
 pub(super) fn add_failing(
     apex: &[u8],
     failure: Slot,
     builder: &mut NamesBuilder,
 ) -> Result<(), ZoneFault> {
-    // Nobody gets this answer.
+    // The zone entry needs negative answers, but this placeholder is never served.
     let body =
         ZoneAnswer::new(apex, None).store(builder, 0, rcode::SERVFAIL, apex, Proof::Whole)?;
     let zone = builder.add_zone(Negative { nodata: body, nxdomain: body }, DenialOrder::default());
@@ -382,25 +387,25 @@ pub(super) fn add_failing(
     Ok(builder.add(&NameDraft { owner: apex, kind, zone, types, default })?)
 }
 
-/// The denial of that name, as the next of those that are left.
+/// Advances the sorted `denials` to `owner` and returns its denial record, if it has one.
 fn own(denials: &mut Peekable<slice::Iter<'_, (&[u8], BodyId)>>, owner: &[u8]) -> Option<BodyId> {
-    // Those of other zones below are passed over.
+    // Skip the denial records of child zone apexes.
     while denials.next_if(|(of, _)| name::canonical_cmp(of, owner).is_lt()).is_some() {}
     denials.next_if(|(of, _)| *of == owner).map(|(_, id)| *id)
 }
 
-/// An RRset of the asked name.
+/// Returns the header of an answer-section RRset that is owned by the query name.
 pub(in crate::compile) fn asked(declared: &[u8], rtype: u16, ttl: u32) -> Set<'_> {
     Set { section: Section::Answer, owner: Owner::Question, declared, rtype, ttl }
 }
 
-/// An RRset of another name, without its type.
+/// Returns the header of an RRset that is owned by another name. The caller sets the type and TTL.
 pub(super) fn linked<'r>(owner: &'r [u8], declared: &'r [u8]) -> Set<'r> {
     let (section, owner) = (Section::Answer, Owner::Name(owner));
     Set { section, owner, declared, rtype: 0, ttl: 0 }
 }
 
-/// The end of the question that is known: the name itself, or what a wildcard stands below.
+/// Returns the suffix of the query name that is known at compile time: the owner itself, or the parent of a wildcard.
 pub(in crate::compile) fn base(owner: &[u8]) -> &[u8] {
     owner.strip_prefix(b"\x01*").unwrap_or(owner)
 }

@@ -1,4 +1,5 @@
-//! A zone as a secondary server gets it: steered names as plain records, and signatures if it is signed.
+//! A zone as it is transferred to secondary servers, with steered names as plain records and with signatures if the
+//! zone is signed.
 
 use super::build::{ZoneFault, text};
 use super::inputs::ZoneInputs;
@@ -11,19 +12,20 @@ use gslb_model::{Record, RecordRef, Zone};
 use gslb_state::records::ServedZone;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where the records stand that are no signatures.
+/// The key in `parts` for all records that are not signatures.
 const DATA: u16 = 0;
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct ZoneCopy {
     pub soa: Record,
     pub serial: u32,
-    /// All other records. Signatures stand by the type that they cover, since each has the TTL of that (RFC 4034 3).
+    /// All records except the SOA. Signatures are grouped by covered type, because each has the TTL of the RRset that
+    /// it covers (RFC 4034 3).
     parts: BTreeMap<u16, Records>,
 }
 
 impl ZoneCopy {
-    /// `steered` has the records of its steered names.
+    /// Builds the copy of a zone. `steered` holds the records of its steered names.
     pub fn new(
         zone: &Zone,
         serial: u32,
@@ -31,7 +33,7 @@ impl ZoneCopy {
         key: Option<&ZoneKey>,
     ) -> Result<Self, ZoneFault> {
         let apex = zone.name.wire();
-        // It has its single records in it.
+        // `zone` already includes its dynamic records, so pass an empty set.
         let (config, single) = Default::default();
         let served = ServedZone { config: &config, zone, single: &single };
         let inputs =
@@ -56,12 +58,12 @@ impl ZoneCopy {
         Ok(Self { soa, serial, parts })
     }
 
-    /// All but the SOA record.
+    /// Returns all records except the SOA record.
     pub fn records(&self) -> impl Iterator<Item = RecordRef<'_>> {
         self.parts.values().flat_map(Records::iter)
     }
 
-    /// Those of them that another copy has not.
+    /// Returns the records of this copy that `other` does not have.
     pub fn missing_in<'c>(&'c self, other: &'c Self) -> Vec<RecordRef<'c>> {
         let mut missing = Vec::new();
         for (part, records) in &self.parts {
@@ -86,7 +88,7 @@ impl Parts {
         self.0.entry(part).or_default().push(record).map_err(|_| ZoneFault::Full)
     }
 
-    /// Adds what RFC 4035 2 asks of a signed zone.
+    /// Adds the signatures and denial records that a signed zone requires (RFC 4035 2).
     fn sign(&mut self, tree: &Tree<'_>, signer: Signer<'_>) -> Result<(), ZoneFault> {
         for node in tree.nodes.iter().filter(|node| !node.occluded) {
             for set in tree.rrsets(node).filter(|set| !node.is_cut || set.rtype() == rtype::DS) {

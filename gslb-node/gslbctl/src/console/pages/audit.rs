@@ -1,4 +1,4 @@
-//! Who changed what, with search.
+//! The audit page: a searchable list of the audit trail.
 
 use crate::console::frame::{Frame, Page, filled, status};
 use crate::console::serve::Console;
@@ -9,7 +9,7 @@ use gslb_api::{AuditLine, AuditParams, AuditReply};
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// Records that are looked through, and that a page shows.
+/// Number of audit records that are searched. The next constant limits how many the page shows.
 const LOOKED_AT: usize = 10_000;
 const SHOWN: usize = 200;
 
@@ -49,7 +49,7 @@ pub(in crate::console) async fn audit(
     })
 }
 
-/// Whether a record has these words somewhere.
+/// Returns whether every word of the search text occurs in some field of the record.
 fn holds(of: &AuditLine, wanted: &str) -> bool {
     let revision = of.revision.to_string();
     let texts = [&of.actor, &of.change, &of.reason, &of.before, &of.after, &of.from, &revision];

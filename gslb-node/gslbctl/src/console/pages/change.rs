@@ -1,4 +1,4 @@
-//! What a change would do, and the button that makes it.
+//! The change page: previews the effect of a change, and applies it on confirmation.
 
 use super::clients;
 use crate::CtlError;
@@ -16,7 +16,7 @@ use gslb_api::{Applied, ErrorCode, PlanReply, StatusReply};
 use gslb_state::Role;
 use std::sync::Arc;
 
-/// Refusals that an admin may override, by their codes.
+/// The error codes of refusals that an admin may override.
 const SAFETY: [ErrorCode; 3] = [ErrorCode::SafetyRule, ErrorCode::Drill, ErrorCode::Overload];
 
 #[derive(Template)]
@@ -30,12 +30,12 @@ struct ChangePage<'s> {
     basis: String,
     notes: Vec<String>,
     refused: Option<String>,
-    /// Whether whoever looks may make it all the same.
+    /// Whether the current user may override the refusal.
     can_override: bool,
     plan: PlanReply,
 }
 
-/// `GET /change`: changes nothing.
+/// Handles `GET /change`: previews a change without applying it.
 pub(in crate::console) async fn plan(
     State(console): State<Arc<Console>>,
     Query(form): Query<ChangeForm>,
@@ -48,7 +48,7 @@ pub(in crate::console) async fn plan(
     };
     let (plan, refused, is_for_safety) = match planned {
         Ok(plan) => {
-            // Only what regions can take is told beside a forecast.
+            // A refusal that comes with a forecast is always about region capacity, which an admin may override.
             let refused = plan.refused.clone();
             (Some(plan), refused, true)
         }
@@ -78,7 +78,7 @@ pub(in crate::console) async fn plan(
     })
 }
 
-/// Fills in what was not said yet: draining the first region for an hour.
+/// Fills empty form fields with defaults: drain the first region for an hour.
 fn complete(mut form: ChangeForm, status: &StatusReply) -> Result<ChangeForm, Failure> {
     let Some(first) = status.regions.first() else {
         let what = "no region is declared yet: gslbctl apply -f traffic.toml";
@@ -104,7 +104,7 @@ fn complete(mut form: ChangeForm, status: &StatusReply) -> Result<ChangeForm, Fa
     Ok(form)
 }
 
-/// Which regions would fill up later with what the change sends them.
+/// Returns a note for each region that would near or exceed its capacity at its next peak because of the change.
 fn later<'p>(
     loads: &'p Loads,
     plan: &'p PlanReply,
@@ -130,7 +130,7 @@ fn basis(plan: Option<&PlanReply>) -> String {
     basis
 }
 
-/// `POST /change`: makes it.
+/// Handles `POST /change`: applies the change.
 pub(in crate::console) async fn make(
     State(console): State<Arc<Console>>,
     Form(form): Form<ChangeForm>,

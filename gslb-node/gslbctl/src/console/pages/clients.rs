@@ -1,4 +1,4 @@
-//! Clients by country, with names instead of codes.
+//! View data for change previews: the clients that move, by country name, and each region's load before and after.
 
 use crate::console::widgets::bar;
 use crate::console::widgets::figures::{difference, rate};
@@ -7,10 +7,10 @@ use gslb_api::{PlanReply, RegionLoad};
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
-/// Most countries that a page lists.
+/// Maximum number of countries that a page lists.
 const MOST: usize = 8;
 
-/// What people call a country; `--` stands for clients whose country is not known.
+/// Returns the English name for a country code. The code `--` means that the client's country is unknown.
 pub(in crate::console) fn country_name(code: &str) -> String {
     let country: Option<Country> = code.parse().ok();
     match (code, country.and_then(Country::name)) {
@@ -26,7 +26,7 @@ pub(in crate::console) struct Moving {
     pub(in crate::console) width: String,
 }
 
-/// The countries from which the most clients would move.
+/// Returns rows for the countries from which the most clients would move.
 pub(in crate::console) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
     let mut moved: Vec<(&String, f64)> = moved.iter().map(|(code, of)| (code, *of)).collect();
     moved.sort_by(|a, b| b.1.total_cmp(&a.1));
@@ -47,14 +47,14 @@ pub(in crate::console) struct BeforeAndAfter {
     pub(in crate::console) width: String,
     pub(in crate::console) tone: &'static str,
     pub(in crate::console) change: String,
-    /// Whether the bar has a line for the capacity.
+    /// Whether the bar shows a capacity line.
     pub(in crate::console) has_capacity: bool,
 }
 
 pub(in crate::console) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAfter> {
     let row = |(region, load): (&RegionId, &RegionLoad)| {
         let capacity = plan.capacities.get(region).copied();
-        // Without a capacity the bar is its share of all.
+        // Without a declared capacity, the bar shows the region's share of all queries.
         let of = capacity.unwrap_or(plan.forecast.queries).max(f64::MIN_POSITIVE);
         let [now, after] = [load.now, load.after].map(|queries| 100.0 * queries / of);
         let width = |percent: f64| match capacity {

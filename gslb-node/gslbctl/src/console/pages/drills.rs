@@ -1,4 +1,4 @@
-//! Drills: what runs, what is next, and what came of the last ones.
+//! The drill pages: running, scheduled and finished drills.
 
 use crate::console::frame::{Failure, Frame, Page, Why, filled, status};
 use crate::console::serve::Console;
@@ -32,7 +32,7 @@ struct DrillPage<'s> {
     frame: Frame<'s>,
     drill: &'s DrillReport,
     facts: Vec<(&'static str, String)>,
-    /// What the region keeps of its traffic over time, as a path of 1000 by 100.
+    /// The region's remaining share of traffic over time, as an SVG path in a 1000 by 100 box.
     curve: String,
 }
 
@@ -62,7 +62,7 @@ pub(in crate::console) async fn drills(State(console): State<Arc<Console>>) -> P
     })
 }
 
-/// `GET /drills/{id}`: the report, as it can be shown to an auditor.
+/// Handles `GET /drills/{id}`: shows the drill report, in a form suitable for an auditor.
 pub(in crate::console) async fn drill(
     State(console): State<Arc<Console>>,
     Path(id): Path<u64>,
@@ -132,7 +132,7 @@ fn facts(drill: &DrillReport) -> Vec<(&'static str, String)> {
     facts
 }
 
-/// A line that falls and rises with what the region keeps.
+/// Returns an SVG path that plots the region's remaining share of traffic over time.
 fn curve(drill: &DrillReport, now_ms: u64) -> String {
     let end = drill.ended.as_ref().map_or(now_ms, |end| end.at_ms);
     let length = end.saturating_sub(drill.started_ms).max(1) as f64;

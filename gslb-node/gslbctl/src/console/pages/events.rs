@@ -1,4 +1,4 @@
-//! The latest events: what people changed and what health checks found, in one line of time.
+//! The timeline of recent events, which merges operator changes and health transitions.
 
 use crate::console::frame::Failure;
 use crate::console::serve::Console;
@@ -11,9 +11,9 @@ use gslb_api::{
 use gslb_state::Revision;
 use std::collections::BTreeSet;
 
-/// Transitions of the same kind within this time are one event, ms.
+/// Health transitions in the same direction within this time, in ms, are merged into one event.
 const TOGETHER_MS: u64 = 3_000;
-/// Most endpoints that one event names.
+/// Maximum number of endpoints that one event lists by name.
 const NAMED: usize = 3;
 
 pub(in crate::console) struct EventLine {
@@ -21,18 +21,18 @@ pub(in crate::console) struct EventLine {
     pub(in crate::console) mark: Mark,
     pub(in crate::console) what: String,
     pub(in crate::console) detail: String,
-    /// The revision that undoes it, if it can be undone.
+    /// The revision to pass to undo. `None` if the event cannot be undone.
     pub(in crate::console) undo: Option<String>,
 }
 
-/// What the pages show of the past.
+/// The recent history that the pages show.
 pub(in crate::console) struct Past {
     pub(in crate::console) events: Vec<EventLine>,
-    /// When a person last changed something, who and what.
+    /// The last change by a user, as the texts "time, user" and the description of the change.
     pub(super) last_change: Option<(String, String)>,
 }
 
-/// The latest events of everything, the newest first.
+/// Fetches the latest changes and health transitions, newest first.
 pub(super) async fn latest(console: &Console, most: usize) -> Result<Past, Failure> {
     let read = ReadParams::default();
     let newest = AuditParams { limit: Some(50), ..AuditParams::default() };
@@ -50,7 +50,7 @@ pub(super) async fn latest(console: &Console, most: usize) -> Result<Past, Failu
         audit.iter().rev().map(|of| change(of, may_change && undoable.contains(&of.revision)));
     let mut events: Vec<EventLine> = transitions(&lines).into_iter().chain(changes).collect();
     events.sort_by_key(|event| std::cmp::Reverse(event.at_ms));
-    // Of the steps of a drill only the newest is news.
+    // Show only the newest of consecutive drill steps.
     let is_news = |of: &EventLine| of.undo.is_some() || !of.detail.is_empty();
     events.dedup_by(|next, newer| {
         !is_news(next) && events::gist(&next.what) == events::gist(&newer.what)
@@ -73,7 +73,7 @@ fn change(of: &AuditLine, can_undo: bool) -> EventLine {
     }
 }
 
-/// Transitions, those together that came together.
+/// Converts health transitions to events, merging transitions that happened at about the same time.
 pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
     let is_together =
         |a: &TurnLine, b: &TurnLine| a.up == b.up && a.at_ms.abs_diff(b.at_ms) < TOGETHER_MS;

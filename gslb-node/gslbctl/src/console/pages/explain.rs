@@ -1,4 +1,4 @@
-//! Why a client gets its answer, step by step.
+//! The explain page: shows step by step why a client gets its answer.
 
 use crate::change::quoted;
 use crate::console::frame::{Failure, Frame, Page, filled, status};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 struct ExplainPage<'s> {
     frame: Frame<'s>,
     asked: Asked,
-    /// What came of it; none: nothing was asked yet.
+    /// The explanation or an error message. `None` before the form is submitted.
     answer: Option<Result<Answer, String>>,
 }
 
@@ -24,7 +24,7 @@ pub(in crate::console) struct Asked {
     name: String,
     #[serde(default)]
     client: String,
-    /// A region that is taken to be down.
+    /// A region to treat as down.
     without: Option<String>,
 }
 
@@ -47,7 +47,8 @@ pub(in crate::console) async fn explain(
     filled(&ExplainPage { frame, asked, answer })
 }
 
-/// Asks the cluster; what it says of a wrong name or address stands on the page.
+/// Requests an explanation from the cluster. An error about invalid input is returned in the inner result, to be shown
+/// on the page.
 async fn ask(console: &Console, asked: &Asked) -> Result<Result<Answer, String>, Failure> {
     let (name, client) = (asked.name.trim().to_owned(), asked.client.trim().to_owned());
     let mut command = format!("gslbctl explain {} --client {}", quoted(&name), quoted(&client));
@@ -65,7 +66,7 @@ async fn ask(console: &Console, asked: &Asked) -> Result<Result<Answer, String>,
     }
 }
 
-/// A text that begins a page.
+/// Capitalizes the first letter of `text`, for use as a headline.
 fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())

@@ -1,4 +1,4 @@
-//! The nodes: what each does, and whether it is well.
+//! The nodes page: the role and health of each node.
 
 use crate::anycast::routes_now;
 use crate::console::frame::{Frame, Page, filled, status};
@@ -23,7 +23,7 @@ struct NodesPage<'s> {
     sites: Vec<SiteLine>,
 }
 
-/// A node; what it did not tell is empty.
+/// The table row of a node. Fields that the node has not reported are empty.
 struct Row {
     name: String,
     mark: Mark,
@@ -45,7 +45,7 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Pa
     let read = ReadParams::default();
     let (status, anycast) =
         tokio::join!(status(&console), console.client.get::<AnycastReply>("/v1/anycast", &read));
-    // A node of the version before has no such path.
+    // Older nodes lack the anycast route.
     let (status, sites) = (status?, anycast.map(|of| of.sites).unwrap_or_default());
     let heard = status.nodes.iter().filter(|node| node.heard).count();
     filled(&NodesPage {
@@ -56,7 +56,8 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Pa
     })
 }
 
-/// What a site does with its routes. What was agreed says nothing of one that nobody hears.
+/// Returns the icon and label for a site's route state. The state is "unknown" if no node of the site reports, because
+/// the committed state may not be in effect.
 fn route(of: &SiteLine) -> (Mark, &str) {
     let mark = match of.route {
         _ if of.nodes.iter().all(|node| node.report.is_none()) => return (Mark::Down, "unknown"),
@@ -68,7 +69,7 @@ fn route(of: &SiteLine) -> (Mark, &str) {
     (mark, of.route.as_str())
 }
 
-/// A node with the routers that it reaches.
+/// Formats a node with its BGP routers and any session problems.
 fn routers(node: &SiteNode) -> String {
     let Some(report) = &node.report else {
         return format!("{}: {}", node.node, routes_now(node));
@@ -87,7 +88,7 @@ fn routers(node: &SiteNode) -> String {
 fn row(node: &NodeStatus, status: &StatusReply) -> Row {
     let report = node.report.as_ref();
     let text = |of: &dyn Fn(&NodeReport) -> String| report.map(of).unwrap_or_default();
-    // The leader knows the clocks of all.
+    // Only the leader's report has the clock offsets of all nodes.
     let reports =
         status.nodes.iter().filter(|other| other.heard).filter_map(|of| of.report.as_ref());
     let apart = reports.filter_map(|of| of.clocks_apart_s.get(&node.node.id)).next();

@@ -1,4 +1,4 @@
-//! The first page: what clients get, where they go, and what needs attention.
+//! The overview page: the health of the answers, the regions that clients are sent to, and warnings.
 
 use super::events::{EventLine, latest};
 use crate::console::frame::{Frame, Page, filled, status};
@@ -19,7 +19,7 @@ use serde::Deserialize;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-/// Events on the first page.
+/// Number of events on the overview page.
 const EVENTS: usize = 7;
 
 #[derive(Template)]
@@ -37,7 +37,7 @@ struct Overview<'s> {
     events: Vec<EventLine>,
 }
 
-/// What was just changed.
+/// The banner that confirms the change that the user just made.
 struct Notice {
     what: String,
     revision: String,
@@ -53,18 +53,18 @@ struct Figure {
 
 struct RegionRow<'s> {
     region: &'s RegionStatus,
-    /// How full it is, and the width of its bar, if it declares a capacity.
+    /// The utilization text and bar width, if the region declares a capacity.
     used: Option<(String, String)>,
     tone: &'static str,
-    /// Its last day, once there is something to show.
+    /// The load chart of the last day. `None` until there is enough data.
     strip: Option<Strip>,
-    /// Its fullest hour, if that needs a look.
+    /// The region's peak hour, if the peak needs attention.
     peak: Option<Peak>,
 }
 
-/// What needs a look, and the command that helps.
+/// A warning and the command that resolves it.
 struct Warning {
-    /// The same for as long as it stands.
+    /// An identifier that stays the same for as long as the warning is active.
     key: String,
     what: String,
     command: Option<String>,
@@ -72,7 +72,7 @@ struct Warning {
 
 #[derive(Deserialize)]
 pub(in crate::console) struct Params {
-    /// The revision that was just made.
+    /// The revision of the change that the user just made.
     done: Option<String>,
 }
 
@@ -88,7 +88,7 @@ pub(in crate::console) async fn overview(
         console.loads(),
     );
     let (status, past) = (status?, past?);
-    // A node of the version before has no such path: then there is no map.
+    // Older nodes lack the traffic route; the map is then omitted.
     let traffic = traffic.ok();
     let queries = status.regions.iter().map(|region| region.answers_per_second).sum();
     let notice = params.done.map(|revision| {
@@ -111,7 +111,7 @@ pub(in crate::console) async fn overview(
     })
 }
 
-/// What is true now, in a sentence that could be read out on a call.
+/// Returns a one-sentence summary of the current status.
 pub(in crate::console) fn headline(status: &StatusReply) -> String {
     match status.summary.as_str() {
         "" => format!("{} warnings", status.warnings.len()),
@@ -119,7 +119,7 @@ pub(in crate::console) fn headline(status: &StatusReply) -> String {
     }
 }
 
-/// The worst that clients get; what people did on purpose is no fault.
+/// Returns the icon for the worst effect on clients. Deliberate changes by operators do not count as problems.
 fn tone(status: &StatusReply) -> Mark {
     let is_faulty =
         |of: &RegionStatus| matches!(Mark::of(of.state), Mark::Down | Mark::Warn | Mark::Failing);
@@ -179,7 +179,7 @@ fn row<'s>(region: &'s RegionStatus, loads: &Loads, now_ms: u64) -> RegionRow<'s
     }
 }
 
-/// A command at the end of a warning stands by itself, so that it can be copied.
+/// Splits a trailing command from a warning, so that the command can be copied separately.
 fn warning(text: &str) -> Warning {
     let mut hasher = DefaultHasher::new();
     gist(text).hash(&mut hasher);

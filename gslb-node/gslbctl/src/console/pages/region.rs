@@ -1,4 +1,4 @@
-//! One region: its endpoints as each node sees them, what operators set over it, its transitions.
+//! The region page: endpoint health as seen by each node, overrides and health transitions.
 
 use super::events::{EventLine, transitions};
 use crate::console::frame::{Failure, Frame, Page, filled, status};
@@ -18,7 +18,7 @@ use gslb_api::{
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Longest reason in a cell, characters; the whole stands behind it.
+/// Maximum length of a failure reason in a table cell, in characters. The tooltip shows the full text.
 const CELL: usize = 22;
 
 #[derive(Template)]
@@ -27,12 +27,12 @@ struct RegionPage<'s> {
     frame: Frame<'s>,
     region: &'s RegionStatus,
     facts: String,
-    /// Its last day, once there is something to show, and its fullest hour.
+    /// The load chart of the last day, or `None` until there is enough data. The next field is the peak hour.
     strip: Option<Strip>,
     peak: Option<Peak>,
     response_times: Option<Strip>,
     connections: Option<Strip>,
-    /// The last day of its pools, if it has several.
+    /// The load chart of each pool, if the region has several pools.
     pools: Vec<(String, Strip)>,
     health: HealthReply,
     events: Vec<EventLine>,
@@ -44,7 +44,7 @@ struct Cell {
     whole: String,
 }
 
-/// `GET /regions`: the first one.
+/// Handles `GET /regions`: redirects to the first region.
 pub(in crate::console) async fn first(State(console): State<Arc<Console>>) -> Page {
     let status = status(&console).await?;
     match status.regions.first() {
@@ -90,7 +90,7 @@ pub(in crate::console) async fn region(
     })
 }
 
-/// What is to be known of a region beside its state.
+/// Returns a summary line for a region: endpoints, share, utilization and weight.
 fn facts(region: &RegionStatus) -> String {
     let pools =
         region.pools.iter().map(|of| format!("{} {} of {}", of.pool, of.up.max(of.failing), of.of));
@@ -114,7 +114,7 @@ fn facts(region: &RegionStatus) -> String {
     facts.join(" \u{b7} ")
 }
 
-/// What a node says of an endpoint: how fast it answers, or what is wrong.
+/// Builds the table cell for one node's view of an endpoint: the probe RTT, or the reason for the failure.
 fn cell(of: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> Cell {
     let Some(vote) = of.votes.iter().find(|vote| vote.node == node.node) else {
         let (short, whole) = ("\u{2013}".to_owned(), "no result yet".to_owned());

@@ -1,4 +1,4 @@
-//! Taking one change back.
+//! The undo page: previews and reverts one change.
 
 use super::clients;
 use crate::console::frame::{Frame, Page, Why, filled, status};
@@ -19,7 +19,7 @@ struct UndoPage<'s> {
     plan: PlanReply,
 }
 
-/// `GET /undo/{revision}`: what would come of it.
+/// Handles `GET /undo/{revision}`: previews the undo.
 pub(in crate::console) async fn preview(
     State(console): State<Arc<Console>>,
     Path(revision): Path<String>,

@@ -1,19 +1,19 @@
-//! How full a region is, as a bar whose upright line is its capacity.
+//! The utilization bar of a region, with a vertical line at the region's capacity.
 
-/// The bar reaches so far beyond the capacity.
+/// The full width of the bar, as a multiple of the capacity.
 const BEYOND: f64 = 1.2;
 
-/// Percent of the bar's width.
+/// Converts a utilization in percent to a percentage of the bar's width.
 pub(in crate::console) fn width(used_percent: f64) -> String {
     format!("{:.1}", (used_percent / BEYOND).clamp(0.0, 100.0))
 }
 
-/// Whether a region that is so full needs a look.
+/// Returns whether a region's utilization is high enough to need attention.
 pub(super) fn is_filling(used_percent: f64) -> bool {
     used_percent >= 80.0
 }
 
-/// The colour of a region that is so full; none: it declares no capacity.
+/// Returns the colour class for a utilization. `used_percent` is `None` if the region declares no capacity.
 pub(in crate::console) fn tone(used_percent: Option<f64>) -> &'static str {
     match used_percent {
         Some(used) if used > 100.0 => "down",

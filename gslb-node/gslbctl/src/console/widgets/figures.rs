@@ -1,8 +1,8 @@
-//! Numbers and moments as the pages show them.
+//! Number and time formats for the console's pages.
 
 use crate::print::utc;
 
-/// Queries a second, in at most three digits.
+/// Formats a rate in queries per second with at most three digits.
 pub(in crate::console) fn rate(queries: f64) -> String {
     match queries {
         q if q >= 999_500.0 => format!("{:.1} M", q / 1e6),
@@ -14,7 +14,7 @@ pub(in crate::console) fn rate(queries: f64) -> String {
     }
 }
 
-/// The same with its sign, for what changes.
+/// Formats a change in query rate like `rate`, but with a sign.
 pub(in crate::console) fn difference(queries: f64) -> String {
     match rate(queries.abs()).as_str() {
         "0" => "0".to_owned(),
@@ -23,7 +23,7 @@ pub(in crate::console) fn difference(queries: f64) -> String {
     }
 }
 
-/// Hours, minutes and seconds of a moment, UTC.
+/// Formats a timestamp in ms as HH:MM:SS in UTC.
 pub(in crate::console) fn clock(ms: u64) -> String {
     utc(ms).get(11..19).unwrap_or("-").to_owned()
 }

@@ -1,4 +1,4 @@
-//! The load of regions over the last day, and a forecast from the day before.
+//! Charts of each region's load over the last day, with a forecast based on the previous day.
 
 use super::bar;
 use super::figures::rate;
@@ -9,18 +9,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
-/// Steps of ten minutes over a week: the first day is that of last week.
+/// Requests one week of load in ten-minute steps, so that the first day is the same weekday of last week.
 const ASK: LoadParams = LoadParams { hours: 168, step_minutes: 10, region: None };
-/// Steps of a day, and of what a strip shows ahead.
+/// Number of steps in a day. The next constant is the number of forecast steps in a chart.
 const DAY: usize = 144;
 const AHEAD: usize = 48;
-/// By so many steps it is told how much was asked at this time of day.
+/// Number of steps that are averaged to estimate the past load at the current time of day.
 const NEAR: usize = 3;
-/// Most pools of a region that are shown.
+/// Maximum number of pools that are shown for a region.
 const POOLS: usize = 8;
-/// How old the reply may be: it gets a new minute each minute.
+/// How long the load history is cached. The history gains a new data point once a minute.
 const FRESH: Duration = Duration::from_secs(60);
-/// The size of a strip, and where its capacity lies: at five sixths.
+/// The width, height and vertical scale of a chart. The capacity line is at five sixths of the height.
 const WIDTH: f64 = 320.0;
 const HEIGHT: f64 = 40.0;
 const BEYOND: f64 = 1.2;
@@ -29,7 +29,7 @@ const BEYOND: f64 = 1.2;
 pub(in crate::console) struct LastLoads(Mutex<Option<(Instant, Arc<LoadReply>)>>);
 
 impl Console {
-    /// What the regions answered over the last week; nothing from a node whose version does not write it down.
+    /// Returns the regions' load over the last week. The history is empty if the node is too old to record it.
     pub(in crate::console) async fn loads(&self) -> Loads {
         let mut last = self.last_loads.0.lock().await;
         if let Some((at, reply)) = last.as_ref()
@@ -43,7 +43,7 @@ impl Console {
         Loads(reply)
     }
 
-    /// The last day of each pool in a region, those with most answers first.
+    /// Returns a chart of the last day for each pool in a region, busiest pool first.
     pub(in crate::console) async fn pool_strips(&self, region: &str) -> Vec<(String, Strip)> {
         let ask = LoadParams { hours: 24, region: Some(region.to_owned()), ..ASK };
         let reply = self.client.get::<LoadReply>("/v1/load", &ask).await.unwrap_or_default();
@@ -62,7 +62,7 @@ fn most(steps: &[Option<f64>]) -> f64 {
     steps.iter().flatten().fold(f64::MIN_POSITIVE, |a, b| a.max(*b))
 }
 
-/// A day that is over, with nothing ahead; none: too little is known yet.
+/// Builds the chart of a past day, without a forecast. Returns `None` if there are fewer than two data points.
 fn past_strip(day: &[Option<f64>], top: f64, label: String) -> Option<Strip> {
     let top = BEYOND * top;
     (day.iter().flatten().count() >= 2).then(|| Strip {
@@ -77,7 +77,7 @@ fn past_strip(day: &[Option<f64>], top: f64, label: String) -> Option<Strip> {
 
 pub(in crate::console) struct Loads(Arc<LoadReply>);
 
-/// The last day of a region and the next eight hours, as curves.
+/// The chart of a region's last day and next eight hours, as SVG paths.
 pub(in crate::console) struct Strip {
     pub(in crate::console) area: String,
     pub(in crate::console) past: String,
@@ -87,7 +87,7 @@ pub(in crate::console) struct Strip {
     pub(in crate::console) label: String,
 }
 
-/// The fullest hour that is to be expected.
+/// The forecast peak load of a region.
 #[derive(Debug, PartialEq)]
 pub(in crate::console) struct Peak {
     pub(in crate::console) text: String,
@@ -99,7 +99,8 @@ impl Loads {
         self.0.regions.iter().find(|of| of.region == region)
     }
 
-    /// The last day of a region that answers so many queries a second now; none: too little is known yet.
+    /// Returns the load chart of a region that currently gets `now` answers per second, or `None` if there is too
+    /// little data.
     pub(in crate::console) fn strip(&self, region: &str, now: f64) -> Option<Strip> {
         let history = self.of(region)?;
         let day = last_day(&history.answers);
@@ -117,14 +118,16 @@ impl Loads {
         })
     }
 
-    /// How fast the endpoints of a region answered over the last day; none: too little is known yet.
+    /// Returns the chart of the response times of a region's endpoints over the last day, or `None` if there is too
+    /// little data.
     pub(in crate::console) fn response_times(&self, region: &str) -> Option<Strip> {
         let times = last_day(&self.of(region)?.rtt_ms);
         let most = most(times);
         past_strip(times, most, format!("Response times over the last day: at most {most:.1} ms"))
     }
 
-    /// The connections at the load balancers of a region over the last day; none: they are not asked.
+    /// Returns the chart of the connections at a region's load balancers over the last day, or `None` if the load
+    /// balancers are not polled.
     pub(in crate::console) fn connections(&self, region: &str) -> Option<Strip> {
         let loads = self.of(region)?.balancers.iter();
         let counts: Vec<_> = loads.map(|of| Some((*of)?.connections? as f64)).collect();
@@ -133,8 +136,8 @@ impl Loads {
         past_strip(day, most, format!("Connections over the last day: at most {most:.0}"))
     }
 
-    /// How full a region gets within a day, if it answers so many queries a second now and the next hours are like
-    /// those of yesterday or of the same day last week, whichever fills it more; none: that is not known.
+    /// Forecasts a region's peak utilization within the next day. Scales yesterday and the same day of last week to the
+    /// current rate `now`, and uses the higher peak. Returns `None` without a declared capacity or enough data.
     pub(in crate::console) fn peak(&self, region: &str, now: f64, now_ms: u64) -> Option<Peak> {
         let history = self.of(region)?;
         let max = history.answers_max.filter(|max| *max > 0.0)?;
@@ -166,8 +169,8 @@ fn last_day(steps: &[Option<f64>]) -> &[Option<f64>] {
     steps.get(steps.len().saturating_sub(DAY)..).unwrap_or_default()
 }
 
-/// A day with the load of now at its beginning; nothing if too little of it is known, or the region had next to no
-/// clients at that time of day, so that its hours tell nothing of now.
+/// Scales a past day so that it starts at the current rate `now`. Returns an empty list if the day has too little data,
+/// or if the region was almost idle at this time of day, which makes the day useless for a forecast.
 fn scaled(day: &[Option<f64>], now: f64) -> Vec<Option<f64>> {
     let near: Vec<f64> = day.iter().take(NEAR).copied().flatten().collect();
     let then = near.iter().sum::<f64>() / near.len().max(1) as f64;
@@ -175,7 +178,7 @@ fn scaled(day: &[Option<f64>], now: f64) -> Vec<Option<f64>> {
     if is_known { day.iter().map(|of| of.map(|of| of * now / then)).collect() } else { Vec::new() }
 }
 
-/// Steps as a path, from a step on; what is not known leaves a gap.
+/// Builds an SVG path from `steps`, starting at step `first`. Missing values leave gaps.
 fn curve(steps: &[Option<f64>], first: usize, top: f64, is_area: bool) -> String {
     let x = |step: usize| (first + step) as f64 * WIDTH / (DAY + AHEAD) as f64;
     let mut path = String::new();
@@ -208,10 +211,10 @@ fn curve(steps: &[Option<f64>], first: usize, top: f64, is_area: bool) -> String
 mod tests {
     use super::*;
 
-    /// 12:00 UTC.
+    /// A timestamp at 12:00 UTC, in ms.
     const NOON: u64 = 1_797_768_000_000;
 
-    /// A week in which each day rises to the load of its number an hour after this time of day.
+    /// Builds a week of load. Each day peaks at its value in `days`, one hour after the current time of day.
     fn loads(answers_max: Option<f64>, days: [f64; 7]) -> Loads {
         let day = |most: f64| (0..DAY).map(move |step| Some(if step == 6 { most } else { 10.0 }));
         let answers = days.into_iter().flat_map(day).collect();

@@ -1,6 +1,6 @@
-//! Where clients go, on a map of the world.
+//! The world map that shows which regions the clients are sent to.
 //!
-//! Land and arcs are stretched with the page; regions and their labels stand at per cents of it and keep their size.
+//! Land and arcs scale with the page. Region markers and labels are positioned in percent and keep their size.
 
 use super::figures::rate;
 use super::mark::Mark;
@@ -9,23 +9,25 @@ use geo::Country;
 use gslb_api::{HealthState, RegionStatus, StatusReply, TrafficReply};
 use std::collections::BTreeMap;
 
-/// What is shown of the map, in tenths of a degree from 180° west and 90° north: without most of the polar seas.
+/// The visible part of the map (left, top, width, height), in tenths of a degree from 180° west and 90° north. It omits
+/// most of the polar seas.
 const VIEW: [f64; 4] = [430.0, 140.0, 2_900.0, 1_160.0];
-/// Most arcs; those of few queries are left out.
+/// Maximum number of arcs. The arcs with the fewest queries are omitted.
 const ARCS: usize = 40;
-/// Labels of regions further right than this, percent, stand on the left.
+/// Regions to the right of this position, in percent of the width, have their label on the left.
 const RIGHT: f64 = 86.0;
 
-/// The clients of a country that go to a region.
+/// The clients of one country that are sent to one region.
 pub(in crate::console) struct Flow {
     pub(in crate::console) path: String,
     pub(in crate::console) width: String,
-    /// How it is drawn: as usual, `moved` to another region than usual, or `dead`: to one that fails.
+    /// The CSS class: empty normally, `moved` if the region is not the clients' usual region, or `dead` if the region
+    /// is failing.
     pub(in crate::console) class: &'static str,
     pub(in crate::console) title: String,
-    /// Their country, as `DE`.
+    /// The clients' country code, such as `DE`.
     pub(in crate::console) country: String,
-    /// Where they are, percent.
+    /// The clients' position on the map, in percent.
     pub(in crate::console) from: [String; 2],
 }
 
@@ -33,7 +35,7 @@ pub(in crate::console) struct Spot {
     pub(in crate::console) id: String,
     pub(in crate::console) at: [String; 2],
     pub(in crate::console) radius: String,
-    /// Where the label begins, rem; on the left it is negative.
+    /// The horizontal offset of the label, in rem. Negative if the label is on the left.
     pub(in crate::console) label: String,
     pub(in crate::console) anchor: &'static str,
     pub(in crate::console) mark: Mark,
@@ -41,18 +43,18 @@ pub(in crate::console) struct Spot {
 }
 
 pub(in crate::console) struct Map {
-    /// The name that most of them ask for.
+    /// The most queried name.
     pub(in crate::console) name: String,
     pub(in crate::console) flows: Vec<Flow>,
     pub(in crate::console) spots: Vec<Spot>,
 }
 
-/// Where a place is on the whole map.
+/// Projects a latitude and longitude to coordinates on the whole map.
 fn project(lat: f64, lon: f64) -> [f64; 2] {
     [(lon + 180.0) * 10.0, (90.0 - lat) * 10.0]
 }
 
-/// The same in percent of what is shown.
+/// Converts map coordinates to percentages of the visible area.
 fn seen_at([x, y]: [f64; 2]) -> [f64; 2] {
     let [left, top, width, height] = VIEW;
     [100.0 * (x - left) / width, 100.0 * (y - top) / height]
@@ -63,7 +65,7 @@ fn percents(at: [f64; 2]) -> [String; 2] {
 }
 
 impl Map {
-    /// None: no region says where it is.
+    /// Builds the map. Returns `None` if no region has a location.
     pub(in crate::console) fn new(status: &StatusReply, traffic: &TrafficReply) -> Option<Self> {
         let placed = traffic
             .regions
@@ -95,7 +97,7 @@ impl Map {
                 from: percents(from),
             })
         };
-        // What is not as usual lies on top.
+        // Draw moved and failing flows last, so that they are on top.
         let mut flows: Vec<Flow> = traffic.flows.iter().filter_map(flow).take(ARCS).collect();
         flows.sort_by_key(|flow| !flow.class.is_empty());
         let name = traffic.busiest_name.clone().unwrap_or_default();
@@ -103,7 +105,7 @@ impl Map {
     }
 }
 
-/// A curve that rises towards the north.
+/// Returns the SVG path of an arc between two points that bends north.
 fn arc([x1, y1]: [f64; 2], [x2, y2]: [f64; 2]) -> String {
     let length = (x2 - x1).hypot(y2 - y1);
     let (x, y) = (f64::midpoint(x1, x2), f64::midpoint(y1, y2) - 0.2 * length);

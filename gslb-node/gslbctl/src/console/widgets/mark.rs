@@ -1,27 +1,27 @@
-//! A state as a shape, a colour and a word: never as a colour alone.
+//! Status icons. A state is always shown with a shape, a colour and a word, never with a colour alone.
 
 use gslb_api::HealthState;
 
-/// What a state means to the reader.
+/// The status icon for a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::console) enum Mark {
     Up,
-    /// Worth a look.
+    /// The state needs attention.
     Warn,
-    /// It fails, and clients are sent there all the same.
+    /// The region or endpoint is failing, but clients are still sent to it.
     Failing,
-    /// Out of service.
+    /// The region, endpoint or node is out of service.
     Down,
-    /// A person did this.
+    /// An operator set this state manually.
     Hand,
-    /// Nobody knows.
+    /// The state is unknown.
     Unknown,
-    /// There is nothing to judge.
+    /// A neutral state that is neither good nor bad.
     Plain,
 }
 
 impl Mark {
-    /// That of a region or an endpoint.
+    /// Returns the icon for the health state of a region or an endpoint.
     pub(in crate::console) fn of(state: HealthState) -> Self {
         match state {
             HealthState::Up => Self::Up,
@@ -34,7 +34,7 @@ impl Mark {
         }
     }
 
-    /// Its colour, as the style sheet names it.
+    /// Returns the icon's colour class in the style sheet.
     pub(in crate::console) fn name(self) -> &'static str {
         match self {
             Self::Up => "up",
@@ -45,7 +45,7 @@ impl Mark {
         }
     }
 
-    /// Its shape in `base.html`.
+    /// Returns the name of the icon's SVG symbol in `base.html`.
     pub(in crate::console) fn symbol(self) -> &'static str {
         match self {
             Self::Failing => "kept",
@@ -54,7 +54,7 @@ impl Mark {
         }
     }
 
-    /// The shape. Nothing of it comes from outside, so that templates may take it as it is.
+    /// Returns the icon as SVG markup. The markup contains no external input, so templates may insert it unescaped.
     pub(in crate::console) fn shape(self) -> String {
         let (name, symbol) = (self.name(), self.symbol());
         format!(

@@ -1,4 +1,4 @@
-//! Files of tcpdump and Wireshark: pcap and pcapng (the drafts of the IETF's OPSAWG), in either byte order.
+//! Reads tcpdump and Wireshark captures: pcap and pcapng (per the IETF OPSAWG drafts), in either byte order.
 
 use super::packet::datagram;
 use super::{Sink, is_response, next_head, of_message, read_entry};
@@ -8,7 +8,7 @@ const SECTION: u32 = 0x0a0d_0d0a;
 const INTERFACE: u32 = 1;
 const SIMPLE_PACKET: u32 = 3;
 const ENHANCED_PACKET: u32 = 6;
-/// The option of an interface that gives the unit of its times.
+/// The code of the pcapng interface option `if_tsresol`, which gives the timestamp unit.
 const RESOLUTION: u32 = 9;
 
 #[derive(Clone, Copy)]
@@ -17,7 +17,7 @@ struct Order {
 }
 
 impl Order {
-    /// The number of `N` bytes at a position; 0 behind the end.
+    /// Reads an `N`-byte integer at offset `at`. Returns 0 if the offset is out of bounds.
     fn number<const N: usize>(self, bytes: &[u8], at: usize) -> u32 {
         let bytes = bytes.get(at..at + N).unwrap_or_default().iter();
         let add = |sum: u32, byte: &u8| sum << 8 | u32::from(*byte);
@@ -34,7 +34,7 @@ struct Interface {
 pub(super) fn read_pcap(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<()> {
     let Some(head) = next_head::<24>(source)? else { return Ok(()) };
     let order = Order { is_big_endian: head.starts_with(&[0xa1]) };
-    // The upper bits tell of checksums.
+    // The link type is in the low 16 bits; the upper bits describe the frame checksum.
     let link = order.number::<4>(&head, 20) & 0xffff;
     let mut frame = Vec::new();
     for number in 1.. {
@@ -48,7 +48,8 @@ pub(super) fn read_pcap(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Re
 pub(super) fn read_pcapng(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<()> {
     let (mut order, mut interfaces) = (Order { is_big_endian: false }, Vec::new());
     let (mut rest, mut number) = (Vec::new(), 0);
-    // Type, length, and the first four bytes of the body, which in a section tell the order.
+    // Read the block type, the length and the first four bytes of the body. In a section header, these four bytes give
+    // the byte order.
     while let Some(head) = next_head::<12>(source)? {
         let kind = order.number::<4>(&head, 0);
         if kind == SECTION {
@@ -82,7 +83,7 @@ pub(super) fn read_pcapng(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::
     Ok(())
 }
 
-/// Ticks a second by the options of an interface.
+/// Returns an interface's timestamp resolution in ticks per second, from its options. The default is microseconds.
 fn resolution(order: Order, mut options: &[u8]) -> u64 {
     while let Some(exponent) = options.get(4) {
         if order.number::<2>(options, 0) == RESOLUTION {

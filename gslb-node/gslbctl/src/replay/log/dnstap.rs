@@ -1,4 +1,4 @@
-//! dnstap: protocol buffers in Frame Streams, with the field numbers of `dnstap.proto`.
+//! Reads dnstap files: protocol buffers in Frame Streams. The field numbers are from `dnstap.proto`.
 
 use super::{Logged, Sink, next_head, of_message, read_entry};
 use gslb_data_path::protobuf::{Field, fields};
@@ -6,7 +6,7 @@ use std::io::{self, BufRead};
 use std::net::IpAddr;
 
 const MESSAGE: u64 = 14;
-/// Fields of a message.
+/// The field numbers of the dnstap `Message` type.
 const TYPE: u64 = 1;
 const QUERY_ADDRESS: u64 = 4;
 const QUERY_SECONDS: u64 = 8;
@@ -19,7 +19,7 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
     for number in 1.. {
         let Some(length) = next_head(source)?.map(u32::from_be_bytes) else { break };
         if length == 0 {
-            // A control frame: files that were joined have them in the middle.
+            // Skip a control frame. Concatenated files also have control frames in the middle.
             let length = next_head(source)?.ok_or(io::ErrorKind::UnexpectedEof)?;
             read_entry(source, u32::from_be_bytes(length), &mut frame)?;
             continue;
@@ -33,7 +33,7 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
     Ok(())
 }
 
-/// With whether it is a response.
+/// Parses a dnstap data frame. Returns the logged query, and whether the frame holds a response.
 fn of_frame(frame: &[u8]) -> Option<(Logged, bool)> {
     let message = fields(frame).find(|field| field.number == MESSAGE)?.bytes;
     let (mut kind, mut client, mut time_s, mut query, mut response) = (0, None, None, None, None);
@@ -51,7 +51,8 @@ fn of_frame(frame: &[u8]) -> Option<(Logged, bool)> {
             _ => {}
         }
     }
-    // AUTH_QUERY and CLIENT_QUERY, then their responses. The others are what a server asks itself.
+    // Types 1 and 5 are AUTH_QUERY and CLIENT_QUERY, and 2 and 6 are their responses. The other types are the server's
+    // own outgoing traffic.
     match kind {
         1 | 5 => Some((of_message(query?, client?, time_s)?, false)),
         2 | 6 => Some((of_message(response?, client?, time_s)?, true)),

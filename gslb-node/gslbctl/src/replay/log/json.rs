@@ -1,6 +1,6 @@
-//! A line of JSON, by the keys that common programs have for the parts of a query.
+//! Parses one JSON log line, recognizing the keys that common DNS software uses for the parts of a query.
 //!
-//! No tree is built: a log has millions of lines, and most of each is of no use here.
+//! The parser builds no value tree, because a log has millions of lines and most fields are irrelevant.
 
 use super::lines::{Entry, address_of, time_of, type_of};
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
@@ -18,13 +18,14 @@ enum Part {
     Operation,
     Sample,
     Dropped,
-    /// An object or list with more parts; as a text, a line of Route 53.
+    /// A nested object or array with more parts. If the value is a string, it is a Route 53 log line.
     Inside,
-    /// The options of EDNS.
+    /// The EDNS options.
     Options,
 }
 
-/// In this order: the nodes, DNS-collector, Route 53 Resolver, Cloudflare, Google Cloud DNS, Zeek, Suricata, GeoDNS.
+/// Maps a JSON key to the part of a query that it holds. The keys are listed in this order: the nodes' own log,
+/// DNS-collector, Route 53 Resolver, Cloudflare, Google Cloud DNS, Zeek, Suricata, GeoDNS.
 fn part_of(key: &str) -> Option<Part> {
     Some(match key {
         "time"
@@ -111,7 +112,7 @@ impl<'de> Visitor<'de> for Value<'_> {
             Part::Client => entry.client = address_of(text),
             Part::Subnet => entry.read_subnet(text),
             Part::Name => entry.name = text.parse().ok().filter(|_| text != "-"),
-            // Suricata says here what the line is.
+            // Suricata uses the `type` key to distinguish queries from responses.
             Part::Type if matches!(text, "answer" | "response") => entry.is_response = true,
             Part::Type => entry.qtype = type_of(text).or(entry.qtype),
             Part::Code => entry.was_answered = text == "NOERROR",
@@ -119,7 +120,7 @@ impl<'de> Visitor<'de> for Value<'_> {
             Part::Inside => entry.read_text(text),
             _ => {}
         }
-        // The header of a query has a code, too, which says nothing.
+        // A query's header has an RCODE too, which is meaningless and must not count as an answer.
         entry.is_query |= match self.part {
             Part::Operation => text.ends_with("_QUERY"),
             Part::Type => matches!(text, "query" | "request"),
@@ -132,7 +133,7 @@ impl<'de> Visitor<'de> for Value<'_> {
     fn visit_u64<E>(self, number: u64) -> Result<(), E> {
         let entry = self.entry;
         match self.part {
-            // Seconds, or thousandths of them and less: no log is from after the year 5000.
+            // The unit may be seconds, ms, µs or ns. Divide by 1000 until the time is before about the year 5000.
             Part::Time => {
                 let smaller = |time: &u64| Some(time / 1_000);
                 entry.time_s =

@@ -1,4 +1,4 @@
-//! Logs with a line for each query: JSON, or the texts of Route 53 and BIND.
+//! Reads logs that have one line per query: JSON, or the text formats of Route 53 and BIND.
 
 use super::{ENTRY_BYTES_MAX, Logged, Sink, json};
 use geo::Prefix;
@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use std::io::{self, BufRead, Read};
 use std::net::{IpAddr, SocketAddr};
 
-/// What a line says, as far as it could be read.
+/// The fields that could be parsed from one log line.
 #[derive(Debug, Default)]
 pub(super) struct Entry {
     pub(super) time_s: Option<u64>,
@@ -78,7 +78,7 @@ impl Entry {
         })
     }
 
-    /// Whatever stands before the line itself is passed over, as what CloudWatch and syslog put there.
+    /// Parses a Route 53 or BIND log line, ignoring any prefix that CloudWatch or syslog added.
     pub(super) fn read_text(&mut self, line: &str) {
         let words: Vec<&str> = line.split_ascii_whitespace().collect();
         if let [.., "1.0", time, _zone, name, qtype, code, _, _edge, client, subnet] = *words {
@@ -87,7 +87,8 @@ impl Entry {
             self.was_answered = code == "NOERROR";
             return self.read_subnet(subnet);
         }
-        // 01-Mar-2026 12:00:00.123 client @0x7f 192.0.2.7#4123 (a.example): query: a.example IN A +E(0) (192.0.2.53) [ECS ..]
+        // The BIND format: `01-Mar-2026 12:00:00.123 client @0x7f 192.0.2.7#4123 (a.example): query: a.example IN A
+        // +E(0) (192.0.2.53) [ECS ..]`
         let Some(at) = words.iter().position(|word| *word == "query:") else { return };
         let (before, behind) = words.split_at(at);
         let [_, name, "IN", qtype, rest @ ..] = behind else { return };
@@ -104,7 +105,7 @@ impl Entry {
         }
     }
 
-    /// `ADDRESS`, `ADDRESS/LENGTH` or `ADDRESS/LENGTH/SCOPE`.
+    /// Parses a client subnet written as `ADDRESS`, `ADDRESS/LENGTH` or `ADDRESS/LENGTH/SCOPE`.
     pub(super) fn read_subnet(&mut self, text: &str) {
         let mut parts = text.split('/');
         if let Some(address) = parts.next().and_then(address_of) {

@@ -1,4 +1,4 @@
-//! Logs of queries, in whatever format: the first bytes tell it. They are read as a stream.
+//! Reads query logs as streams, and detects the format from the first bytes.
 //!
 //! ```text
 //! file -> gunzip? -+-> lines: json, text ------------------------.
@@ -29,7 +29,7 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::net::IpAddr;
 use std::path::Path;
 
-/// Longest line, frame or block.
+/// Maximum size of a line, frame or block, in bytes.
 const ENTRY_BYTES_MAX: usize = 1 << 20;
 const BUFFER_BYTES: usize = 1 << 16;
 
@@ -40,19 +40,19 @@ pub(super) struct Logged {
     pub(super) subnet: Option<Prefix>,
     pub(super) name: DnsName,
     pub(super) qtype: u16,
-    /// More than 1 in a log that is a sample.
+    /// The number of real queries that this entry represents. More than 1 in a sampled log.
     pub(super) stands_for: u32,
-    /// Whether the log says that it got NOERROR.
+    /// Whether the log records a NOERROR response to the query.
     pub(super) was_answered: bool,
 }
 
-/// What is missing from the replay.
+/// The log entries that could not be replayed.
 #[derive(Debug, Default)]
 pub(super) struct Skipped {
     entries: usize,
-    /// Where the first of them is, and why.
+    /// The position of the first skipped entry, and the reason for skipping it.
     pub(super) first: Option<String>,
-    /// By the node that wrote the log.
+    /// Number of queries that the logging node dropped.
     dropped: u64,
     broken_files: Vec<String>,
 }
@@ -69,7 +69,7 @@ impl Skipped {
     }
 }
 
-/// Takes what the readers find in one file.
+/// Receives the queries and the errors that a reader finds in one file.
 struct Sink<'a> {
     file: &'a str,
     skipped: &'a mut Skipped,
@@ -78,7 +78,8 @@ struct Sink<'a> {
 }
 
 impl Sink<'_> {
-    /// Responses stand for their queries only in a log that has none.
+    /// Passes on a logged query. Responses are used in place of queries only until the first real query appears in the
+    /// log.
     fn take(&mut self, logged: Logged, is_response: bool) {
         self.has_queries |= !is_response;
         if !(is_response && self.has_queries) {
@@ -86,7 +87,7 @@ impl Sink<'_> {
         }
     }
 
-    /// `at`: the number of its line, frame or packet.
+    /// Records a skipped entry. `at` is the number of its line, frame or packet.
     fn skip(&mut self, at: u64, why: &str) {
         self.skipped.entries += 1;
         self.skipped.first.get_or_insert_with(|| format!("{}:{at}: {why}", self.file));
@@ -107,7 +108,7 @@ pub(super) fn read(file: &Path, skipped: &mut Skipped, each: &mut dyn FnMut(Logg
     .map_err(failed)
 }
 
-/// Ends early behind `| head`.
+/// A reader that reports end of file once standard output is closed, as with `| head`.
 struct WhileWanted(Box<dyn Read>);
 
 impl Read for WhileWanted {
@@ -138,7 +139,7 @@ fn read_from(source: Box<dyn Read>, sink: &mut Sink<'_>) -> io::Result<()> {
         }
         _ => lines::read(&mut source, sink),
     };
-    // A log that is still being written, or whose writer was killed, is good up to there.
+    // A log that is still being written, or whose writer was killed, is usable up to the truncated entry.
     if read.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::UnexpectedEof) {
         sink.skipped.broken_files.push(format!("{} ends in the middle of an entry", sink.file));
         return Ok(());
@@ -146,7 +147,7 @@ fn read_from(source: Box<dyn Read>, sink: &mut Sink<'_>) -> io::Result<()> {
     read
 }
 
-/// The first four bytes, and all of it.
+/// Returns the first four bytes of `source`, and a reader for the whole stream including those bytes.
 fn first_bytes(mut source: Box<dyn Read>) -> io::Result<(Vec<u8>, Box<dyn BufRead>)> {
     let mut start = Vec::new();
     source.by_ref().take(4).read_to_end(&mut start)?;
@@ -154,7 +155,7 @@ fn first_bytes(mut source: Box<dyn Read>) -> io::Result<(Vec<u8>, Box<dyn BufRea
     Ok((start, Box::new(BufReader::with_capacity(BUFFER_BYTES, whole))))
 }
 
-/// The head of the next entry; none at the end of the file.
+/// Reads the `N`-byte header of the next entry. Returns `None` at the end of the file.
 fn next_head<const N: usize>(source: &mut dyn BufRead) -> io::Result<Option<[u8; N]>> {
     if source.fill_buf()?.is_empty() {
         return Ok(None);
@@ -176,13 +177,13 @@ fn is_response(message: &[u8]) -> bool {
     message.get(2).is_some_and(|flags| flags & header::QR != 0)
 }
 
-/// The question of a query or of its response; none: it is something else.
+/// Extracts the question from a DNS query or response. Returns `None` for any other message.
 fn of_message(message: &[u8], client: IpAddr, time_s: Option<u64>) -> Option<Logged> {
     let [_, _, flags, code] = *message.first_chunk()?;
     let mut reader = Reader::new(message).filter(|of| matches!(of.counts, [1, ..]))?;
     let question = reader.question().filter(|of| of.class == class::IN)?;
     let subnet = subnet_option(message).and_then(|data| {
-        // A response has a scope, which a query must not have.
+        // Clear the ECS scope: a response has one, but the parser for queries requires 0.
         let mut data = data.to_vec();
         *data.get_mut(3)? = 0;
         let (address, length) = ClientSubnet::read(&data)?.prefix()?;

@@ -1,4 +1,5 @@
-//! From a captured frame to the DNS messages in it. Ports play no part: servers are also tried out on others than 53.
+//! Extracts DNS messages from a captured frame. Ports are ignored, because servers are often tested on ports other than
+//! 53.
 
 use std::net::IpAddr;
 
@@ -16,23 +17,23 @@ fn number(bytes: &[u8], at: usize) -> Option<usize> {
     Some(u16::from_be_bytes(*bytes.get(at..)?.first_chunk()?).into())
 }
 
-/// `link`: its LINKTYPE number.
+/// Parses a frame down to its UDP or TCP payload. `link` is the LINKTYPE number of the capture.
 pub(super) fn datagram(link: u32, frame: &[u8]) -> Option<Datagram<'_>> {
     let start = match link {
-        // Ethernet, behind its VLAN tags.
+        // Ethernet: skip any VLAN tags.
         1 => (12..).step_by(4).find(|at| !matches!(number(frame, *at), Some(0x8100 | 0x88a8)))? + 2,
-        // Loopback of the BSDs.
+        // BSD loopback.
         0 | 108 => 4,
         // Raw IP.
         12 | 14 | 101 | 228 | 229 => 0,
-        // `tcpdump -i any` on Linux, in two versions.
+        // Linux cooked capture (`tcpdump -i any`), versions 1 and 2.
         113 => 16,
         276 => 20,
         _ => return None,
     };
     let ip = frame.get(start..)?;
     let first = *ip.first()?;
-    // The stated length leaves out what pads a short frame.
+    // Use the length in the IP header, which excludes the padding of short frames.
     let (source, destination, protocol, segment) = match first >> 4 {
         4 if number(ip, 6)? & 0x1fff == 0 => {
             let address = |at| Some(IpAddr::from(*ip.get(at..)?.first_chunk::<4>()?));
@@ -55,7 +56,8 @@ pub(super) fn datagram(link: u32, frame: &[u8]) -> Option<Datagram<'_>> {
 }
 
 impl Datagram<'_> {
-    /// Streams are not put together: a segment has whole messages, or one whose length came before it.
+    /// Iterates over the DNS messages in the payload. TCP streams are not reassembled: a segment must hold complete
+    /// messages, or one message whose length prefix was in an earlier segment.
     pub(super) fn messages(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = self.payload;
         std::iter::from_fn(move || {

@@ -5,11 +5,11 @@ use gslb_model::zone::type_word;
 use proptest::prelude::*;
 use std::io::Write;
 
-/// 2026-03-01T12:00:00Z.
+/// 2026-03-01T12:00:00Z, in seconds since the Unix epoch.
 const NOON: u32 = 1_772_366_400;
 const ASKED: &str = "1772366400 192.0.2.7 198.51.100.0/24 www.shop.example. AAAA";
 
-/// Each query as a line, and the warnings.
+/// Reads a log, and returns one line of text per query and the warnings.
 fn found(bytes: &[u8]) -> io::Result<(Vec<String>, Vec<String>)> {
     let (mut lines, mut skipped) = (Vec::new(), Skipped::default());
     let each = &mut |of: Logged| {
@@ -23,7 +23,7 @@ fn found(bytes: &[u8]) -> io::Result<(Vec<String>, Vec<String>)> {
     Ok((lines, skipped.warnings().collect()))
 }
 
-/// A line of each program, and whether it has the subnet and the response code.
+/// A sample line from each supported program, with whether it has a client subnet and whether it records NOERROR.
 const LINES: [(&str, bool, bool); 12] = [
     (
         r#"{"time":"2026-03-01T12:00:00.1Z","client":"192.0.2.7","name":"www.shop.example.","type":"AAAA","subnet":"198.51.100.0/24","rcode":"NOERROR","answers":["::1"]}"#,
@@ -127,7 +127,7 @@ fn words(numbers: &[u32]) -> Vec<u8> {
     numbers.iter().flat_map(|number| number.to_be_bytes()).collect()
 }
 
-/// Big-endian: tcpdump writes the other order in the end-to-end test.
+/// Builds a big-endian pcap file. The end-to-end test covers little-endian files from tcpdump.
 fn pcap(link: u32, frames: &[Vec<u8>]) -> Vec<u8> {
     let record =
         |of: &Vec<u8>| [words(&[NOON, 0, of.len() as u32, of.len() as u32]), of.clone()].concat();
@@ -135,7 +135,7 @@ fn pcap(link: u32, frames: &[Vec<u8>]) -> Vec<u8> {
     head.into_iter().chain(frames.iter().flat_map(record)).collect()
 }
 
-/// With times in nanoseconds.
+/// Builds a pcapng file with nanosecond timestamps.
 fn pcapng(frame: &[u8]) -> Vec<u8> {
     let block = |kind: u32, mut body: Vec<u8>| {
         body.resize(body.len().next_multiple_of(4), 0);

@@ -1,4 +1,4 @@
-//! The functions of PowerDNS that pick answers.
+//! The PowerDNS Lua functions that select answers.
 
 use super::value::{Check, Item, Picked, Selector, Value};
 
@@ -41,7 +41,7 @@ fn weighted(list: &Value) -> Result<Vec<Item>, String> {
     list.list().iter().map(pair).collect()
 }
 
-/// A list of addresses, or a list of such lists.
+/// Parses a list of addresses, or a list of address lists, into address sets.
 fn sets(value: &Value) -> Result<Vec<Vec<Item>>, String> {
     match value.list() {
         sets @ [Value::Table(_), ..] => sets.iter().map(items).collect(),
@@ -71,7 +71,7 @@ fn checked(mut check: Check, sets: Vec<Vec<Item>>, options: &Value) -> Result<Pi
     Ok(Picked { sets, selector, check: Some(check) })
 }
 
-/// Sets of addresses, each with the URL that says whether it is up.
+/// Converts `ifurlextup()`, whose argument is a list of address sets with a health check URL for each address.
 fn checked_elsewhere(groups: &Value, options: &Value) -> Result<Picked, String> {
     let (mut sets, mut common) = (Vec::new(), None);
     for group in groups.list() {

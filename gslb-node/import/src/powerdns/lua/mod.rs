@@ -1,4 +1,4 @@
-//! LUA records. A script is parsed, and run for each kind of clients that it asks about.
+//! Converts PowerDNS LUA records. Each script is parsed, and then run for every client group that it tests for.
 
 mod functions;
 mod run;
@@ -15,22 +15,23 @@ use run::Run;
 use std::collections::HashMap;
 use syntax::{Statement, parse};
 
-/// Most bytes of a record.
+/// Maximum size of the script of a LUA record, in bytes.
 const SCRIPT_MAX: usize = 65_535;
-/// A string of this length was cut by a program, perhaps within a word.
+/// Maximum length of a record string, in bytes. A string of exactly this length was split automatically, possibly
+/// inside a word.
 const STRING_MAX: usize = 255;
 
 const JOINED: &str = "its strings are joined with a space, as before PowerDNS 5.0, and without one the script \
                       means something else: if your server adds none, write it as one string";
 
-/// What a name answers one kind of clients with, by type.
+/// The answer of a name for one client group, by record type.
 pub(super) type Decision = Vec<(String, Picked)>;
 
 /// The LUA records of one zone.
 pub(super) struct Scripts {
     apex: DnsName,
     records: HashMap<DnsName, Vec<(String, Vec<Statement>)>>,
-    /// `LUA LUA` records, for `include()`.
+    /// Statements of the `LUA LUA` records, which scripts load with `include()`.
     configurations: HashMap<DnsName, Vec<Statement>>,
 }
 
@@ -39,7 +40,8 @@ impl Scripts {
         Self { apex: apex.clone(), records: HashMap::new(), configurations: HashMap::new() }
     }
 
-    /// `words` are a type and strings, as in a zone file. Returns whether the record answers queries.
+    /// Adds a LUA record. `words` are the record type and the script strings in zone file syntax. Returns whether the
+    /// record answers queries.
     pub(super) fn add(
         &mut self,
         owner: &DnsName,
@@ -60,7 +62,7 @@ impl Scripts {
         if script.len() > SCRIPT_MAX {
             return Err(format!("a script can have at most {SCRIPT_MAX} bytes"));
         }
-        // Without a semicolon at its start, the script of an answer is one expression.
+        // An answer script that does not start with a semicolon is a single expression.
         let start = if rtype == "LUA" || script.starts_with(';') { "" } else { "return " };
         let parsed = |text: &str| parse(&format!("{start}{text}"));
         let statements = match (parsed(&script), (strings.len() > 1).then(|| parsed(&unspaced))) {
@@ -83,7 +85,8 @@ impl Scripts {
         self.records.contains_key(owner)
     }
 
-    /// Takes out the scripts of a name that fail for some client, so that its other types are imported.
+    /// Removes the scripts of a name that fail for any client, so that the name's other record types can still be
+    /// imported.
     pub(super) fn drop_failing(&mut self, owner: &DnsName, origin: &Origin, draft: &mut Draft) {
         let mut scripts = self.records.remove(owner).unwrap_or_default();
         scripts.retain(|(rtype, script)| {
@@ -108,7 +111,7 @@ impl Scripts {
         scripts.map(|(rtype, script)| Ok((rtype.clone(), self.answer(script, client)?.0))).collect()
     }
 
-    /// With whether a country had to be guessed.
+    /// Runs a script for one client. Returns the answer, and whether the client's country had to be guessed.
     fn answer(&self, script: &[Statement], client: &Client) -> Result<(Picked, bool), String> {
         let includes = |name: &str| {
             let found = self.configurations.get(&absolute(name, &self.apex)?).map(Vec::as_slice);

@@ -1,4 +1,4 @@
-//! Runs a script for one client. Nothing is probed or drawn: the functions that would, say what they would choose from.
+//! Runs a Lua script for one client. Functions that would probe or pick at random return their candidates instead.
 
 use super::functions::{items, pick};
 use super::syntax::{Expression, Statement};
@@ -9,14 +9,15 @@ use geo::{Country, Selector as Places};
 use std::collections::HashMap;
 use std::rc::Rc;
 
-/// Calls of `include()` in one run.
+/// Maximum number of `include()` calls in one script run.
 const INCLUDES_MAX: usize = 16;
-/// Bytes of a text, and values in a table with those in it: a few lines can double either again and again.
+/// Maximum size of a string in bytes, and of a table in values, including nested tables. Without this limit, a few
+/// lines could double either size repeatedly.
 const SIZE_MAX: usize = 1 << 16;
-/// Nesting depth.
+/// Maximum nesting depth of Lua tables.
 const TABLES_MAX: usize = 32;
 
-/// Gives the statements of the `LUA LUA` records at a name.
+/// A function that returns the statements of the `LUA LUA` records at a name.
 pub(super) type Includes<'r> = &'r dyn Fn(&str) -> Result<&'r [Statement], String>;
 
 pub(super) struct Run<'r> {
@@ -24,7 +25,7 @@ pub(super) struct Run<'r> {
     includes: Includes<'r>,
     included: usize,
     variables: HashMap<String, Value>,
-    /// Whether it asked for a subdivision and does not know of which country.
+    /// Whether the script tested a subdivision while the client's country was unknown.
     pub(super) has_guessed_country: bool,
 }
 
@@ -42,7 +43,8 @@ impl<'r> Run<'r> {
         })
     }
 
-    /// What it returns, if it does.
+    /// Executes a block of statements. Returns the value of its `return` statement, or `None` if no `return` is
+    /// reached.
     fn block(&mut self, block: &[Statement]) -> Result<Option<Value>, String> {
         for statement in block {
             match statement {
@@ -170,7 +172,7 @@ impl<'r> Run<'r> {
             "continentCode" => Ok(Value::Code(Attribute::Continent)),
             "countryCode" => Ok(Value::Code(Attribute::Country)),
             "regionCode" => Ok(Value::Code(Attribute::Region)),
-            // Codes are compared in any letter case.
+            // Location codes are compared case-insensitively, so a case conversion has no effect.
             "string.upper" | "string.lower" if matches!(first, Value::Code(_)) => Ok(first.clone()),
             "view" => self.view(first),
             "include" => {
@@ -205,7 +207,7 @@ impl<'r> Run<'r> {
         Ok(has)
     }
 
-    /// A code that stands for nothing matches no client, as in PowerDNS.
+    /// Returns whether the client's `attribute` matches `text`. As in PowerDNS, an unknown code matches no client.
     fn has(&mut self, attribute: Attribute, text: &str) -> Result<bool, String> {
         let places = match attribute {
             Attribute::Netmask => return Ok(self.client.is_among(Clients::network(text)?)),

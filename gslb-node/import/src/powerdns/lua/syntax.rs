@@ -1,16 +1,16 @@
-//! The part of Lua that records are written in: assignments, `if`, `return`, calls, tables and strings.
+//! Parses the subset of Lua that LUA records use: assignments, `if`, `return`, calls, tables and strings.
 
-/// Brackets and blocks within one another.
+/// Maximum nesting depth of brackets and blocks.
 pub(super) const DEPTH_MAX: usize = 32;
 
 #[derive(Debug, PartialEq)]
 pub(super) enum Expression {
     Nil,
     Flag(bool),
-    /// Numbers too: Lua takes one for the other.
+    /// A string or a number. Lua converts between the two implicitly.
     Text(String),
     Variable(String),
-    /// Values, some with a key.
+    /// A table constructor: values, each with an optional key.
     Table(Vec<(Option<Self>, Self)>),
     Field {
         table: Box<Self>,
@@ -31,7 +31,7 @@ pub(super) enum Expression {
 pub(super) enum Statement {
     Set(String, Expression),
     Call(Expression),
-    /// `else` has a condition that is true.
+    /// The conditions and blocks of an `if` statement. An `else` branch has the condition `true`.
     If(Vec<(Expression, Vec<Self>)>),
     Return(Expression),
 }
@@ -42,7 +42,7 @@ enum Token<'t> {
     Text(String),
 }
 
-/// Operators of more than one character.
+/// Lua operators that are longer than one character.
 const SIGNS: [&str; 3] = ["==", "~=", ".."];
 const ENDS: [&str; 3] = ["end", "else", "elseif"];
 const UNSUPPORTED: [&str; 7] = ["for", "while", "repeat", "function", "goto", "do", "break"];
@@ -81,7 +81,7 @@ fn tokens(mut rest: &str) -> Result<Vec<Token<'_>>, String> {
     }
 }
 
-/// The text in the quotes that `rest` starts with, and what follows them.
+/// Parses the quoted string at the start of `rest`. Returns the string and the remaining input.
 fn quoted(rest: &str, quote: char) -> Result<(String, &str), String> {
     let (mut text, mut chars) = (String::new(), rest.chars());
     chars.next();
@@ -96,7 +96,7 @@ fn quoted(rest: &str, quote: char) -> Result<(String, &str), String> {
 }
 
 struct Parser<'t> {
-    /// Reversed, so that `pop` gives the next one.
+    /// Remaining tokens in reverse order, so that `pop` returns the next token.
     tokens: Vec<Token<'t>>,
     depth: usize,
 }
@@ -153,7 +153,8 @@ impl<'t> Parser<'t> {
         let mut block = Vec::new();
         while !(self.tokens.is_empty() || self.is_at(&ENDS)) {
             if !self.takes(";") {
-                // As in Lua; this tells whether a space between two strings cuts a word.
+                // As in Lua, no statement may follow `return`. This check also detects when a space inserted between
+                // two record strings splits a word.
                 if matches!(block.last(), Some(Statement::Return(_))) {
                     return Err(self.unexpected());
                 }
@@ -273,7 +274,8 @@ impl<'t> Parser<'t> {
         self.deeper(|parser| parser.fields_of(field))
     }
 
-    /// The arguments of a call, if one follows; a single table or string needs no brackets.
+    /// Parses the arguments of a call, or returns `None` if no call follows. A single table or string argument needs no
+    /// parentheses.
     fn arguments(&mut self) -> Result<Option<Vec<Expression>>, String> {
         if self.is_at(&["{"]) || matches!(self.tokens.last(), Some(Token::Text(_))) {
             return Ok(Some(vec![self.operand()?]));

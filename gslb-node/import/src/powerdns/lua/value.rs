@@ -10,7 +10,7 @@ pub(super) enum Value {
     Flag(bool),
     Text(Rc<str>),
     Table(Rc<Table>),
-    /// What `countryCode()` and its like give: known only by what it is compared with.
+    /// The result of `countryCode()` or a similar function. The value is symbolic and is evaluated only in comparisons.
     Code(Attribute),
     Picked(Rc<Picked>),
 }
@@ -19,7 +19,7 @@ pub(super) enum Value {
 pub(super) struct Table {
     pub(super) list: Vec<Value>,
     pub(super) fields: BTreeMap<Rc<str>, Value>,
-    /// How many values it holds, with those of the tables in it.
+    /// Number of values in the table, including the values in nested tables.
     pub(super) size: usize,
     pub(super) depth: usize,
 }
@@ -33,10 +33,10 @@ pub(super) enum Attribute {
     Netmask,
 }
 
-/// What a record answers one kind of clients with.
+/// The answer of a record for one client group.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::powerdns) struct Picked {
-    /// The first set with something that is up counts.
+    /// Item sets in failover order: the first set with a healthy item is used.
     pub(in crate::powerdns) sets: Vec<Vec<Item>>,
     pub(in crate::powerdns) selector: Selector,
     pub(in crate::powerdns) check: Option<Check>,
@@ -46,7 +46,7 @@ pub(in crate::powerdns) struct Picked {
 pub(in crate::powerdns) struct Item {
     pub(in crate::powerdns) data: String,
     pub(in crate::powerdns) weight: u32,
-    /// Where `ifurlextup` checks it: a host, with or without a port.
+    /// The host that `ifurlextup` probes for this item, with an optional port.
     pub(in crate::powerdns) probe: Option<String>,
 }
 
@@ -61,7 +61,7 @@ pub(in crate::powerdns) enum Selector {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::powerdns) struct Check {
-    /// `tcp`, `http` or `https`.
+    /// Protocol of the health check: `tcp`, `http` or `https`.
     pub(in crate::powerdns) kind: String,
     pub(in crate::powerdns) host: Option<String>,
     pub(in crate::powerdns) port: Option<u16>,
@@ -89,7 +89,7 @@ impl Value {
         text.parse().map_err(|_| format!("{text:?} is not a whole number in the valid range"))
     }
 
-    /// The values of a table, or itself.
+    /// Returns the list items of a table. Any other value is treated as a list with one item.
     pub(super) fn list(&self) -> &[Self] {
         match self {
             Self::Table(table) => &table.list,

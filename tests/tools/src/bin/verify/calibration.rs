@@ -15,7 +15,7 @@ const TICKS_PER_SECOND: f64 = 100.0;
 /// A shortfall of CPU time up to this ratio counts as noise.
 const TOLERANCE: f64 = 0.3;
 
-/// Prints and returns the factor: the configured one, or else one derived from a measurement.
+/// Prints and returns the slowdown factor: the configured value, or else a value derived from a CPU measurement.
 pub(crate) fn choose_slowdown(configured: Option<u32>) -> u32 {
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let (factor, reason) = match configured {
@@ -55,7 +55,8 @@ fn cpu_seconds() -> Option<f64> {
     Some(ticks? / TICKS_PER_SECOND)
 }
 
-/// Returns the ratio of expected to available cores, rounded up. The number of test threads grows with the cores.
+/// Returns the ratio of expected to available cores, rounded up. All cores are expected, because the number of test
+/// threads grows with them.
 fn factor_for(cores: usize, available: f64) -> u32 {
     let ratio = cores.max(CORES_MIN) as f64 / available;
     ((ratio - TOLERANCE).ceil() as u32).clamp(1, gslb_slowdown::MAX)

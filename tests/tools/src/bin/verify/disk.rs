@@ -1,17 +1,17 @@
-//! Room for the build, and for the folders of tests.
+//! Checks the free disk space for the build and for the tests' temporary directories.
 
 use std::path::Path;
 use std::process::Command;
 
-/// Free disk that all steps together take if nothing is built yet, GiB.
+/// Disk space that all steps need together when nothing is built yet, in GiB.
 const BUILD_GIB: f64 = 5.0;
 
-/// Several times what the tests write at once, GiB.
+/// Free space required in `/dev/shm`, in GiB. It is several times the tests' peak usage.
 const TESTS_GIB: f64 = 8.0;
 
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// Tells how much disk is free: what runs out of it fails with errors that do not say so.
+/// Prints the free disk space, because a full disk causes errors that do not mention the cause.
 pub(crate) fn tell_room() {
     let Some(free) = free_gib(&gslb_tools::tree::root()) else { return };
     println!("{free:.1} GiB of disk are free");
@@ -20,19 +20,20 @@ pub(crate) fn tell_room() {
     }
 }
 
-/// A folder in memory for the tests, unless `TMPDIR` names one. Nodes sync each change to disk, which costs time and
-/// shows nothing here: tests end processes, not the machine.
+/// Returns a RAM-backed directory for the tests' temporary files, unless `TMPDIR` is set or `/dev/shm` is unsuitable.
+/// Nodes sync every change to disk, which is slow and tests nothing here, because tests kill processes rather than the
+/// machine.
 pub(crate) fn in_memory() -> Option<&'static str> {
     let mounts = std::fs::read_to_string("/proc/self/mounts").ok()?;
     let mount = mounts.lines().rfind(|line| line.split(' ').nth(1) == Some(SHARED_MEMORY))?;
-    // Tests write scripts and run them.
+    // The mount must allow execution, because tests write scripts and run them.
     let is_usable = !mount.contains("noexec") && free_gib(Path::new(SHARED_MEMORY))? >= TESTS_GIB;
     (is_usable && std::env::var_os("TMPDIR").is_none()).then_some(SHARED_MEMORY)
 }
 
 fn free_gib(folder: &Path) -> Option<f64> {
     let told = Command::new("df").args(["-P", "-k"]).arg(folder).output().ok()?;
-    // A heading, then: file system, size, used, available.
+    // `df` prints a header line, and then the file system, its size, and the used and available space.
     let told = String::from_utf8_lossy(&told.stdout).into_owned();
     let kib: f64 = told.lines().nth(1)?.split_whitespace().nth(3)?.parse().ok()?;
     Some(kib / f64::from(1 << 20))

@@ -1,23 +1,25 @@
-//! Documentation from the crates that tests have compiled. `cargo doc` would check all of them and their dependencies again.
+//! Builds the documentation from the crates already compiled for the tests. `cargo doc` would check all crates and
+//! their dependencies again.
 //!
-//! For doc tests cargo calls rustdoc with all that it needs to find these. Here it calls this program, which passes the call
-//! on without what asks for tests.
+//! For doc tests, cargo calls rustdoc with all arguments needed to find the compiled crates. Here cargo calls this
+//! binary instead, which removes the test arguments and passes the call on to rustdoc.
 
 use gslb_tools::programs;
 use std::env;
 use std::process::{Command, ExitCode};
 
-/// Tells this program that it is called as rustdoc.
+/// Environment variable that is set when this binary is called in place of rustdoc.
 pub(crate) const VARIABLE: &str = "GSLB_WRITES_DOCUMENTATION";
 
-/// Has `cargo test --doc` call this program.
+/// Makes `cargo test --doc` call this binary in place of rustdoc.
 pub(crate) fn set_up(command: &mut Command) {
-    // By name: this program may have been built anew since it was started.
+    // Build the path explicitly instead of using `current_exe`, because the binary may have been rebuilt since it
+    // started.
     let (target, profile) = programs::target();
     command.env("RUSTDOC", target.join(profile).join("verify"));
 }
 
-/// Does what rustdoc is called for, if this program is called as that.
+/// Runs rustdoc if this binary was called in its place, and returns the exit code. Otherwise returns `None`.
 pub(crate) fn write() -> Option<ExitCode> {
     env::var_os(VARIABLE)?;
     let mut rustdoc = Command::new("rustdoc");

@@ -1,4 +1,5 @@
-//! `cargo verify`: all checks, in order; `cargo fixup`: formats, applies fixes, writes the reference.
+//! `cargo verify` runs all checks in order. `cargo fixup` formats the code, applies lint fixes, and regenerates the
+//! reference pages.
 
 #![allow(clippy::disallowed_methods, reason = "a program for the terminal of a developer")]
 
@@ -20,26 +21,25 @@ use std::process::{Command, ExitCode};
 use std::thread;
 use steps::{ALONE, BACKGROUND, BUILD, FIXES, FOREGROUND, QUICK, RELEASE};
 
-/// Runs every check of the project, each with its heading and time. It never writes to the tree.
+/// Runs every check of the project, and prints the duration of each. It does not modify the source tree.
 #[derive(Parser)]
 #[command(name = "cargo verify")]
 struct Arguments {
-    /// Format the tree, apply the fixes that the linter knows and write `docs/reference` anew, instead of checking
-    /// (`cargo fixup`).
+    /// Instead of checking, format the code, apply clippy's fixes and regenerate `docs/reference` (`cargo fixup`).
     #[arg(long)]
     fix: bool,
-    /// Only what every change needs: formatting, lints and unit tests.
+    /// Run only the checks that every change needs: formatting, lints and unit tests.
     #[arg(long, conflicts_with = "fix")]
     quick: bool,
-    /// Install nothing; tests whose programs are missing say that they were skipped.
+    /// Do not install anything. Tests that need a missing program are reported as skipped.
     #[arg(long)]
     no_setup: bool,
     /// Upgrade a live cluster from every release, not only from the newest. With DIRECTORY, unpack the old binaries from
     /// DIRECTORY/COMMIT/gslb-node.xz instead of building them from the history.
     #[arg(long, value_name = "DIRECTORY", num_args = 0..=1, action = ArgAction::Set)]
     released: Option<Vec<PathBuf>>,
-    /// Also what a release needs: the size of a million names with optimised programs, and both programs installed
-    /// from the last commit, as `cargo install --git` does. Both are built from nothing, which takes over 20 minutes.
+    /// Also run the release checks: measure a million names with optimised binaries, and install both binaries from the
+    /// last commit with `cargo install --git`. Both checks build from scratch, which takes over 20 minutes.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     release: bool,
 }
@@ -64,15 +64,15 @@ fn main() -> ExitCode {
         return runner.summary();
     }
     disk::tell_room();
-    // The build needs none of these programs.
+    // Install the tests' external programs in the background, because the build does not need them.
     let mut installing = Some(thread::spawn(move || packages::set_up(!arguments.no_setup)));
     let releases = if arguments.released.is_some() { Releases::All } else { Releases::Newest };
     let packed = arguments.released.iter().flatten().next().map(PathBuf::as_path);
     if packed.is_some() && programs::find("xz").is_none() {
-        // They are packed by xz.
+        // The old binaries are compressed with xz, so wait until it is installed.
         let _ = installing.take().map(thread::JoinHandle::join);
     }
-    // First, since they leave the old program where the new one belongs.
+    // Build the old releases first, because that overwrites the current `gslb-node` in the target directory.
     runner.take_down("released versions", || released::set_up(releases, packed));
     runner.run_together(&[&[BUILD]], &[]);
     let _ = installing.map(thread::JoinHandle::join);
@@ -84,7 +84,8 @@ fn main() -> ExitCode {
     if slowdown == 1 {
         runner.run_together(&FOREGROUND, &BACKGROUND);
     } else {
-        // With the lowest priority, these steps would get almost no CPU while other processes are busy.
+        // Run the background steps afterwards. On a busy machine they would get almost no CPU time at the lowest
+        // priority.
         runner.run_together(&FOREGROUND, &[]);
         runner.run_together(&BACKGROUND, &[]);
     }
@@ -98,7 +99,7 @@ fn main() -> ExitCode {
     runner.summary()
 }
 
-/// Installs both programs into a folder that goes away, and has them tell their version.
+/// Installs both binaries into a temporary directory, and checks that each prints its version.
 fn install() -> bool {
     let Ok(folder) = tempfile::tempdir() else {
         println!("no temporary folder can be made");
@@ -106,7 +107,7 @@ fn install() -> bool {
     };
     let source = format!("file://{}", gslb_tools::tree::root().display());
     let mut command = programs::cargo();
-    // As whoever has no checkout: outside of the tree, without the settings in .cargo/.
+    // Install as a user without a checkout would: outside the source tree, and without the settings in `.cargo/`.
     command.current_dir(folder.path()).env_remove("AWS_LC_SYS_NO_JITTER_ENTROPY");
     command.args(["install", "--locked", "--git", &source, "gslb-node", "--root"]);
     let succeeds = |command: &mut Command| command.status().is_ok_and(|status| status.success());

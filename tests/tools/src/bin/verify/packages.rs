@@ -1,9 +1,9 @@
-//! The programs that tests start besides our own.
+//! Installs the third-party programs that tests need.
 
 use gslb_tools::{programs, tree};
 use std::process::Command;
 
-/// What tests start besides our own programs, and the Debian package that has it.
+/// The third-party programs that tests run, each with its Debian package and its purpose.
 const NEEDED: &[(&str, &str, &str)] = &[
     ("dig", "dnsutils", "the lines that the demo prints"),
     ("curl", "curl", "the lines that the demo prints"),
@@ -48,13 +48,13 @@ const NEEDED: &[(&str, &str, &str)] = &[
     ("dh", "debhelper", "the Debian package, which is installed on a copy of the machine"),
 ];
 
-/// Installs what is missing where that is allowed, and says what will be skipped where it is not.
+/// Installs the missing programs if that is allowed. Otherwise prints which tests will be skipped.
 pub(crate) fn set_up(install: bool) {
     set_up_debian(install);
     set_up_python(install);
 }
 
-/// The programs that come from PyPI.
+/// The test programs that are installed from PyPI.
 const OF_PYTHON: [&str; 3] = ["octodns-sync", "check-jsonschema", "kubernetes-validate"];
 
 fn set_up_python(install: bool) {
@@ -103,7 +103,8 @@ fn may_install() -> bool {
     root && programs::find("apt-get").is_some()
 }
 
-/// Packages that start a service: it would only hold ports that tests need.
+/// Packages that start a system service on installation. These services are disabled, because they would occupy ports
+/// that tests need.
 const SERVICES: &[&str] = &[
     "bind9",
     "dnsdist",
@@ -133,10 +134,10 @@ fn install_packages(packages: &[&str]) {
         println!("the packages could not be installed");
         return;
     }
-    // Tests start their own.
+    // Disable the system services, because tests start their own instances.
     for service in packages.iter().filter(|p| SERVICES.contains(p)) {
         if programs::find("systemctl").is_some() {
-            // The name of the unit has no number or variant.
+            // Derive the unit name by removing the package's version or variant suffix.
             let unit = service.trim_end_matches('2').trim_end_matches("-light");
             let unit =
                 if unit == "bind9" { "named" } else { unit.trim_end_matches("-backend-bind") };

@@ -1,6 +1,7 @@
-//! Picks the panic messages out of the output of a test run.
+//! Extracts the panic messages from the output of a test run.
 
-/// The location and the start of the message; the rest stays in the log.
+/// Number of lines kept of each panic, enough for the location and the start of the message. The rest is only in the
+/// log.
 const LINES_EACH: usize = 5;
 const LINES_MAX: usize = 40;
 const CHARACTERS_MAX: usize = 600;
@@ -8,7 +9,7 @@ const CHARACTERS_MAX: usize = 600;
 #[derive(Default)]
 pub(crate) struct Panics {
     pub(crate) lines: Vec<String>,
-    /// How many more lines are taken of the current panic.
+    /// Number of lines that are still to be kept of the current panic.
     left: usize,
 }
 

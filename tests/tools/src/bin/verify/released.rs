@@ -1,4 +1,5 @@
-//! The programs of released versions, from which tests upgrade: unpacked, or built from the history once and kept.
+//! Provides the binaries of released versions for the upgrade tests. They are unpacked, or built once from the Git
+//! history and cached.
 
 use gslb_tools::{old, programs, tree};
 use std::fs::{self, File, Permissions};
@@ -14,7 +15,8 @@ pub(crate) enum Releases {
     All,
 }
 
-/// Provides the missing binaries. `packed` has a directory for each release, with its `gslb-node.xz`.
+/// Provides the missing binaries, and returns whether that succeeded. `packed` has a directory for each release, with
+/// its `gslb-node.xz`.
 pub(crate) fn set_up(releases: Releases, packed: Option<&Path>) -> bool {
     let skipped = match releases {
         Releases::Newest => old::RELEASED.len() - 1,
@@ -53,10 +55,11 @@ fn build(commit: &str, folder: &Path) -> Result<()> {
     let mut git = Command::new("git");
     git.current_dir(tree::root()).args(["archive", "--output"]).arg(&archive).arg(commit);
     run(&mut git)?;
-    // Not with the times of the commit: for cargo such files would be older than what it has built.
+    // Extract with the current time (`-m`). With the commit's times, cargo would consider its earlier build output up
+    // to date.
     run(Command::new("tar").arg("-xmf").arg(&archive).arg("-C").arg(sources.path()))?;
-    // Another version than this tree has, or cargo would mix the crates of both. With the same profile other crates are
-    // built once for all.
+    // Give the old crates a different version, or cargo would confuse them with the current ones. Use the current
+    // profile, so that the dependencies are built only once for all versions.
     let manifest = sources.path().join("Cargo.toml");
     let text = fs::read_to_string(&manifest)?;
     let version = format!("version = \"0.1.0+{commit}\"");
@@ -68,7 +71,8 @@ fn build(commit: &str, folder: &Path) -> Result<()> {
     let (target, _) = programs::target();
     let mut cargo = programs::cargo();
     cargo.current_dir(sources.path()).env("CARGO_INCREMENTAL", "0");
-    // With a test of the workspace libraries have the features that all tests need, and are built once for all versions.
+    // Include a test target, so that the dependencies get the same features as in the test build and are built only
+    // once for all versions.
     cargo.args(["build", "--workspace", "--bin", "gslb-node", "--test", "tidy", "--config"]);
     cargo.arg(&profile);
     run(cargo.arg("--target-dir").arg(&target))?;
@@ -80,7 +84,8 @@ fn unpack(packed: &Path, folder: &Path) -> Result<()> {
     put(folder, |node| run(Command::new("xz").arg("-dc").stdin(packed).stdout(File::create(node)?)))
 }
 
-/// Puts `gslb-node` there, and `gslbctl`, which is a command of it. What is cut off leaves no program.
+/// Installs `gslb-node` in a directory, with a `gslbctl` script that calls it. An interrupted call leaves no partial
+/// `gslb-node`.
 fn put(folder: &Path, write: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
     fs::create_dir_all(folder)?;
     let (node, ctl) = (folder.join("gslb-node.part"), folder.join("gslbctl"));

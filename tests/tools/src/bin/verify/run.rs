@@ -1,4 +1,4 @@
-//! Runs steps, one after the other or some at the same time, and says how long each took.
+//! Runs steps sequentially or in parallel, and reports how long each step took.
 
 use super::documentation;
 use super::panics::Panics;
@@ -12,9 +12,10 @@ use std::time::{Duration, Instant};
 
 #[derive(Default)]
 pub(crate) struct Runner {
-    /// Whether the programs that tests start are built: else each of them looks, and waits for other builds.
+    /// Whether the binaries that tests start are already built. Otherwise each test runs cargo to check, and waits for
+    /// other builds.
     pub(crate) are_built: bool,
-    /// Where tests make their folders, if not where the system says.
+    /// The value of `TMPDIR` for tests, or `None` to use the system default.
     pub(crate) temporary: Option<&'static str>,
     /// The factor for the deadlines of tests, or `None` before it is chosen.
     pub(crate) slowdown: Option<u32>,
@@ -23,23 +24,24 @@ pub(crate) struct Runner {
     table: Vec<Took>,
 }
 
-/// A step that is over.
+/// The result of a finished step.
 struct Took {
     heading: &'static str,
     passed: bool,
     time: Duration,
-    /// Where and why its tests failed, for the summary: the end of a long log is what people see.
+    /// The panic messages of the step's failed tests. They are repeated in the summary, because people read only the
+    /// end of a long log.
     panics: Vec<String>,
 }
 
 impl Runner {
-    /// Runs a step on the terminal, as if it was typed.
+    /// Runs a step with its output going directly to the terminal.
     pub(crate) fn run(&mut self, step: &Step) {
         let mut command = self.command(step);
         self.take_down(step.heading, || succeeds(&mut command));
     }
 
-    /// Does something that is no call of cargo, or has done with one.
+    /// Runs `work` as a step with the given heading, and records its result and duration.
     pub(crate) fn take_down(&mut self, heading: &'static str, work: impl FnOnce() -> bool) {
         println!("\n== {heading} ==");
         let start = Instant::now();
@@ -48,7 +50,8 @@ impl Runner {
         self.table.push(took);
     }
 
-    /// Runs lists of steps at the same time, with lints. What a step of any but the first list prints comes when it is over.
+    /// Runs several lists of steps in parallel, with lints enabled. The first list prints its output live; other steps
+    /// print theirs when they finish.
     pub(crate) fn run_together(&mut self, foreground: &[&[Step]], background: &[&[Step]]) {
         let this = &*self;
         let took: Vec<Took> = thread::scope(|scope| {
@@ -60,7 +63,8 @@ impl Runner {
                     let one = |step| this.run_aside(step, number == 0, yields, &started);
                     steps.iter().map(one).collect::<Vec<Took>>()
                 }));
-                // Cargo would have it wait for the next list's builds.
+                // Wait until this list has finished building, or cargo's lock would make it wait for the next list's
+                // build.
                 let _ = has_started.recv();
             }
             running.into_iter().flat_map(|list| list.join().unwrap_or_default()).collect()
@@ -78,7 +82,7 @@ impl Runner {
         let (start, mut text) = (Instant::now(), format!("\n== {} ==\n", step.heading));
         let (mut has_warnings, mut panics) = (false, Panics::default());
         let passed = self.piped(step, yields, |line| {
-            // Cargo counts those of each crate.
+            // Cargo prints a summary line for each crate that has warnings.
             has_warnings |= line.starts_with("warning: `") && line.contains(" generated ");
             if line.trim_start().starts_with("Running") {
                 let _ = started.send(());
@@ -92,23 +96,24 @@ impl Runner {
         let (passed, time) = (passed && !has_warnings, start.elapsed());
         let took = Took { heading: step.heading, passed, time, panics: panics.lines };
         let _ = started.send(());
-        // In one piece, for others print as well.
+        // Print in one call, so that the output does not interleave with that of other steps.
         println!("{text}{}", took.in_words());
         took
     }
 
-    /// Runs a step and gives each line that it prints.
+    /// Runs a step, passes each line of its output to `on_line`, and returns whether the step succeeded.
     fn piped(&self, step: &Step, yields: bool, mut each: impl FnMut(&str)) -> bool {
         let Ok((reader, writer)) = std::io::pipe() else { return false };
         let mut command = self.command(step);
         command.env("RUSTC_WORKSPACE_WRAPPER", tree::root().join("tests/tools/rustc-wrapper"));
-        // It takes time and gigabytes of disk, and what is compiled in parts is not inlined as in a release.
+        // Disable incremental compilation. It costs time and gigabytes of disk, and inlines differently from a release
+        // build.
         command.env("CARGO_INCREMENTAL", "0");
-        // Lines are looked into.
+        // Disable colours, because the output is parsed.
         command.env("CARGO_TERM_COLOR", "never");
         let Ok(errors) = writer.try_clone() else { return false };
         let Ok(mut child) = command.stdout(writer).stderr(errors).spawn() else { return false };
-        // It holds the other ends of the pipe.
+        // Drop the command to close its write ends of the pipe, or the reader would never see EOF.
         drop(command);
         if yields {
             let process = child.id().to_string();
@@ -133,7 +138,8 @@ impl Runner {
         command.envs(self.temporary.map(|folder| ("TMPDIR", folder)));
         command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
         command.envs(self.all_releases.then_some((old::ALL_RELEASES, "1")));
-        // Tests of nodes wait for them much of the time: with three for each core they take half as long as with one.
+        // Use three test threads per core. Tests mostly wait for nodes, so this halves the time compared with one
+        // thread per core.
         if std::env::var_os("RUST_TEST_THREADS").is_none() {
             let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
             command.env("RUST_TEST_THREADS", (3 * cores).to_string());

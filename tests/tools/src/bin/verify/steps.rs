@@ -1,13 +1,13 @@
-//! What is checked, and how.
+//! The steps of `cargo verify`, and their cargo command lines.
 
 use super::documentation;
 
-/// One entry of the list.
+/// One step of `cargo verify`.
 pub(crate) struct Step {
     pub(crate) heading: &'static str,
     /// The arguments of cargo, separated by spaces.
     pub(crate) line: &'static str,
-    /// A variable that is set for it.
+    /// An environment variable that is set to `1` for this step.
     pub(crate) flag: Option<&'static str>,
 }
 
@@ -17,7 +17,8 @@ const fn step(heading: &'static str, line: &'static str) -> Step {
 
 pub(crate) const BUILD: Step = step("build and lints", "build --locked --workspace --all-targets");
 
-/// Lists that run at the same time. Most of their steps have deadlines, and wait much of the time.
+/// Lists of steps that run in parallel at normal priority. Most of these steps have deadlines and spend much of their
+/// time waiting.
 pub(crate) const FOREGROUND: [&[Step]; 2] = [
     &[
         step("faults", "test --locked --workspace --test faults"),
@@ -25,7 +26,7 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
     ],
     &[
         step("trial", "test --locked --workspace --test trial"),
-        // It begins with a build of a minute, during which no other step can start.
+        // This step starts with a one-minute build, during which no other step can start.
         step(
             "instruction counts",
             "bench --locked --workspace --profile dev --bench answer \
@@ -34,7 +35,7 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
     ],
 ];
 
-/// Lists that only compute, with the CPU that the others leave.
+/// Lists of CPU-bound steps, which run at low priority on the CPU time that the other steps leave unused.
 pub(crate) const BACKGROUND: [&[Step]; 2] = [
     &[step("simulation", "test --locked --workspace --test simulation")],
     &[
@@ -49,7 +50,8 @@ pub(crate) const BACKGROUND: [&[Step]; 2] = [
 /// An end-to-end test belongs here if it is in a module named `run_alone`.
 pub(crate) const ALONE: [Step; 2] = [
     step("rates", "test --locked --workspace --test e2e -- run_alone:: --test-threads 1"),
-    // With the programs that the build has made; `--release` looks at a million with optimised ones.
+    // Use the unoptimised binaries that are already built. `--release` measures a million names with optimised
+    // binaries.
     step(
         "many names",
         "bench --locked --workspace --profile dev --bench load -- --size --many 50000 --seconds 2",
@@ -58,11 +60,11 @@ pub(crate) const ALONE: [Step; 2] = [
 
 const DOC_TESTS: &str = "test --locked --workspace --doc";
 
-/// Before a release; the installation comes after it.
+/// The additional step of `cargo verify --release`. It is followed by the installation check.
 pub(crate) const RELEASE: Step =
     step("a million names", "bench --locked --workspace --bench load -- --size --seconds 2");
 
-/// What every change needs, the fastest first.
+/// The steps that every change needs, with the fastest first.
 pub(crate) const QUICK: [Step; 3] = [
     step("format", "fmt --all --check"),
     step("clippy", "clippy --locked --workspace --all-targets -- -D warnings"),

@@ -1,4 +1,4 @@
-//! Compiles the names again that changed records touch, and no others.
+//! Incremental compilation: recompiles only the names that are affected by changed records.
 //!
 //! ```text
 //! two states --> owners whose records differ --> touched: these, what comes or goes with them, the NSEC before
@@ -6,8 +6,9 @@
 //!            --> the part of each zone that it takes to compile them --> the compiler of whole zones --> overlay
 //! ```
 //!
-//! What an answer follows from is not worked out here: the compiler notes each name that it looks up, found or not. A new
-//! serial compiles nothing, see `answer::serial`. A zone that gets or loses its records is replaced as a whole.
+//! Dependencies between names are not computed here. The compiler records each name that it looks up, whether or not
+//! the name exists. A new serial needs no recompilation (see `answer::serial`). A zone that gains or loses all its
+//! records is replaced as a whole.
 
 mod touched;
 mod whole_zones;
@@ -27,30 +28,33 @@ use std::sync::Arc;
 use touched::touched;
 use zone_part::ZonePart;
 
-/// Names, by the apex of their zone.
+/// Sets of names, keyed by the apex of their zone.
 type ByZone<'i> = BTreeMap<&'i DnsName, BTreeSet<DnsName>>;
 
-/// The differences between two inputs.
+/// The differences between two sets of compiler inputs.
 #[derive(Default)]
 struct Changes<'i> {
-    /// The owners whose records may differ. A zone with a new serial only has an empty entry.
+    /// The owners whose records may differ. A zone in which only the serial changed has an empty entry.
     owners: ByZone<'i>,
-    /// The zones whose SOA record came, went, or differs in more than its serial.
+    /// The zones whose SOA record was added, removed, or changed in more than its serial.
     whole_zones: Vec<&'i DnsName>,
 }
 
-/// An overlay grows to so many times its limit at most, while all names are compiled beside it.
+/// Factor by which the overlay may exceed its limit while a full compilation runs in the background.
 const OVER_LIMIT: usize = 2;
 
-/// The names of inputs that [are like](Inputs::are_like) the earlier ones; none: all are to be compiled. That is faster if
-/// much changed, and it tells what cannot be compiled.
+/// Compiles the names incrementally, for inputs that [differ only in records](Inputs::differ_only_in_records) from the
+/// earlier inputs.
+///
+/// Returns `None` if a full compilation is needed. A full compilation is faster after a large change, and it reports
+/// errors.
 pub(in crate::compile) fn compile(
     earlier: &BuiltNames,
     inputs: &Inputs,
     ids: &mut SteeredIds,
 ) -> Option<Arc<Names>> {
     let (old, names) = (&earlier.inputs, &earlier.names);
-    // A name by itself takes many times as long as one among all.
+    // Compiling a name incrementally takes many times longer than compiling it as part of a full compilation.
     let most = names.overlay_limit() / 4;
     let Changes { owners, whole_zones } = changes(old, inputs, most)?;
     if owners.is_empty() && whole_zones.is_empty() {
@@ -84,7 +88,8 @@ pub(in crate::compile) fn compile(
             for reader in names.readers(name.wire()) {
                 add_due(&mut due, inputs, DnsName::from_wire(reader).ok()?);
             }
-            // The apex of a zone below has a denial in this one, and its record in that.
+            // The apex of a child zone has a denial record in this zone and its name entry in the child zone, so
+            // recompile it in both.
             due.entry(apex).or_default().insert(name.clone());
             add_due(&mut due, inputs, name);
             if due.values().map(BTreeSet::len).sum::<usize>() > most {
@@ -96,8 +101,8 @@ pub(in crate::compile) fn compile(
     builder.finish_over(&names).ok().map(Arc::new)
 }
 
-/// Returns the differences between two inputs, or `None` if more than `most` owners differ or dynamic records are affected
-/// throughout a zone.
+/// Returns the differences between two inputs, or `None` if more than `limit` owners differ or dynamic records are
+/// affected throughout a zone.
 fn changes<'i>(old: &'i Inputs, new: &'i Inputs, most: usize) -> Option<Changes<'i>> {
     let (mut changed, mut whole_zones, mut room) = (ByZone::new(), Vec::new(), most);
     let mut add = |apex: &'i DnsName, name: DnsName| {
@@ -131,7 +136,8 @@ fn changes<'i>(old: &'i Inputs, new: &'i Inputs, most: usize) -> Option<Changes<
         let records =
             was.records.missing_in(&is.records).chain(is.records.missing_in(&was.records));
         let mut records = records.filter(|record| record.rtype != rtype::SOA).peekable();
-        // What is declared decides which single records are served, also at other names.
+        // Declared records determine which dynamic records are served, even at other names, so recheck all dynamic
+        // records.
         let single = records.peek().map(|_| single.at_and_below(apex, apex));
         let single = single.into_iter().flatten().map(|(name, _)| name.clone());
         records.map(|of| of.owner_name()).chain(single).try_for_each(|name| add(apex, name))?;
@@ -146,7 +152,7 @@ fn changes<'i>(old: &'i Inputs, new: &'i Inputs, most: usize) -> Option<Changes<
     Some(Changes { owners: changed, whole_zones })
 }
 
-/// The serial of a zone, with the signatures of its SOA record.
+/// Returns the serial of a zone and the signatures of its SOA record.
 fn soa(zone: &ZoneInputs<'_>) -> Option<Soa> {
     let (rdata, declared) = (zone.soa.as_ref()?, zone.served.zone);
     let serial = u32::from_be_bytes(*rdata.last_chunk::<20>()?.first_chunk()?);
@@ -160,7 +166,8 @@ fn soa(zone: &ZoneInputs<'_>) -> Option<Soa> {
     Some(Soa { serial, signatures })
 }
 
-/// Has a name be compiled again in the zone that answers for it. The name above a wildcard tells where that stands.
+/// Marks a name for recompilation in the zone that answers for it. For a wildcard, also marks the parent, whose entry
+/// points to the wildcard.
 fn add_due<'i>(due: &mut ByZone<'i>, inputs: &'i Inputs, name: DnsName) {
     for name in successors(Some(name), |name| name.parent().filter(|_| name.is_wildcard())) {
         if let Some(zone) =
@@ -180,10 +187,10 @@ fn compile_due(
 ) -> Option<()> {
     let (zones, mut parts) = (&inputs.config.zones, BTreeMap::new());
     let part = |apex: &DnsName| ZonePart::new(inputs.zone(apex)?, ids, earlier);
-    // In canonical order: a zone comes before those below it.
+    // The zones are in canonical order, so a parent zone comes before its children.
     for (apex, due) in due {
         let mut above = successors(apex.parent(), DnsName::parent).filter_map(|of| zones.get(&of));
-        // DS at the apex is answered by the zone above.
+        // DS queries for an apex are answered by the parent zone.
         if let Some(above) =
             above.find(|zone| inputs.is_answered(&zone.name)).filter(|_| due.contains(apex))
         {

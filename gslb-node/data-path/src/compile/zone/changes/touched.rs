@@ -1,5 +1,5 @@
-//! The names of a zone that are not what they were: by their records, by whether they exist or are delegated, or by the
-//! name that their NSEC or NSEC3 record leads to.
+//! Finds the names of a zone that a change affects: their records, their existence, their delegation, or the next name
+//! in their NSEC or NSEC3 record.
 
 use crate::compile::names::DenialOrder;
 use crate::wire::code::rtype;
@@ -8,7 +8,7 @@ use gslb_state::records::ServedZone;
 use std::collections::BTreeSet;
 use std::iter::successors;
 
-/// What a zone has at a name, but for the SOA record.
+/// The contents of a zone at one name, excluding the SOA record.
 #[derive(PartialEq)]
 struct Content<'n> {
     records: Vec<RecordRef<'n>>,
@@ -25,18 +25,20 @@ impl<'n> Content<'n> {
         Self { records, copy_of, exists }
     }
 
-    /// What decides whether the name has a denial.
+    /// Returns the properties that determine whether the name has an NSEC or NSEC3 record.
     fn presence(&self) -> [bool; 3] {
         [self.exists, self.records.is_empty(), self.copy_of.is_some()]
     }
 
-    /// What decides how the names below it are answered.
+    /// Returns whether the name has NS and DNAME records, which determine how the names below it are answered.
     fn redirections(&self) -> [bool; 2] {
         [rtype::NS, rtype::DNAME].map(|rtype| self.records.iter().any(|of| of.rtype == rtype))
     }
 }
 
-/// `changed` are the owners whose records may differ, and `denials` those of the old zone; none: it is more than `most`.
+/// Returns the names that a change affects, or `None` if a subtree with more than `limit` names is affected.
+///
+/// `changed` holds the owners whose records may differ, and `denials` is the denial order of the old zone.
 pub(super) fn touched(
     old: ServedZone<'_>,
     new: ServedZone<'_>,
@@ -53,7 +55,7 @@ pub(super) fn touched(
     let mut candidates = BTreeSet::new();
     for name in &changed {
         candidates.extend(around(name, apex));
-        // Its copies have its records.
+        // Copies of a steered wildcard share its records, so check the names below its parent too.
         if name.is_wildcard() && new.config.names.contains_key(name) {
             candidates.extend(below(&name.parent()?)?);
         }
@@ -75,7 +77,8 @@ pub(super) fn touched(
     Some(touched)
 }
 
-/// A name and those above it up to `top`, each with its wildcard: what may come or go with it.
+/// Returns a name and its ancestors up to `top`, each with its wildcard. These names can appear or disappear together
+/// with the name.
 fn around<'n>(name: &DnsName, top: &'n DnsName) -> impl Iterator<Item = DnsName> + use<'n> {
     let line = successors(Some(name.clone()), DnsName::parent).take_while(|of| of.is_in(top));
     line.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten()

@@ -8,7 +8,7 @@ use crate::compile::zone::tree::Tree;
 use crate::compile::zone::zone_compiler::add_failing;
 use gslb_model::DnsName;
 
-/// Returns `names` with the zones at `apexes` as `new` has them. These zones must have no dynamic records.
+/// Returns `names` with the zones at `apexes` recompiled from `new`. These zones must have no dynamic records.
 ///
 /// Each zone is compiled without its parent, so the caller has to compile the [`linked_apexes`] again. Returns `None` if
 /// the zones are too large for the overlay, or cannot be compiled.
@@ -41,7 +41,8 @@ pub(super) fn replace(
     builder.finish_over(names).ok()
 }
 
-/// Returns the apexes whose DS answers depend on the zone `apex`: its own if it has a parent, and those below it.
+/// Returns the apexes whose DS answers depend on the zone `apex`: its own apex if it has a parent zone, and the apexes
+/// below it.
 pub(super) fn linked_apexes<'i>(
     inputs: &'i Inputs,
     apex: &'i DnsName,

@@ -1,4 +1,4 @@
-//! As much of a zone as it takes to compile some of its names as they are within the whole.
+//! The subset of a zone that is needed to compile some of its names with the same result as a full compilation.
 
 use crate::compile::names::{DenialOrder, Names, NamesBuilder, Negative};
 use crate::compile::zone::build::{Job, Part, ZoneFault, ZoneSource};
@@ -15,17 +15,18 @@ pub(super) struct ZonePart<'i> {
     ids: &'i SteeredIds,
     number: u32,
     negative: Negative,
-    /// As they were before the change.
+    /// The order of the zone's NSEC or NSEC3 records before the change.
     denials: DenialOrder,
     due: BTreeSet<DnsName>,
-    /// These, all that their compilation looks up, and the names above.
+    /// The names in `due`, the names that their compilation looks up, and the ancestors of both.
     asked: BTreeSet<DnsName>,
-    /// These, and what tells whether they exist and which names stand beside them; with each the names above.
+    /// The names in `requested`, the descendants that make them exist, their NSEC or NSEC3 neighbours, and all
+    /// ancestors.
     loaded: BTreeSet<DnsName>,
 }
 
 impl<'i> ZonePart<'i> {
-    /// With its apex only.
+    /// Creates a zone part that contains only the apex.
     pub(super) fn new(zone: ZoneInputs<'i>, ids: &'i SteeredIds, earlier: &Names) -> Option<Self> {
         let apex = &zone.served.zone.name;
         let (number, negative) = earlier.zone_at(apex.wire())?;
@@ -34,14 +35,14 @@ impl<'i> ZonePart<'i> {
         Some(Self { zone, ids, number, negative, denials, due, asked, loaded })
     }
 
-    /// Loads these names and all that they lead to: they are compiled on trial until that looks up nothing new.
+    /// Loads the names to recompile and their dependencies. Repeats a trial compilation until it looks up no new name.
     pub(super) fn set_due(&mut self, due: BTreeSet<DnsName>) -> Result<(), ZoneFault> {
         due.iter().for_each(|name| self.ask(name));
         self.due = due;
         loop {
             let known = self.asked.len();
             for name in self.looked_up()? {
-                // One that is too long does not exist.
+                // A name that is too long cannot exist, so skip it.
                 if let Ok(name) = DnsName::from_wire(&name) {
                     self.ask(&name);
                 }
@@ -52,7 +53,8 @@ impl<'i> ZonePart<'i> {
         }
     }
 
-    /// Without signatures: an observer would wait for those of what is not whole yet.
+    /// Runs a trial compilation and returns the names that it looked up. The trial does not sign, because an observer
+    /// would wait for signatures of incomplete data.
     fn looked_up(&self) -> Result<Vec<Box<[u8]>>, ZoneFault> {
         let (source, mut scrap) = (self.source(), NamesBuilder::default());
         let Job { children, part, .. } = self.job(&source);
@@ -70,7 +72,8 @@ impl<'i> ZonePart<'i> {
         }
     }
 
-    /// Loads the names whose denials stand beside those of the asked ones. Those that came or went are asked themselves.
+    /// Loads the NSEC or NSEC3 neighbours of the requested names. Added and removed names are already among the
+    /// requested names.
     pub(super) fn load_neighbours(&mut self) {
         let denials = self.denials.clone();
         for name in self.asked.clone() {
@@ -84,12 +87,12 @@ impl<'i> ZonePart<'i> {
     }
 
     fn load(&mut self, name: &DnsName) {
-        // An empty non-terminal exists by a name below it.
+        // An empty non-terminal exists only through a descendant, so load one descendant too.
         let below = self.zone.served.one_at_or_below(name);
         self.loaded.extend(self.upwards(below.as_ref().unwrap_or(name)));
     }
 
-    /// A name and those above it, as far as they are in the zone.
+    /// Returns a name and its ancestors within the zone.
     fn upwards(&self, name: &DnsName) -> impl Iterator<Item = DnsName> + use<'i> {
         let apex = &self.zone.served.zone.name;
         successors(Some(name.clone()), DnsName::parent).take_while(|name| name.is_in(apex))
